@@ -162,6 +162,7 @@ static Lightcone__V1__PeerLink *link_of(struct admin_call *call, const struct su
     }
     link->node = peer->node.v;
     link->support_remaining_ms = until > now ? (uint32_t)((until - now) / 1000000) : 0;
+    link->support_duration_ms = (uint32_t)(peer->held_duration_ns / 1000000);
     link->round_trip_us = peer->round_trip_ns / 1000;
     link->distance_us = (distance_ns(&peer->distance) + 999) / 1000;
     link->wall_offset_us = peer->wall_offset_us;

@@ -11,11 +11,12 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *
     static const struct table_column columns[] = {
         {.title = "PEER", .right = true},   {.title = "LINK"},
         {.title = "RTT", .right = true},    {.title = "SUPPORT", .right = true},
-        {.title = "OFFSET", .right = true},
+        {.title = "OFFSET", .right = true}, {.title = "DISTANCE", .right = true},
+        {.title = "GRANT", .right = true},
     };
     char text[TEXT_SIZE];
     struct table table;
-    table_init(&table, columns, 5);
+    table_init(&table, columns, 7);
     for (size_t i = 0; i < show->n_peers; i++) {
         const Lightcone__V1__PeerLink *link = show->peers[i];
         const char *state = link->blocked != 0 ? "blocked" : link->connected != 0 ? "up" : "down";
@@ -24,6 +25,8 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *
         table_cell(&table, "%s", text_format_duration(link->round_trip_us * 1000, text));
         table_cell(&table, "%" PRIu32 " ms", link->support_remaining_ms);
         table_cell(&table, "%+.3f ms", (double)link->wall_offset_us / 1e3);
+        table_cell(&table, "%s", text_format_duration(link->distance_us * 1000, text));
+        table_cell(&table, "%" PRIu32 " ms", link->support_duration_ms);
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -92,6 +95,7 @@ static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
         cli_json_bool(peer, "connected", link->connected != 0);
         cli_json_bool(peer, "blocked", link->blocked != 0);
         cli_json_u64(peer, "support_remaining_ms", link->support_remaining_ms);
+        cli_json_u64(peer, "support_duration_ms", link->support_duration_ms);
         cli_json_u64(peer, "round_trip_us", link->round_trip_us);
         cli_json_u64(peer, "distance_us", link->distance_us);
         (void)json_object_set_new(peer, "wall_offset_us", json_integer(link->wall_offset_us));

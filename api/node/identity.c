@@ -49,6 +49,7 @@ struct identity {
     bool founded;
     struct join_cluster cluster;  // when founded
     uint32_t needed_version;      // likewise; not below the cluster's
+    uint64_t support_ns;          // ends the file where programs need version 3
 };
 
 // --- Errors -------------------------------------------------------------------------------------
@@ -110,6 +111,9 @@ static void identity_encode(const struct identity *self, struct buf *out) {
     codec_put_u32(&w, self->boot);
     codec_put_u8(&w, self->founded ? 1 : 0);
     if (self->founded) { put_cluster(&w, &self->cluster); }
+    if (versioned && self->needed_version >= CLUSTER_VERSION_3) {
+        codec_put_varint(&w, self->support_ns);
+    }
     ASSERT(w.status == STATUS_OK);
     const uint8_t format = versioned ? FORMAT_VERSION_VERSIONED : FORMAT_VERSION;
     enum status st = codec_seal(out, format, FORMAT_KIND, buf_slice(&payload));
@@ -140,6 +144,7 @@ static enum status identity_decode(struct identity *self, struct slice file) {
     uint32_t boot = codec_get_u32(&r);
     uint8_t founded = codec_get_u8(&r);
     if (founded == 1) { get_cluster(&r, &cluster); }
+    const uint64_t support_ns = needed >= CLUSTER_VERSION_3 ? codec_get_varint(&r) : 0;
     if (kind != FORMAT_KIND || founded > 1 || incarnation == 0 || boot == 0) { codec_fail(&r); }
     st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
@@ -148,6 +153,7 @@ static enum status identity_decode(struct identity *self, struct slice file) {
     self->founded = founded == 1;
     self->cluster = cluster;
     self->needed_version = (uint32_t)needed;
+    self->support_ns = support_ns;
     return STATUS_OK;
 }
 
@@ -482,5 +488,18 @@ enum status identity_keep_versions(struct identity *self, uint32_t needed, uint3
         self->needed_version = needed_before;
         self->cluster.version = known_before;
     }
+    return st;
+}
+
+uint64_t identity_support_ns(const struct identity *self) {
+    return self->support_ns;
+}
+
+enum status identity_keep_support(struct identity *self, uint64_t support_ns, struct err *err) {
+    ASSERT(identity_needed_version(self) >= CLUSTER_VERSION_3);
+    const uint64_t before_ns = self->support_ns;
+    self->support_ns = support_ns;
+    const enum status st = identity_store(self, err);
+    if (st != STATUS_OK) { self->support_ns = before_ns; }
     return st;
 }

@@ -45,6 +45,11 @@ bool identity_cluster(const struct identity *self, struct join_cluster *out_clus
 NODISCARD enum status identity_keep_versions(struct identity *self, uint32_t needed, uint32_t known,
                                              struct err *err);
 uint32_t identity_needed_version(const struct identity *self);
+// Returns the record of support (support.h); 0 = none.
+uint64_t identity_support_ns(const struct identity *self);
+// Keeps another one, as identity_keep_versions does. From version 3 of the cluster on.
+NODISCARD enum status identity_keep_support(struct identity *self, uint64_t support_ns,
+                                            struct err *err);
 // Writes down the cluster, durably before it returns. ALREADY_EXISTS when there is one, IO or
 // NO_SPACE when the disk refuses; the identity is as before then.
 NODISCARD enum status identity_found(struct identity *self, const struct join_cluster *cluster,

@@ -179,6 +179,7 @@ static void on_time(void *ctx) {
     node__flush_on_time(self, now);
     node__mark_on_time(self);
     node__versions_on_time(self);
+    node__support_on_time(self, now);
     node__join_on_time(self, now);
     node__peers_on_time(self, now);
     if (now >= self->housekeeping_due_ns) {
@@ -265,6 +266,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.founded_version = self->cluster.founded_version;
     config.cluster_version = self->cluster.version;
     config.needed_version = identity_needed_version(self->identity);
+    config.support_record_ns = identity_support_ns(self->identity);
     config.env = &self->machine;
     config.trace_events = NODE_TRACE_EVENTS;
     config.clock_floor = self->mark.mark;
@@ -362,7 +364,7 @@ static enum status open_threads(struct node *self, struct err *err) {
     struct worker_config writer = {.name = "logwriter", .jobs_max = 4};
     st = worker_create(&writer, &self->log_writer, err);
     if (st != STATUS_OK) { return st; }
-    struct worker_config flusher = {.name = "flusher", .jobs_max = 4};
+    struct worker_config flusher = {.name = "flusher", .jobs_max = 8};
     return worker_create(&flusher, &self->flusher, err);
 }
 

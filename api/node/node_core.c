@@ -206,6 +206,7 @@ static void init_support(struct node_core *self) {
         .now_ns = env_now(self->config.env),
     };
     support_init(&self->support, &support);
+    support_record_found(&self->support, self->config.support_record_ns);
     for (uint32_t i = 0; i < self->config.member_count; i++) {
         if (!node_id_equal(self->config.members[i], self->config.self.id)) {
             (void)support_add_peer(&self->support, self->config.members[i]);
@@ -389,6 +390,12 @@ void node_core_turn(struct node_core *self) {
         again = gateway_turn(self->gateway) || woke || self->catalog_dirty;
     }
     raftlog_turn(self->config.log);
+}
+
+// A former program that is put back would ignore the record.
+uint64_t node_core_support_wanted(struct node_core *self) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_3)) { return 0; }
+    return support_record_wanted(&self->support, env_now(self->config.env));
 }
 
 bool node_core_flush_begin(struct node_core *self) {

@@ -37,6 +37,7 @@ struct node_core_config {
     struct raftlog *log;
     uint64_t support_duration_ns;
     uint64_t support_interval_ns;
+    uint64_t support_record_ns;  // the latest that was made durable; 0 = none
     uint64_t election_ns_min;
     uint64_t resend_ns;
     uint64_t clock_lead_us_max;
@@ -102,6 +103,10 @@ uint64_t node_core_wall_us(struct node_core *self);
 bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark);
 void node_core_clock_kept(struct node_core *self, struct hlc_ts mark);
 struct hlc_ts node_core_clock_mark(const struct node_core *self);
+
+// Returns a record of support to be made durable, or 0. The caller writes one at a time, tells
+// support_record_kept when it is durable, and gives the latest to the next start.
+uint64_t node_core_support_wanted(struct node_core *self);
 
 // Versions of the cluster that a node writes down, so that its next start goes by them.
 struct node_versions {

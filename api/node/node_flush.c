@@ -15,6 +15,7 @@ enum { FLUSH_LOG_GROWTH = 64 << 20 };
 #define FLUSH_CHECK_NS       UINT64_C(1000000000)
 #define FLUSH_PERIOD_NS      UINT64_C(60000000000)
 #define FLUSH_PERIOD_FULL_NS UINT64_C(5000000000)
+#define SUPPORT_RETRY_NS     UINT64_C(10000000000)
 
 static void flush_run(struct worker_job *job) {
     struct node_flush_job *flush = (struct node_flush_job *)job;
@@ -99,6 +100,38 @@ void node__versions_on_time(struct node *self) {
     versions->job = (struct worker_job){.run = versions_run, .done = versions_done};
     versions->running = true;
     enum status st = worker_submit(self->flusher, &versions->job, self->loop);
+    ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
+}
+
+// --- The record of support, likewise
+
+static void support_run(struct worker_job *job) {
+    struct node_support_job *support = (struct node_support_job *)job;
+    struct err err = {STATUS_OK, ""};
+    support->kept =
+        identity_keep_support(support->node->identity, support->record_ns, &err) == STATUS_OK;
+    if (!support->kept) { LOG_WARN("node.support.not_kept", LOG_STR("why", err.message)); }
+}
+
+static void support_done(struct worker_job *job) {
+    struct node_support_job *support = (struct node_support_job *)job;
+    support->running = false;
+    if (support->kept) {
+        support_record_kept(node_core_support(support->node->core), support->record_ns);
+    } else {
+        support->due_ns = env_now(&support->node->env) + SUPPORT_RETRY_NS;
+    }
+}
+
+void node__support_on_time(struct node *self, uint64_t now_ns) {
+    struct node_support_job *support = &self->support_job;
+    if (self->core == NULL || support->running || now_ns < support->due_ns) { return; }
+    support->record_ns = node_core_support_wanted(self->core);
+    if (support->record_ns == 0) { return; }
+    support->node = self;
+    support->job = (struct worker_job){.run = support_run, .done = support_done};
+    support->running = true;
+    enum status st = worker_submit(self->flusher, &support->job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 

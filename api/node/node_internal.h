@@ -59,6 +59,15 @@ struct node_versions_job {
     bool running;
 };
 
+struct node_support_job {
+    struct worker_job job;
+    struct node *node;
+    uint64_t record_ns;
+    uint64_t due_ns;  // after a failure, no other write begins before
+    bool kept;
+    bool running;
+};
+
 struct node_peers_job {
     struct worker_job job;
     struct node *node;
@@ -101,6 +110,7 @@ struct node {
     struct node_flush_job flush_job;
     struct node_mark_job mark_job;
     struct node_versions_job versions_job;
+    struct node_support_job support_job;
     enum node_disk_state disk;  // as told to the log
     enum replica_room room;
     bool many_files;  // beside the limit; as told to the log
@@ -147,3 +157,5 @@ void node__flush_on_time(struct node *self, uint64_t now_ns);
 void node__mark_on_time(struct node *self);
 // The same with the cluster's versions, in the identity.
 void node__versions_on_time(struct node *self);
+// The same with the record of support.
+void node__support_on_time(struct node *self, uint64_t now_ns);

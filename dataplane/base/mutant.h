@@ -38,6 +38,12 @@
     X(TRUNCATE_EQUAL, 20, "an overlap that agrees is truncated too")                           \
     X(DISTANCE_IGNORED, 64, "elections allow for no distance between voters")                  \
     X(DUEL_IGNORED, 64, "of two replicas that campaign at once neither gives way")             \
+    X(HOLDS_OWN_DURATION, 15, "a holder counts on a duration of its own choice")               \
+    X(SHORTER_GRANT_CUTS, 15, "a shorter grant cuts a longer one")                             \
+    X(OVERTAKEN_GRANTS, 15, "the reply to an overtaken request names a duration")              \
+    X(GRANT_BEFORE_RECORD, 15, "a longer grant is given before its record is durable")         \
+    X(RECORD_IGNORED, 15, "a boot is quiet for the setting, not for the record")               \
+    X(RECORD_FALLS_EARLY, 15, "the record falls while the boot is still quiet")                \
     X(CEILING_FORGOTTEN, 28, "a new leader's clock does not start at the ceiling")             \
     X(TOMBSTONE_IGNORED, 54, "a removed replica is opened again by an old message")            \
     X(SYNC_ERROR_IGNORED, 55, "a failed sync counts as done")                                  \

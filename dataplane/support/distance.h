@@ -18,8 +18,13 @@
 struct distance {
     uint64_t mean_ns;  // 0 = not measured yet
     uint64_t variation_ns;
+    uint64_t least_ns;     // the shortest round trip of late: falls at once, rises with time only
+    uint64_t measured_ns;  // when the latest one ended
 };
 
-void distance_measured(struct distance *self, uint64_t round_trip_ns);
+void distance_measured(struct distance *self, uint64_t round_trip_ns, uint64_t now_ns);
 // Mean + 4 x variation; 0 = not measured yet.
 uint64_t distance_ns(const struct distance *self);
+// Returns the same, but no more than twice the shortest round trip of late: what the way explains.
+// A process that stood still does not raise it; a longer route does within a second or two.
+uint64_t distance_steady_ns(const struct distance *self);

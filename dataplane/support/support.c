@@ -19,10 +19,14 @@
 // Reordering. Requests carry a sequence per (node, boot): one that was overtaken extends nothing,
 // else a message delayed for minutes would make a dead node look alive. Replies echo the request's
 // send time; within an epoch the latest send time wins, and a larger epoch replaces a smaller one.
+//
+// Durations. The granter chooses one for each grant, by the distance of the peer, and names it in
+// the reply. It is safe whatever was measured (time.md, step 8).
 #include "dataplane/support/support.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 
 // A sequence is the boot number, then this many bits of counter.
 enum { SUPPORT_SEQUENCE_BITS = 40 };
@@ -32,6 +36,8 @@ enum { SUPPORT_HOLD_NUMERATOR = 4, SUPPORT_HOLD_DENOMINATOR = 5 };
 // overflowing.
 #define SUPPORT_WALL_US_MAX     (UINT64_C(1) << 56)
 #define SUPPORT_DURATION_NS_MAX (UINT64_C(3600) * 1000000000)
+#define SUPPORT_DISTANT_NS_MAX  UINT64_C(1500000000)  // the longest that distance makes a grant
+#define SUPPORT_STEP_NS         UINT64_C(100000000)
 
 static uint64_t support_epoch_make(uint32_t boot, uint32_t counter) {
     return ((uint64_t)boot << 32) | counter;
@@ -39,6 +45,10 @@ static uint64_t support_epoch_make(uint32_t boot, uint32_t counter) {
 
 static uint64_t support_add(uint64_t a, uint64_t b) {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static uint64_t support_larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
 }
 
 static uint64_t support_machine_wall(const struct support *self, uint64_t wall_us) {
@@ -65,6 +75,33 @@ void support_init(struct support *self, const struct support_config *config) {
     // Counter 1 of each boot is the node's support of itself.
     self->epoch_count = 1;
     self->quiet = config->boot > 1;
+    self->quiet_ns = config->duration_ns;
+    self->longest_ns = config->duration_ns;
+}
+
+// Returns how long the next boot would be quiet.
+static uint64_t support_covered_ns(const struct support *self) {
+    return support_larger(self->config.duration_ns, self->record_ns);
+}
+
+void support_record_found(struct support *self, uint64_t record_ns) {
+    self->record_ns = record_ns;
+    if (!MUTANT(RECORD_IGNORED)) { self->quiet_ns = support_covered_ns(self); }
+}
+
+uint64_t support_record_wanted(struct support *self, uint64_t now_ns) {
+    if (self->longest_ns == self->record_ns) { return 0; }
+    if (self->longest_ns < self->record_ns) {
+        if (support_boot_quiet(self, now_ns) && !MUTANT(RECORD_FALLS_EARLY)) { return 0; }
+        // The disk may hold the shorter one from now on, also when the write is said to fail.
+        self->record_ns = self->longest_ns;
+    }
+    return self->longest_ns;
+}
+
+void support_record_kept(struct support *self, uint64_t record_ns) {
+    ASSERT(record_ns >= self->record_ns);
+    self->record_ns = record_ns;
 }
 
 void support_woke(struct support *self, uint64_t now_ns) {
@@ -72,6 +109,7 @@ void support_woke(struct support *self, uint64_t now_ns) {
     self->config.now_ns = now_ns;
     self->quiet = true;
     self->woke = true;
+    self->quiet_ns = support_covered_ns(self);
     for (uint32_t i = 0; i < self->peer_count; i++) {
         // held_live stays: its end has yet to be told.
         self->peers[i].held_epoch = 0;
@@ -119,8 +157,27 @@ void support_make_request(struct support *self, uint64_t now_ns, uint64_t wall_u
     self->next_request_ns = support_add(now_ns, self->config.interval_ns);
 }
 
+// Returns a duration of which the holder's share covers a round trip and two intervals: the lease
+// then has no gap, even where one request is lost.
+static uint64_t support_needed_ns(const struct support *self, const struct support_peer *peer) {
+    const uint64_t held_ns = distance_steady_ns(&peer->distance) + 2 * self->config.interval_ns;
+    uint64_t needed_ns = held_ns / SUPPORT_HOLD_NUMERATOR * SUPPORT_HOLD_DENOMINATOR;
+    if (needed_ns <= self->config.duration_ns) { return self->config.duration_ns; }
+    needed_ns = (needed_ns + SUPPORT_STEP_NS - 1) / SUPPORT_STEP_NS * SUPPORT_STEP_NS;
+    if (needed_ns > SUPPORT_DISTANT_NS_MAX) { needed_ns = SUPPORT_DISTANT_NS_MAX; }
+    return support_larger(needed_ns, self->config.duration_ns);
+}
+
+static uint64_t support_choose_duration(struct support *self, const struct support_peer *peer) {
+    const uint64_t needed_ns = support_needed_ns(self, peer);
+    self->longest_ns = support_larger(self->longest_ns, needed_ns);
+    const uint64_t covered_ns = support_covered_ns(self);
+    return needed_ns < covered_ns || MUTANT(GRANT_BEFORE_RECORD) ? needed_ns : covered_ns;
+}
+
 // A live grant is renewed under its epoch; a lapsed one is gone for good and a new epoch begins.
-static void support_grant(struct support *self, struct support_peer *peer, uint64_t now_ns) {
+static void support_grant(struct support *self, struct support_peer *peer, uint64_t now_ns,
+                          uint64_t duration_ns) {
     bool live = peer->granted_epoch != 0 && now_ns < peer->granted_until_ns;
     if (!live) {
         if (self->epoch_count == UINT32_MAX) {
@@ -132,8 +189,10 @@ static void support_grant(struct support *self, struct support_peer *peer, uint6
         self->epoch_count++;
         peer->granted_epoch = support_epoch_make(self->config.boot, self->epoch_count);
     }
-    uint64_t until_ns = support_add(now_ns, self->config.duration_ns);
-    if (!live || until_ns > peer->granted_until_ns) { peer->granted_until_ns = until_ns; }
+    uint64_t until_ns = support_add(now_ns, duration_ns);
+    if (!live || until_ns > peer->granted_until_ns || MUTANT(SHORTER_GRANT_CUTS)) {
+        peer->granted_until_ns = until_ns;
+    }
     ASSERT(peer->granted_until_ns > now_ns);
 }
 
@@ -159,7 +218,6 @@ void support_on_request(struct support *self, struct node_id from,
     *out = (struct support_reply){
         .boot = request->boot,
         .sent_ns = request->sent_ns,
-        .duration_ns = self->config.duration_ns,
         .sent_wall_us = request->sent_wall_us,
         .received_wall_us = support_machine_wall(self, wall_us),
         .replied_wall_us = support_machine_wall(self, wall_us),
@@ -180,9 +238,11 @@ void support_on_request(struct support *self, struct node_id from,
     if (request->sequence > peer->request_sequence) {
         peer->request_sequence = request->sequence;
         peer->heard_ns = now_ns;
-        support_grant(self, peer, now_ns);
+        out->duration_ns = support_choose_duration(self, peer);
+        support_grant(self, peer, now_ns, out->duration_ns);
     } else {
         MARK("support.request_overtaken");
+        if (MUTANT(OVERTAKEN_GRANTS)) { out->duration_ns = support_choose_duration(self, peer); }
     }
     out->epoch = support_granted(self, from, now_ns);
 }
@@ -208,7 +268,7 @@ static void support_measure(struct support_peer *peer, const struct support_repl
     // believed.
     bool believable = held_us <= total_ns / 1000;
     peer->round_trip_ns = believable ? total_ns - held_us * 1000 : total_ns;
-    distance_measured(&peer->distance, peer->round_trip_ns);
+    distance_measured(&peer->distance, peer->round_trip_ns, now_ns);
 }
 
 void support_on_reply(struct support *self, struct node_id from, const struct support_reply *reply,
@@ -247,6 +307,7 @@ void support_on_reply(struct support *self, struct node_id from, const struct su
     peer->held_epoch = reply->epoch;
     peer->held_sent_ns = reply->sent_ns;
     peer->held_duration_ns = reply->duration_ns;
+    if (MUTANT(HOLDS_OWN_DURATION)) { peer->held_duration_ns = support_needed_ns(self, peer); }
     peer->held_live = true;
 }
 
@@ -266,7 +327,7 @@ uint64_t support_held_until(const struct support *self, struct node_id peer, uin
 }
 
 uint64_t support_quiet_until_ns(const struct support *self) {
-    return support_add(self->config.now_ns, self->config.duration_ns);
+    return support_add(self->config.now_ns, self->quiet_ns);
 }
 
 bool support_boot_quiet(const struct support *self, uint64_t now_ns) {

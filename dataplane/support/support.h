@@ -5,6 +5,7 @@
 //             it lapses its epoch never returns; an epoch carries the granter's boot number, so
 //             epochs are unique across restarts; a new boot of a peer voids its grants. The holder
 //             counts from the send time of its request, for 0.8 of the duration (time.md, Leases).
+//             No grant lasts longer than the next boot would be quiet.
 // Ownership:  the caller owns the struct; no memory beyond it.
 // Thread:     confined to the shard loop.
 // See:        dataplane/support/README.md; time.md "Leases";
@@ -33,7 +34,7 @@ struct support_exchange {
 struct support_config {
     struct node_id self;
     uint32_t boot;         // counts the boots of this node's data directory, from 1
-    uint64_t duration_ns;  // how long one grant lasts (1 s LAN, 3 s WAN)
+    uint64_t duration_ns;  // how long a grant lasts at least; one to a distant peer lasts longer
     uint64_t interval_ns;  // how often to ask (100 ms)
     uint64_t now_ns;       // monotonic time of the boot
 };
@@ -50,7 +51,7 @@ struct support_reply {
     uint32_t boot;          // of the asker, echoed
     uint64_t sent_ns;       // echoed
     uint64_t epoch;         // granted; 0 = refused
-    uint64_t duration_ns;   // for which it was granted, so that nodes may be configured differently
+    uint64_t duration_ns;   // for which it was granted; 0 = the request extended nothing
     uint64_t sent_wall_us;  // echoed
     uint64_t received_wall_us;
     uint64_t replied_wall_us;
@@ -78,7 +79,10 @@ struct support {
     uint32_t epoch_count;  // epochs given in this boot
     uint64_t sequence;     // last sequence given out
     uint64_t next_request_ns;
-    bool withhold;  // set by the owner: a sick node asks for no support and never campaigns
+    uint64_t record_ns;   // private: the next boot is quiet for this long at least
+    uint64_t longest_ns;  // private: the longest duration that a peer needed in this boot
+    uint64_t quiet_ns;    // private: the length of the latest quiet time
+    bool withhold;        // set by the owner: a sick node asks for no support and never campaigns
     // Set by the owner: a node that had better not lead obeys no transfer to it and campaigns only
     // for a shard that has had no leader for long. It goes on asking for support.
     bool reluctant;
@@ -105,6 +109,16 @@ const struct support_peer *support_find(const struct support *self, struct node_
 // What a round trip to the peer takes at most, nearly always (distance.h); 0 = unknown, and for
 // this node itself.
 uint64_t support_distance_ns(const struct support *self, struct node_id peer);
+
+// The record is the longest duration that may be in force, and the owner keeps it durably. Without
+// a record, grants last as long as the configuration says.
+//
+// Takes the record that the boot found, right after support_init.
+void support_record_found(struct support *self, uint64_t record_ns);
+// Returns a record to be made durable, or 0. The owner writes one at a time.
+uint64_t support_record_wanted(struct support *self, uint64_t now_ns);
+// Notes that the record is durable.
+void support_record_kept(struct support *self, uint64_t record_ns);
 
 // Next number of the node's sequence; it grows across boots, too.
 uint64_t support_next_sequence(struct support *self);

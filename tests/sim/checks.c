@@ -482,8 +482,36 @@ static void check_clock(struct sim_checks *self, struct sim_node *node) {
              ahead_us);
 }
 
+// A holder counts on a grant only while the granter stands by it or is quiet after a boot. And a
+// boot of this instant would be quiet for as long as any promise still binds.
+static void check_support(struct sim_checks *self, struct sim_node *node) {
+    const struct sim_plan *plan = &self->world->plan;
+    const struct support *own = node_core_support(node->core);
+    const uint64_t now_ns = sim_node_mono_ns(node);
+    uint64_t bound_until_ns = node->boot > 1 ? support_quiet_until_ns(own) : 0;
+    for (uint32_t i = 0; i < own->peer_count; i++) {
+        const struct support_peer *peer = &own->peers[i];
+        if (peer->granted_until_ns > bound_until_ns) { bound_until_ns = peer->granted_until_ns; }
+        struct sim_node *holder = sim_world_node(self->world, peer->node);
+        if (holder == NULL || !holder->up) { continue; }
+        const struct support *other = node_core_support(holder->core);
+        const struct support_peer *held = support_find(other, node->id);
+        const uint64_t epoch = held == NULL ? 0 : held->held_epoch;
+        if (support_held_until(other, node->id, epoch) <= sim_node_mono_ns(holder)) { continue; }
+        if (support_granted(own, holder->id, now_ns) != epoch && !support_boot_quiet(own, now_ns)) {
+            sim_fail(self->world, "node %u counts on support that node %u has ended", holder->id.v,
+                     node->id.v);
+        }
+    }
+    if (bound_until_ns > now_ns + plan->support_ns && bound_until_ns > now_ns + node->record_ns) {
+        sim_fail(self->world, "node %u is bound for longer than its next boot would be quiet",
+                 node->id.v);
+    }
+}
+
 void sim_checks_turn(struct sim_checks *self, struct sim_node *node) {
     check_disk(self, node);
+    if (self->world->plan.far_ns_max != 0) { check_support(self, node); }
     self->node = node;
     self->moved = false;
     replica_table_each(node_core_table(node->core), look, self);

@@ -26,6 +26,7 @@ APPLY = "tests/unit/txn/apply/"
 STORAGE = "tests/unit/storage/"
 SESSION = "tests/unit/txn/session/"
 TXN = "tests/unit/txn/"
+SUPPORT = "tests/unit/dataplane/support/"
 HLC = "tests/unit/dataplane/hlc/"
 
 MUTANTS = (
@@ -104,4 +105,10 @@ MUTANTS = (
            open="no client settles what is prepared"),
     Mutant("LOCKS_NOT_LOADED", 43, 300, (20,), APPLY + "apply_txn_test"),
     Mutant("WAITS_FOR_OLDER", 44, 1000, (20,), SESSION + "session_locks_test"),
+    Mutant("HOLDS_OWN_DURATION", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("SHORTER_GRANT_CUTS", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("OVERTAKEN_GRANTS", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("GRANT_BEFORE_RECORD", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("RECORD_IGNORED", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("RECORD_FALLS_EARLY", 15, 300, (), SUPPORT + "support_duration_test"),
 )

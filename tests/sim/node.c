@@ -19,8 +19,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define WALL_BASE_US UINT64_C(1795000000000000)  // November 2026
-#define PPM          1000000
+#define WALL_BASE_US  UINT64_C(1795000000000000)  // November 2026
+#define RECORD_NS_MAX UINT64_C(2000000000)
+#define PPM           1000000
 enum { FLUSH_SOON_NS = 1000000, TIMER_GRAIN_NS = 10000, LYING_GROUPS = 20 };
 
 // --- Clocks ---
@@ -140,6 +141,25 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
     sim_world_put(world, &self->flush, world->now_ns + next);
 }
 
+static void on_recorded(struct sim_world *world, struct sim_event *event) {
+    struct sim_node *self = event->node;
+    (void)world;
+    self->record_ns = self->recording_ns;
+    self->recording_ns = 0;
+    support_record_kept(node_core_support(self->core), self->record_ns);
+}
+
+// Writes the record of support, which may wait behind a flush. Draws nothing: a world in one rack
+// stays what it is without records.
+static void record_support(struct sim_node *self) {
+    if (self->recording_ns != 0) { return; }
+    self->recording_ns = node_core_support_wanted(self->core);
+    if (self->recording_ns == 0) { return; }
+    const uint64_t bits = hash64_u64(self->world->now_ns);
+    const uint64_t takes_ns = bits % RECORD_NS_MAX >> (bits >> 61);
+    sim_world_put(self->world, &self->record, self->world->now_ns + takes_ns);
+}
+
 // --- Turns ---
 
 void sim_node_touch(struct sim_node *self) {
@@ -207,6 +227,7 @@ static void on_timer(struct sim_world *world, struct sim_event *event) {
     struct sim_node *self = event->node;
     SIM_NOTE(world, self, SIM_TRACE_TIMER, "", 0, 0, 0);
     node_core_on_time(self->core);
+    record_support(self);
     sim_node_touch(self);
 }
 
@@ -274,6 +295,7 @@ void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t posi
     self->stop = (struct sim_event){.fire = on_stop, .node = self};
     self->restart = (struct sim_event){.fire = on_restart};
     self->keep = (struct sim_event){.fire = on_kept, .node = self};
+    self->record = (struct sim_event){.fire = on_recorded, .node = self};
 }
 
 static void cancel_events(struct sim_node *self) {
@@ -283,12 +305,15 @@ static void cancel_events(struct sim_node *self) {
     sim_world_cancel(self->world, &self->flush);
     sim_world_cancel(self->world, &self->stop);
     sim_world_cancel(self->world, &self->keep);
+    sim_world_cancel(self->world, &self->record);
 }
 
 static void lose_memory(struct sim_node *self) {
     uint64_t log_lost = sim_engine_crash(self->log_engine, &self->prng);
     uint64_t data_lost = sim_engine_crash(self->data_engine, &self->prng);
     self->paused_until_ns = 0;
+    if (self->recording_ns != 0 && self->boot % 2 == 0) { self->record_ns = self->recording_ns; }
+    self->recording_ns = 0;
     sim_checks_lost(&self->world->checks, self, sim_engine_sequence(self->log_engine));
     self->sync_hole = false;
     if (self->data_full) { sim_engine_set_full(self->data_engine, false); }
@@ -358,6 +383,7 @@ void sim_node_replace(struct sim_node *self) {
     self->incarnation = prng_next(&self->prng) | 1;
     self->boot = 0;
     self->versions = (struct node_versions){0, 0};
+    self->record_ns = 0;
     self->damaged = false;
     self->group_sequence = 0;
     self->flush_sequence = 0;
@@ -391,6 +417,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->log = self->log;
     config->support_duration_ns = plan->support_ns;
     config->support_interval_ns = plan->support_ns / 10;
+    config->support_record_ns = self->record_ns;
     config->frontier_interval_ns = plan->frontier_ns;
     config->trim_lag_max = plan->trim_lag;
     config->digest_interval_ns = plan->digest_ns;

@@ -71,6 +71,8 @@ struct sim_node {
     uint32_t cut;                            // it hears nobody who speaks less
     struct node_versions versions;           // durable; 0 = of a new node
     struct node_versions keeping;            // on their way to the disk
+    uint64_t record_ns;                      // of support, durable
+    uint64_t recording_ns;                   // on its way to the disk; 0 = none
     bool upgraded;                           // writes records as they are written today
     bool damaged;                            // lost something that others have to give back
     uint64_t heal_goal[SIM_SHARDS_MAX + 1];  // by position among the checks' shards
@@ -81,7 +83,8 @@ struct sim_node {
     struct sim_event flush;
     struct sim_event stop;  // by its own doing
     struct sim_event restart;
-    struct sim_event keep;  // ends the write of `keeping`
+    struct sim_event keep;    // ends the write of `keeping`
+    struct sim_event record;  // ends that of `recording_ns`
 
     uint64_t last_hlc;
     struct hlc_ts causal;  // largest HLC of anything that came before, here or by a message

@@ -331,9 +331,11 @@ static void draw_regions(struct sim_plan *self) {
     prng_init(&prng, self->seed ^ UINT64_C(0x726567697026));
     if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, 16)) { return; }
     const bool equal = prng_chance(&prng, 1, 2);
-    self->far_ns_max = prng_between(&prng, 35, 180) * MS;
+    self->far_ns_max = prng_between(&prng, 35, 250) * MS;
     self->far_ns_min = equal ? self->far_ns_max : 0;
-    self->support_ns = 700 * MS;
+    // Under a short setting, distance alone decides how long grants last.
+    const bool brief = prng_chance(&prng, 1, 2) && self->old_version == 0;
+    self->support_ns = brief ? 250 * MS : 700 * MS;
     self->deadline_ns_max += far_call_ns(self);
     self->warm_ns += far_call_ns(self);
 }

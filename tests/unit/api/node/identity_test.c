@@ -530,6 +530,26 @@ static void test_identity_not_a_file(void **state) {
     open_fails(f, STATUS_IO, "symbolic link");
 }
 
+static void test_identity_keeps_the_record_of_support(void **state) {
+    struct fixture *f = *state;
+    struct identity *identity = open_ok(f);
+    struct join_cluster cluster = make_cluster();
+    cluster.version = CLUSTER_VERSION_2;
+    assert_int_equal(identity_found(identity, &cluster, NULL), STATUS_OK);
+    identity_close(identity);
+    identity = open_ok(f);
+    assert_int_equal(identity_support_ns(identity), 0);
+    assert_int_equal(identity_keep_versions(identity, 3, 3, NULL), STATUS_OK);
+    static const uint64_t RECORDS[] = {1500000000, 700000000};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(identity_keep_support(identity, RECORDS[i], NULL), STATUS_OK);
+        identity_close(identity);
+        identity = open_ok(f);
+        assert_int_equal(identity_support_ns(identity), RECORDS[i]);
+    }
+    identity_close(identity);
+}
+
 int main(void) {
 #define IDENTITY_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -552,6 +572,7 @@ int main(void) {
         IDENTITY_TEST(test_identity_each_byte_flipped_is_refused),
         IDENTITY_TEST(test_identity_sound_envelope_bad_content),
         IDENTITY_TEST(test_identity_not_a_file),
+        IDENTITY_TEST(test_identity_keeps_the_record_of_support),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,3 +16,11 @@ lightcone_cc_test(
         "//dataplane/support",
     ],
 )
+
+lightcone_cc_test(
+    name = "support_duration_test",
+    srcs = ["support_duration_test.c"],
+    deps = [
+        "//dataplane/support",
+    ],
+)

@@ -14,7 +14,7 @@
 static struct distance settled(uint64_t round_trip_ns) {
     struct distance self = {0};
     for (int i = 0; i < 50; i++) {
-        distance_measured(&self, round_trip_ns);
+        distance_measured(&self, round_trip_ns, 0);
     }
     return self;
 }
@@ -24,7 +24,7 @@ static void test_distance_is_unknown_before_the_first_measurement(void **state) 
     struct distance self = {0};
     assert_int_equal(distance_ns(&self), 0);
     // Three round trips: one measurement says little of how much they vary.
-    distance_measured(&self, 100 * MS);
+    distance_measured(&self, 100 * MS, 0);
     assert_int_equal(distance_ns(&self), 300 * MS);
 }
 
@@ -42,14 +42,14 @@ static void test_distance_settles_at_a_steady_round_trip(void **state) {
 static void test_distance_follows_a_new_route(void **state) {
     (void)state;
     struct distance self = settled(2 * MS);
-    distance_measured(&self, 300 * MS);
+    distance_measured(&self, 300 * MS, 0);
     assert_true(distance_ns(&self) >= 300 * MS);
     for (int i = 0; i < 30; i++) {
         assert_true(distance_ns(&self) >= 300 * MS);
-        distance_measured(&self, 300 * MS);
+        distance_measured(&self, 300 * MS, 0);
     }
     for (int i = 0; i < 40; i++) {
-        distance_measured(&self, 2 * MS);
+        distance_measured(&self, 2 * MS, 0);
     }
     assert_in_range(distance_ns(&self), 2 * MS, 30 * MS);
 }
@@ -58,17 +58,17 @@ static void test_distance_follows_a_new_route(void **state) {
 static void test_distance_is_never_longer_than_the_way_around_the_earth(void **state) {
     (void)state;
     struct distance self = settled(2 * MS);
-    distance_measured(&self, 3600000 * MS);
+    distance_measured(&self, 3600000 * MS, 0);
     assert_int_equal(distance_ns(&self), DISTANCE_NS_MAX);
-    distance_measured(&self, UINT64_MAX);
+    distance_measured(&self, UINT64_MAX, 0);
     assert_int_equal(distance_ns(&self), DISTANCE_NS_MAX);
     for (int i = 0; i < 40; i++) {
-        distance_measured(&self, 2 * MS);
+        distance_measured(&self, 2 * MS, 0);
     }
     assert_true(distance_ns(&self) < 30 * MS);
     // An answer within one reading of the clock is an answer.
     self = (struct distance){0};
-    distance_measured(&self, 0);
+    distance_measured(&self, 0, 0);
     assert_true(distance_ns(&self) > 0);
 }
 
