@@ -34,7 +34,9 @@ lightcone_cc_library(
     hdrs = [
         "raft.h",
         "raft_internal.h",
+        "raft_membership.h",
         "raft_patience.h",
+        "raft_progress.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -13,10 +13,10 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/raft/raft.h"
 #include "dataplane/raft/raft_patience.h"
+#include "dataplane/raft/raft_progress.h"
 
 enum {
     RAFT_PEERS_MAX = RAFT_MEMBERS_MAX,
-    RAFT_WINDOW_SLOTS = 16,
     RAFT_CATCHUP_MAX = 64,
     RAFT_RING_MIN = 16,
     RAFT_BACKOFF_MAX = 5,        // an absent peer is asked every resend_ns * 32
@@ -27,60 +27,6 @@ enum {
 // Terms and indexes beyond this come from no correct peer; it keeps all arithmetic away from
 // overflow.
 #define RAFT_NUMBER_MAX (UINT64_MAX >> 1)
-
-enum raft_progress_state {
-    RAFT_PROBE,      // where the logs meet is not known: one message at a time
-    RAFT_REPLICATE,  // it is known: messages follow each other without waiting
-    // Entries are of no use, trimmed here or its log damaged: messages without any are sent.
-    RAFT_SNAPSHOT,
-};
-
-enum raft_vote { RAFT_VOTE_NONE, RAFT_VOTE_YES, RAFT_VOTE_NO };
-
-// The messages in flight to one peer, oldest first. A slot stands for a run of messages, so that a
-// window of hundreds of messages costs a fixed 256 bytes a peer.
-struct raft_window {
-    struct {
-        uint64_t last_index;
-        uint32_t messages;
-    } slots[RAFT_WINDOW_SLOTS];
-    uint32_t head;
-    uint32_t used;
-    uint32_t messages;  // sum over the slots
-};
-
-struct raft_progress {
-    struct node_id node;
-    uint64_t incarnation;
-    bool voter;       // of the newer configuration
-    bool outgoing;    // of the older one
-    bool departed;    // no member any more: gets entries until that is committed
-    bool probe_sent;  // RAFT_PROBE: a probe is on its way
-    enum raft_progress_state state;
-    enum raft_vote vote;  // candidates
-    uint32_t backoff;     // times it was asked since the last answer
-    uint64_t ask_round;   // RAFT_PROBE after silence: answers to earlier rounds do not end it
-    uint64_t match;       // highest index known to be durable and equal there
-    // What the peer itself knows to be equal, by its latest acceptance. After a restart it knows
-    // less than `match`, and applies no further until it is told.
-    uint64_t verified;
-    uint64_t verified_sequence;  // of that answer; ordered over the peer's boots
-    uint64_t next;               // next index to send
-    uint64_t sent_ns;            // latest append; 0 = none in this term
-    uint64_t heard_ns;           // latest answer of this term; 0 = none
-    uint64_t heard_epoch;        // support that its node granted this one's at that moment
-    uint64_t fort_epoch;         // support epoch under which it fortifies this leader; 0 = none
-    uint64_t read_round;         // latest round it confirmed
-    struct raft_window window;
-    // Snapshots. What it says of itself counts in the order of its own messages.
-    bool wants;  // it asks for one that reaches wanted_index
-    uint64_t wanted_index;
-    uint64_t wants_sequence;    // of the latest answer
-    uint64_t damaged_sequence;  // up to this one its answers mean nothing
-    bool sending;               // the driver has one under way
-    uint64_t sending_floor;     // and its index is this or later
-    uint64_t send_again_ns;     // after a failure not before
-};
 
 struct raft_slot {
     struct log_entry entry;
