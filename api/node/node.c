@@ -24,6 +24,7 @@ enum {
     NODE_DEFAULT_CACHE = 256 << 20,
     NODE_DEFAULT_WRITE_BUFFER = 64 << 20,
     NODE_LOG_WRITE_BUFFER = 64 << 20,
+    NODE_CROWDED_SIZE = 1 << 20,  // of the queue to a peer: entries and chunks wait
     NODE_TRACE_EVENTS = 1 << 16,  // 2.6 MB
 };
 
@@ -57,6 +58,12 @@ static uint64_t env_bits(void *ctx) {
 static void env_send_peer(void *ctx, struct node_id peer, enum peer_message_type type,
                           struct slice body) {
     transport_send(((struct node *)ctx)->transport, peer, type, body);
+}
+
+static bool env_crowded_peer(void *ctx, struct node_id peer) {
+    struct transport_peer_stats stats;
+    return transport_peer_stats(((struct node *)ctx)->transport, peer, &stats) == STATUS_OK &&
+           stats.queue_bytes >= NODE_CROWDED_SIZE;
 }
 
 // --- log writer
@@ -393,7 +400,8 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->options = *options;
     copy_text(self->data_dir, sizeof(self->data_dir), options->data_dir);
     self->started_ns = loop_monotonic_ns();
-    self->env = (struct env){self, env_monotonic, env_wall, env_bits, env_send_peer, NULL};
+    self->env = (struct env){self,          env_monotonic, env_wall,        env_bits,
+                             env_send_peer, NULL,          env_crowded_peer};
     self->machine = self->env;
     self->machine.wall_us = machine_wall;
     self->mark.fd = -1;

@@ -43,6 +43,10 @@ static void core_send(void *ctx, struct node_id peer, enum peer_message_type typ
     env_send(((struct node_core *)ctx)->outer, peer, type, body);
 }
 
+static bool core_crowded(void *ctx, struct node_id peer) {
+    return env_crowded(((struct node_core *)ctx)->outer, peer);
+}
+
 static void note_step(struct node_core *self, uint64_t now_ns) {
     MARK("node.clock.stepped");
     self->clock.stepped = true;
@@ -94,8 +98,8 @@ static uint64_t core_wall(void *ctx) {
 
 void node_core__clock_init(struct node_core *self) {
     self->outer = self->config.env;
-    self->env =
-        (struct env){self, core_now, core_wall, core_random, core_send, &self->cluster_version};
+    self->env = (struct env){
+        self, core_now, core_wall, core_random, core_send, &self->cluster_version, core_crowded};
     self->config.env = &self->env;
     self->clock = (struct node_clock){.read_ns = outer_now(self)};
     self->clock_mark = self->config.clock_floor;

@@ -253,6 +253,7 @@ void node__on_peer(void *ctx, struct node_id peer, bool is_up) {
     encode(self, true, &body);
     transport_send(self->transport, peer, PEER_ADDRESSES, buf_slice(&body));
     buf_deinit(&body);
+    replica_table_on_connected(node_core_table(self->core), peer);
 }
 
 void node__on_address(void *ctx) {

@@ -41,6 +41,8 @@ struct env {
     void (*send)(void *ctx, struct node_id peer, enum peer_message_type type, struct slice body);
     // The cluster's version as this node knows it; it only grows. NULL: the latest.
     const uint32_t *cluster_version;
+    // Tells whether the queue to a peer holds enough to keep its link busy. NULL: it never does.
+    bool (*crowded)(void *ctx, struct node_id peer);
 };
 
 static inline uint64_t env_now(const struct env *env) {
@@ -55,6 +57,9 @@ static inline uint64_t env_random(const struct env *env) {
 static inline void env_send(const struct env *env, struct node_id peer, enum peer_message_type type,
                             struct slice body) {
     env->send(env->ctx, peer, type, body);
+}
+static inline bool env_crowded(const struct env *env, struct node_id peer) {
+    return env->crowded != NULL && env->crowded(env->ctx, peer);
 }
 // True when all nodes of the cluster understand what this version brought.
 static inline bool env_has_version(const struct env *env, enum cluster_version version) {

@@ -134,7 +134,7 @@ static uint64_t raft_soft_pin(const struct raft_core *core) {
     if (core->role != RAFT_LEADER) { return pin; }
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
-        if (peer->state == RAFT_REPLICATE && !peer->departed) {
+        if (peer->state == RAFT_REPLICATE && !peer->departed && !peer->awaits_link) {
             pin = raft__min(pin, peer->next - 1);
         }
     }
@@ -224,6 +224,8 @@ static enum status raft_dispatch(struct raft_core *core, const struct raft_event
         return raft__on_snapshot_installed(core, event);
     case RAFT_EVENT_HOLLOWED:
         return raft__on_hollowed(core);
+    case RAFT_EVENT_LINK_FREE:
+        return raft__on_link_free(core, event->u.target);
     case RAFT_EVENT_TYPE_COUNT:
         break;
     }

@@ -137,6 +137,7 @@ enum raft_event_type {
     // answer to RAFT_SNAPSHOT_OFFER, which says so itself). Not by closing and opening: a core
     // that is made anew within one boot has forgotten its promises.
     RAFT_EVENT_HOLLOWED,
+    RAFT_EVENT_LINK_FREE,  // the turn that RAFT_ACTION_AWAIT_LINK asked for has come, for target
     RAFT_EVENT_TYPE_COUNT
 };
 
@@ -194,6 +195,8 @@ enum raft_action_type {
     // index is at least min_index, and tell how it ended by RAFT_EVENT_SNAPSHOT_SENT. One under way
     // to another incarnation of that node is void; all are when this replica leads no more.
     RAFT_ACTION_SNAPSHOT,
+    // Leader: entries wait for the crowded link to this peer; answer with RAFT_EVENT_LINK_FREE.
+    RAFT_ACTION_AWAIT_LINK,
     RAFT_ACTION_TYPE_COUNT
 };
 
@@ -219,6 +222,7 @@ struct raft_action {
             uint64_t first_index;
         } send;
         uint64_t commit_index;
+        struct node_id awaited;
         struct {
             uint64_t token;
             bool confirmed;
@@ -265,7 +269,7 @@ void raft_destroy(struct raft_core *core);
 // ready; PROPOSE of a membership too early; SNAPSHOT_INSTALLED of one that does not reach far
 // enough; STATUS_NOT_FOUND a message to another replica or a reply of one that is no member;
 // STATUS_CORRUPT a message that no correct peer sends. TICK, PERSISTED, APPLIED, LEADER_LOST,
-// FRONTIER, STEP_DOWN, SNAPSHOT_SENT and HOLLOWED always succeed.
+// FRONTIER, STEP_DOWN, SNAPSHOT_SENT, HOLLOWED and LINK_FREE always succeed.
 //
 // RAFT_SNAPSHOT_OFFER answers by its status: STATUS_OK, the snapshot is wanted, the replica is
 // hollow from now on and waits for SNAPSHOT_INSTALLED; STATUS_ALREADY_EXISTS, everything up to its

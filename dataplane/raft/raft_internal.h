@@ -302,6 +302,7 @@ void raft__window_free(struct raft_window *self, uint64_t match);
 void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool with_entries);
 // What the peer's state and window allow, at most messages_max.
 void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_t messages_max);
+enum status raft__on_link_free(struct raft_core *core, struct node_id node);
 // Moves commit to the quorum's match when that entry is of this term (5.4.2).
 void raft__advance_commit(struct raft_core *core);
 void raft__announce(struct raft_core *core);

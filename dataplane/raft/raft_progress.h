@@ -34,10 +34,11 @@ struct raft_window {
 struct raft_progress {
     struct node_id node;
     uint64_t incarnation;
-    bool voter;       // of the newer configuration
-    bool outgoing;    // of the older one
-    bool departed;    // no member any more: gets entries until that is committed
-    bool probe_sent;  // RAFT_PROBE: a probe is on its way
+    bool voter;        // of the newer configuration
+    bool outgoing;     // of the older one
+    bool departed;     // no member any more: gets entries until that is committed
+    bool probe_sent;   // RAFT_PROBE: a probe is on its way
+    bool awaits_link;  // entries for it stand in line at the driver
     enum raft_progress_state state;
     enum raft_vote vote;  // candidates
     uint32_t backoff;     // times it was asked since the last answer

@@ -58,16 +58,27 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
     }
 }
 
+static void raft_await_link(struct raft_core *core, struct raft_progress *peer) {
+    if (peer->awaits_link) { return; }
+    peer->awaits_link = true;
+    raft__emit(core, RAFT_ACTION_AWAIT_LINK)->u.awaited = peer->node;
+}
+
 void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_t messages_max) {
     ASSERT(messages_max > 0);
+    const bool crowded = support_is_crowded(core->config.support, peer->node);
     if (peer->state == RAFT_PROBE) {
-        if (!peer->probe_sent) { raft__send_append(core, peer, true); }
+        if (!peer->probe_sent) { raft__send_append(core, peer, !crowded); }
         return;
     }
     if (peer->state == RAFT_SNAPSHOT) { return; }
     for (uint32_t i = 0; i < messages_max && peer->next <= core->log.last; i++) {
         if (peer->window.messages >= core->config.inflight_messages_max) {
             MARK("raft.replicate.window_full");
+            return;
+        }
+        if (crowded) {
+            raft_await_link(core, peer);
             return;
         }
         uint64_t next = peer->next;
@@ -80,6 +91,17 @@ void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_
         raft__send_append(core, peer, true);
         if (peer->next == next) { return; }
     }
+}
+
+// Sends one message and goes to the end of the line, so that shards share a link evenly.
+enum status raft__on_link_free(struct raft_core *core, struct node_id node) {
+    struct raft_progress *peer = raft__progress(core, node);
+    if (core->role != RAFT_LEADER || peer == NULL || !peer->awaits_link) { return STATUS_OK; }
+    peer->awaits_link = false;
+    const uint64_t next = peer->next;
+    raft__replicate(core, peer, 1);
+    if (peer->next > next && peer->next <= core->log.last) { raft_await_link(core, peer); }
+    return STATUS_OK;
 }
 
 void raft__advance_commit(struct raft_core *core) {

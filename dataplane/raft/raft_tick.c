@@ -65,7 +65,10 @@ static bool raft_is_waiting(const struct raft_core *core, const struct raft_prog
 // away, and the driver sleeps until the instant that was told last.
 static uint64_t raft_due_ns(const struct raft_core *core, const struct raft_progress *peer,
                             bool worried) {
-    if (peer->sent_ns == 0) { return 0; }
+    const struct support_peer *pair = support_find(core->config.support, peer->node);
+    if (peer->sent_ns == 0 || (pair != NULL && peer->sent_ns < pair->link.connected_ns)) {
+        return 0;
+    }
     bool present = support_granted(core->config.support, peer->node, core->now_ns) != 0;
     uint32_t shift = worried || present ? 0 : peer->backoff;
     uint64_t patience_ns = support_distance_ns(core->config.support, peer->node);

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "replica_frontier.c",
         "replica_internal.h",
         "replica_leads.c",
+        "replica_link.c",
         "replica_members.c",
         "replica_open.c",
         "replica_pace.c",

@@ -190,6 +190,9 @@ static void act(struct replica *self, const struct raft_action *action) {
         replica__snapshot_wanted(self, action->u.snapshot.node, action->u.snapshot.incarnation,
                                  action->u.snapshot.min_index);
         break;
+    case RAFT_ACTION_AWAIT_LINK:
+        replica__link_await(self, action->u.awaited);
+        break;
     case RAFT_ACTION_TYPE_COUNT:
         ASSERT(false);
         break;

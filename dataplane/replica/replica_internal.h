@@ -129,8 +129,17 @@ struct replica_outcome {
     size_t payload_offset;
 };
 
+// A shard whose entries wait for the link to a peer.
+struct replica_waiter {
+    struct replica_waiter *next;
+    struct shard_id shard;
+};
+
 struct replica_peer {
     struct node_id node;
+    struct support_link *link;
+    struct replica_waiter *line_head;
+    struct replica_waiter *line_tail;
 };
 
 // A leadership that ended and that the peers were not told of.
@@ -321,6 +330,15 @@ void replica__peers_on_time(struct replica_table *table, uint64_t now_ns);
 void replica__leader_lost(struct replica_table *table, struct node_id node);
 void replica__send_message(struct replica *self, const struct raft_message *message,
                            uint64_t first_index);
+
+// replica_link.c: shards take turns at a crowded link.
+// Notes that entries or a chunk were added to the queue of a peer.
+void replica__link_used(struct replica_table *table, struct node_id node);
+void replica__link_await(struct replica *self, struct node_id node);
+// Tells whether a crowded link has room again: then replica__links_serve is due.
+bool replica__links_due(const struct replica_table *table);
+void replica__links_serve(struct replica_table *table);
+void replica__links_free(struct replica_table *table);
 
 // replica_share.c: the side channel of the shards in use.
 bool replica__has_member(const struct replica *self, struct node_id node);

@@ -27,7 +27,8 @@ void replica__add_peer(struct replica_table *table, struct node_id node) {
     }
     if (!support_add_peer(table->config.support, node)) { return; }
     ASSERT(table->peer_count < REPLICA_PEERS_MAX);
-    table->peers[table->peer_count++] = (struct replica_peer){.node = node};
+    table->peers[table->peer_count++] =
+        (struct replica_peer){.node = node, .link = support_link(table->config.support, node)};
 }
 
 void replica_table_add_peer(struct replica_table *self, struct node_id node) {
@@ -53,6 +54,7 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
     codec_put_varint(&w, self->descriptor.id.v);
     raft_message_encode(&w, &out);
     send_scratch(table, out.to, PEER_RAFT, &w);
+    if (got > 0) { replica__link_used(table, out.to); }
     replica__collect_release(self, got);
 }
 
@@ -107,6 +109,14 @@ static void tick_leaders(struct replica_table *table) {
         enum status st = replica__step(table->replicas[i], &event);
         ASSERT(st == STATUS_OK);
     }
+}
+
+void replica_table_on_connected(struct replica_table *self, struct node_id node) {
+    struct support_link *link = support_link(self->config.support, node);
+    if (link == NULL) { return; }
+    link->connected_ns = env_now(self->config.env);
+    tick_leaders(self);
+    replica__snapshots_ask_soon(self, node);
 }
 
 static enum status on_support_request(struct replica_table *table, struct node_id from,

@@ -16,8 +16,9 @@ enum {
     REPLICA_SNAPSHOTS_MAX = 2,          // each way, a node
     REPLICA_CHUNK_SIZE = 128 << 10,     // small beside what Raft sends on the same connection
     REPLICA_CHUNK_SIZE_MAX = 18 << 20,  // one record may be larger than a chunk should be
-    REPLICA_CHUNKS_MAX = 8,             // on their way to one receiver
-    REPLICA_WINDOW_SIZE = 1 << 20,      // and their bytes, but always one chunk
+    REPLICA_CHUNKS_MAX = 128,           // on their way to one receiver
+    REPLICA_WINDOW_SIZE = 16 << 20,     // and their bytes, but always one chunk
+    REPLICA_CHUNKS_FORMER_MAX = 8,      // what receivers keep below version 3 of the cluster
 };
 
 // What a snapshot is of; the first message of it.
@@ -41,6 +42,7 @@ enum replica_snapshot_kind {
     REPLICA_SNAPSHOT_POLL,   // asks how far the receiver is; never begins anything
     REPLICA_SNAPSHOT_ABORT,  // the sender gave it up; saves the receiver the wait
     REPLICA_SNAPSHOT_BRIEF,  // a chunk in brief; only to a receiver that wished for them
+    REPLICA_SNAPSHOT_ASK,    // a poll that LACKS answers as well; from version 3 on
     REPLICA_SNAPSHOT_KIND_COUNT
 };
 
@@ -51,7 +53,7 @@ struct replica_snapshot_message {
     uint64_t to_incarnation;
     uint64_t id;  // drawn by the sender
     struct replica_snapshot_header header;
-    uint64_t number;  // of a chunk, from 1
+    uint64_t number;  // of a chunk or a question, from 1
     bool last;
     struct slice payload;
 };
@@ -62,6 +64,7 @@ enum replica_snapshot_answer {
     REPLICA_SNAPSHOT_FLUSHING,  // all chunks are here and become durable
     REPLICA_SNAPSHOT_DONE,      // this replica holds everything up to index, durable
     REPLICA_SNAPSHOT_REFUSED,   // not wanted, unknown, or unusable: end it
+    REPLICA_SNAPSHOT_LACKS,     // `next` was the first chunk missing when question `index` came
     REPLICA_SNAPSHOT_ANSWER_COUNT
 };
 
@@ -115,8 +118,11 @@ struct replica_outgoing {
     uint64_t moved_ns;  // when it last took a chunk
     uint64_t resend_at_ns;
     uint64_t resend_ns;
-    bool paced;   // the bound on bytes a second holds the next chunk back
-    bool polled;  // the receiver was silent, and is asked how far it is
+    uint64_t question;    // number of the latest one
+    uint64_t asked;       // `sent` when that was first asked; 0 = no answer is awaited
+    uint64_t read_at_ns;  // no chunk is read before
+    uint64_t due_ns;      // when the chunk that time holds back may go; 0 = none is
+    bool polled;          // the receiver was silent, and is asked how far it is
 };
 
 enum replica_incoming_state {
@@ -142,12 +148,20 @@ struct replica_incoming {
     bool early_brief[REPLICA_CHUNKS_MAX];     // it is one in brief
     bool brief;                               // what this replica holds may be some of it
     uint64_t whole;                           // number of a chunk that differs from that
-    uint64_t busy_until_ns;                   // what was taken in is paid for then
     uint64_t take_at_ns;                      // the next chunk is not taken in before
     uint64_t bytes;
     uint64_t heard_ns;
     uint64_t sequence;  // of the persist that INSTALLED waits for
 };
+
+// Returns when the loop may work on the next chunk, after one that was due at due_ns and took from
+// begun_ns to now_ns. Other work gets as much time as chunks, in bursts of some milliseconds.
+static inline uint64_t replica__chunk_due(uint64_t due_ns, uint64_t begun_ns, uint64_t now_ns) {
+    enum { BURST_NS = 8000000, COST_NS_MIN = 500000 };
+    const uint64_t cost_ns = 2 * (now_ns - begun_ns);
+    if (due_ns + BURST_NS < begun_ns) { due_ns = begun_ns - BURST_NS; }
+    return due_ns + (cost_ns > COST_NS_MIN ? cost_ns : COST_NS_MIN);
+}
 
 // replica_snapshot_wire.c
 // Both append a checksum over all of the message.
@@ -165,6 +179,8 @@ NODISCARD enum status replica__base_decode(struct slice base, struct replica_sna
 // replica_snapshot_send.c
 void replica__snapshot_wanted(struct replica *self, struct node_id node, uint64_t incarnation,
                               uint64_t min_index);
+// Ends the wait for answers of a node: its connection broke.
+void replica__snapshots_ask_soon(struct replica_table *table, struct node_id node);
 // Leadership is gone, or the replica goes.
 void replica__snapshots_abort(struct replica *self);
 // After end() of a turn: begins what can begin and sends what the windows allow.

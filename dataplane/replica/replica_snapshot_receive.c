@@ -25,7 +25,7 @@
 // the state machine alone; this file remembers nothing across a restart.
 //
 // Taking in a chunk writes to the store on the loop that serves all shards. So a transfer takes
-// milliseconds of a turn (BURST_NS), and the loop gets as much time for everything else; and none
+// milliseconds of a turn, and the loop gets as much time for everything else; and none
 // is taken in while the store would make the writer wait (state_machine.ingest_ready): what this
 // node applies for its other shards would wait behind it. What came meanwhile stays in memory, at
 // most a window of chunks; only what was taken in is acknowledged. One chunk a turn was too little:
@@ -39,8 +39,6 @@
 
 // A sender gives up after ten seconds; what is silent for longer than that is not coming back.
 #define SILENCE_NS UINT64_C(20000000000)
-#define BURST_NS   UINT64_C(8000000)   // of time to be paid for, chunks and pauses
-#define CHUNK_NS   UINT64_C(500000)    // what a chunk costs at least, with its pause
 #define CROWDED_NS UINT64_C(10000000)  // until the store is asked again whether it has room
 
 const struct replica_incoming *replica__incoming_of(const struct replica *self) {
@@ -101,13 +99,29 @@ static void answer(struct replica *self, const struct whom *to, enum replica_sna
     post(table, to->node, &reply);
 }
 
-static void answer_state(const struct replica_incoming *in) {
-    const struct replica *self = in->replica;
-    struct replica_snapshot_reply reply = {.shard = self->descriptor.id,
-                                           .from_incarnation = self->incarnation,
+static struct replica_snapshot_reply reply_of(const struct replica_incoming *in,
+                                              enum replica_snapshot_answer what) {
+    return (struct replica_snapshot_reply){.shard = in->replica->descriptor.id,
+                                           .from_incarnation = in->replica->incarnation,
                                            .to_incarnation = in->from_incarnation,
                                            .id = in->id,
-                                           .answer = REPLICA_SNAPSHOT_FLUSHING};
+                                           .answer = what};
+}
+
+static void answer_question(const struct replica_incoming *in, uint64_t question) {
+    struct replica_snapshot_reply reply = reply_of(in, REPLICA_SNAPSHOT_LACKS);
+    reply.index = question;
+    reply.next = in->next;
+    while (reply.next - in->next < REPLICA_CHUNKS_MAX &&
+           in->early[reply.next % REPLICA_CHUNKS_MAX] != NULL) {
+        reply.next++;
+    }
+    post(in->replica->table, in->from, &reply);
+}
+
+static void answer_state(const struct replica_incoming *in) {
+    const struct replica *self = in->replica;
+    struct replica_snapshot_reply reply = reply_of(in, REPLICA_SNAPSHOT_FLUSHING);
     if (in->state == REPLICA_INCOMING_INGESTING) {
         reply.answer = REPLICA_SNAPSHOT_TAKE;
         reply.next = in->next;
@@ -274,10 +288,7 @@ static bool take_next(struct replica_incoming *in) {
     const bool taken = take_chunk(in, bytes_slice(chunk), brief);
     bytes_unref(chunk);
     if (!taken) { return false; }
-    const uint64_t cost = 2 * (replica__now(self) - now);
-    if (in->busy_until_ns < now) { in->busy_until_ns = now; }
-    in->busy_until_ns += cost > CHUNK_NS ? cost : CHUNK_NS;
-    in->take_at_ns = in->busy_until_ns > BURST_NS ? in->busy_until_ns - BURST_NS : 0;
+    in->take_at_ns = replica__chunk_due(in->take_at_ns, now, replica__now(self));
     return true;
 }
 
@@ -329,11 +340,13 @@ static void on_progress(struct replica *self, struct node_id from,
         return;
     }
     in->heard_ns = replica__now(self);
-    const bool asks = message->kind == REPLICA_SNAPSHOT_POLL;
-    if (!asks && in->state == REPLICA_INCOMING_INGESTING) {
-        on_chunk(in, message);
-    } else {
+    if (in->state != REPLICA_INCOMING_INGESTING || message->kind == REPLICA_SNAPSHOT_POLL) {
         answer_state(in);
+    } else if (message->kind == REPLICA_SNAPSHOT_ASK) {
+        answer_state(in);
+        answer_question(in, message->number);
+    } else {
+        on_chunk(in, message);
     }
 }
 
@@ -357,6 +370,7 @@ enum status replica__on_snapshot(struct replica_table *table, struct node_id fro
     case REPLICA_SNAPSHOT_CHUNK:
     case REPLICA_SNAPSHOT_BRIEF:
     case REPLICA_SNAPSHOT_POLL:
+    case REPLICA_SNAPSHOT_ASK:
         on_progress(self, from, &message);
         break;
     case REPLICA_SNAPSHOT_ABORT:

@@ -19,7 +19,8 @@
 //
 // The view is opened at the end of a turn, when everything applied is visible, so index and
 // contents belong together. Chunks that are not acknowledged stay in memory, at most a window of
-// them; on silence all of them are sent again from the first.
+// them; on silence the receiver is asked which one it lacks. Below version 3 of the cluster it
+// cannot tell, and a small window is sent again from its first chunk.
 //
 // A receiver that is busy with the transfer, or stood still for a moment, lets its support lapse.
 // That ends nothing: a transfer goes on where it stopped, since one that begins again for each
@@ -30,6 +31,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
@@ -40,9 +42,10 @@
 #define RESEND_NS_MAX UINT64_C(1600000000)
 #define RETRY_NS      UINT64_C(250000000)  // after a failure, or when the receiver had no place
 #define FILL_NS       UINT64_C(10000000)   // between two batches of empty entries
+#define CHUNK_WAY_NS  UINT64_C(4000000)    // what a chunk takes of a link of 32 MB/s
 #define PACE_BURST_NS UINT64_C(50000000)
 enum {
-    WHOLE_RUN_MAX = 64,
+    WHOLE_RUN_MAX = 4 * REPLICA_CHUNKS_MAX,
     FILL_COUNT = 64,
     FILL_MAX = 1 << 20,  // a peer cannot have acknowledged more that this leader does not have
 };
@@ -165,7 +168,7 @@ static void send_chunk(struct replica_outgoing *out, uint64_t number) {
     post(out, &message);
 }
 
-// The window goes out again after this silence: an answer takes a round trip at least.
+// The receiver is asked after this silence: an answer takes a round trip at least.
 static void await_answer(struct replica_outgoing *out) {
     const struct replica_table_config *config = &out->replica->table->config;
     out->resend_ns = config->resend_ns + support_distance_ns(config->support, out->node);
@@ -178,8 +181,8 @@ static void came_on(struct replica_outgoing *out) {
     await_answer(out);
 }
 
-// An answer of any kind. After a silence nobody knows what of the window arrived: it goes out again
-// soon, unless the receiver comes on by itself.
+// An answer of any kind. After a silence nobody knows what of the window arrived: the receiver is
+// asked soon, unless it comes on by itself.
 static void heard(struct replica_outgoing *out) {
     out->heard_ns = env_now(out->replica->table->config.env);
     if (!out->polled) { return; }
@@ -431,24 +434,65 @@ static bool make_chunk(struct replica_outgoing *out) {
     return true;
 }
 
+static bool can_ask(const struct replica_outgoing *out) {
+    return env_has_version(out->replica->table->config.env, CLUSTER_VERSION_3);
+}
+
+// One chunk may always be under way: entries that crowd the link must not starve the transfer.
+static bool has_window(const struct replica_outgoing *out) {
+    const uint64_t count = out->sent - out->acked;
+    if (count >= (can_ask(out) ? REPLICA_CHUNKS_MAX : REPLICA_CHUNKS_FORMER_MAX)) { return false; }
+    return count == 0 || !support_is_crowded(out->replica->table->config.support, out->node);
+}
+
+// Reads the next chunk unless the window is full or the loop is owed time for other work.
+static bool read_ahead(struct replica_outgoing *out) {
+    if (out->last != 0 || out->flying >= REPLICA_WINDOW_SIZE) { return false; }
+    const uint64_t now = replica__now(out->replica);
+    if (now < out->read_at_ns) {
+        out->due_ns = out->read_at_ns;
+        return false;
+    }
+    if (!make_chunk(out)) { return false; }
+    out->read_at_ns = replica__chunk_due(out->read_at_ns, now, replica__now(out->replica));
+    return true;
+}
+
 static void stream(struct replica_outgoing *out) {
-    out->paced = false;
-    while (out->state == REPLICA_OUTGOING_STREAMING &&
-           out->sent - out->acked < REPLICA_CHUNKS_MAX) {
-        if (out->sent == out->made) {
-            bool full = out->made > out->acked && out->flying >= REPLICA_WINDOW_SIZE;
-            if (out->last != 0 || full || !make_chunk(out)) { return; }
+    struct replica_table *table = out->replica->table;
+    while (out->state == REPLICA_OUTGOING_STREAMING && has_window(out)) {
+        if (out->sent == out->made && !read_ahead(out)) { return; }
+        if (!may_send(table, form_of(out, out->sent + 1)->size)) {
+            out->due_ns = table->pace_ns - PACE_BURST_NS;
+            return;
         }
-        out->paced = !may_send(out->replica->table, form_of(out, out->sent + 1)->size);
-        if (out->paced) { return; }
         out->sent++;
         send_chunk(out, out->sent);
+        replica__link_used(table, out->node);
     }
+}
+
+// Has what follows that chunk sent again. A question under way tells nothing of these copies.
+static void rewind_to(struct replica_outgoing *out, uint64_t number) {
+    if (number < out->sent) { out->sent = number > out->acked ? number : out->acked; }
+    out->asked = 0;
+}
+
+// Repeats one question until it is answered: on a slow link the answer takes several silences.
+static void ask(struct replica_outgoing *out) {
+    if (out->asked == 0) {
+        out->question++;
+        out->asked = out->sent;
+    }
+    struct replica_snapshot_message message = message_of(out, REPLICA_SNAPSHOT_ASK);
+    message.number = out->question;
+    post(out, &message);
 }
 
 static void pump(struct replica_outgoing *out) {
     struct replica *self = out->replica;
     ASSERT(raft_is_leader(self->raft) && raft_term(self->raft) == out->header.term);
+    out->due_ns = 0;
     if (!is_member(self, out->node, out->incarnation)) {
         give_up(out, "no member");
     } else if (is_present(self->table, out->node)) {
@@ -474,9 +518,10 @@ static void on_silence(struct replica_outgoing *out, uint64_t now_ns) {
     out->resend_ns = 2 * out->resend_ns < RESEND_NS_MAX ? 2 * out->resend_ns : RESEND_NS_MAX;
     out->resend_at_ns = now_ns + out->resend_ns;
     const bool present = is_present(out->replica->table, out->node);
-    if (out->state == REPLICA_OUTGOING_STREAMING && present) {
-        out->sent = out->acked;
-        stream(out);
+    if (out->state == REPLICA_OUTGOING_STREAMING && can_ask(out)) {
+        ask(out);
+    } else if (out->state == REPLICA_OUTGOING_STREAMING && present) {
+        rewind_to(out, out->acked);
     } else if (out->state == REPLICA_OUTGOING_OFFERED) {
         send_header(out);
     } else {
@@ -484,6 +529,13 @@ static void on_silence(struct replica_outgoing *out, uint64_t now_ns) {
         out->polled = true;
         struct replica_snapshot_message poll = message_of(out, REPLICA_SNAPSHOT_POLL);
         post(out, &poll);
+    }
+}
+
+void replica__snapshots_ask_soon(struct replica_table *table, struct node_id node) {
+    for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
+        struct replica_outgoing *out = &table->outgoing[i];
+        if (node_id_equal(out->node, node)) { out->resend_at_ns = env_now(table->config.env); }
     }
 }
 
@@ -503,9 +555,7 @@ uint64_t replica__snapshots_send_deadline(const struct replica_table *table) {
         place = place || out->state == REPLICA_OUTGOING_FREE;
         if (out->state == REPLICA_OUTGOING_FREE) { continue; }
         if (out->resend_at_ns < at) { at = out->resend_at_ns; }
-        if (!out->paced) { continue; }
-        ASSERT(table->pace_ns > PACE_BURST_NS);
-        if (table->pace_ns - PACE_BURST_NS < at) { at = table->pace_ns - PACE_BURST_NS; }
+        if (out->due_ns != 0 && out->due_ns < at) { at = out->due_ns; }
     }
     for (uint32_t i = 0; place && i < table->want_count; i++) {
         if (table->wants[i].due_ns < at) { at = table->wants[i].due_ns; }
@@ -528,19 +578,34 @@ static struct replica_outgoing *outgoing_by(struct replica_table *table, struct 
     return NULL;
 }
 
-// A brief that proves wrong costs a round trip: each one that does in a row is followed by twice as
-// many whole chunks as the one before.
+// Returns about how many chunks a link carries in one round trip.
+static uint32_t chunks_a_round_trip(const struct replica_outgoing *out) {
+    const struct support_peer *peer = support_find(out->replica->table->config.support, out->node);
+    return 1 + (peer == NULL ? 0 : (uint32_t)(distance_steady_ns(&peer->distance) / CHUNK_WAY_NS));
+}
+
+// A brief that proves wrong costs a round trip: it is followed by the whole chunks that fill one,
+// and each further one in a row by twice as many as the one before.
 static void on_wish(struct replica_outgoing *out, uint64_t wish) {
     if (!out->brief) { return; }
     if (wish == REPLICA_SNAPSHOT_CHUNKS) {
         out->brief = false;
-        out->sent = out->acked;
+        rewind_to(out, out->whole_until);
     } else if (wish == REPLICA_SNAPSHOT_WHOLE && out->acked >= out->whole_until) {
-        out->whole_run = out->whole_run == 0 ? 1 : 2 * out->whole_run;
+        out->whole_run = out->whole_run == 0 ? chunks_a_round_trip(out) : 2 * out->whole_run;
         if (out->whole_run > WHOLE_RUN_MAX) { out->whole_run = WHOLE_RUN_MAX; }
         out->whole_until = out->acked + out->whole_run;
-        out->sent = out->acked;
+        rewind_to(out, out->acked);
     }
+}
+
+// The question arrived behind all that was sent before it: what the receiver lacks of that is lost.
+static void on_lacks(struct replica_outgoing *out, uint64_t first, uint64_t question) {
+    if (question != out->question) { return; }
+    if (first > out->acked && first <= out->asked && !MUTANT(LOST_CHUNK_IGNORED)) {
+        rewind_to(out, first - 1);
+    }
+    out->asked = 0;
 }
 
 static enum status on_take(struct replica_outgoing *out, uint64_t next, uint64_t wish) {
@@ -585,6 +650,9 @@ enum status replica__on_snapshot_reply(struct replica_table *table, struct node_
         if (out->last == 0) { return STATUS_CORRUPT; }
         out->moved_ns = out->heard_ns;  // polled at a slackening pace
         return on_take(out, out->last + 1, REPLICA_SNAPSHOT_CHUNKS);
+    case REPLICA_SNAPSHOT_LACKS:
+        on_lacks(out, reply.next, reply.index);
+        break;
     case REPLICA_SNAPSHOT_BUSY:
         MARK("replica.snapshot.busy");
         end(out, 0, true);

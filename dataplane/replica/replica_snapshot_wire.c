@@ -101,6 +101,7 @@ void replica__snapshot_encode(struct buf *out, const struct replica_snapshot_mes
     codec_put_varint(&w, self->to_incarnation);
     codec_put_u64(&w, self->id);
     if (self->kind == REPLICA_SNAPSHOT_HEADER) { put_header(&w, &self->header); }
+    if (self->kind == REPLICA_SNAPSHOT_ASK) { codec_put_varint(&w, self->number); }
     if (brings_chunk(self->kind)) {
         codec_put_varint(&w, self->number);
         codec_put_u8(&w, self->last);
@@ -125,6 +126,7 @@ enum status replica__snapshot_decode(struct slice body, struct replica_snapshot_
         get_header(&r, &message.header);
         check_membership(&r, message.header.membership);
     }
+    if (message.kind == REPLICA_SNAPSHOT_ASK) { message.number = codec_get_varint(&r); }
     if (brings_chunk(message.kind)) {
         message.number = codec_get_varint(&r);
         message.last = codec_get_u8(&r) != 0;

@@ -69,6 +69,7 @@ void replica_table_destroy(struct replica_table *self) {
         self->held_free = held->next;
         mem_free(held);
     }
+    replica__links_free(self);
     heap_deinit(&self->deadlines);
     buf_deinit(&self->scratch);
     buf_deinit(&self->outcome_bytes);
@@ -296,6 +297,7 @@ static void drive_all(struct replica_table *self) {
 }
 
 void replica_table_turn(struct replica_table *self) {
+    replica__links_serve(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {
         drive_all(self);
         replica__snapshots_ended(self);
@@ -306,6 +308,7 @@ void replica_table_turn(struct replica_table *self) {
 }
 
 uint64_t replica_table_deadline_ns(const struct replica_table *self) {
+    if (replica__links_due(self)) { return env_now(self->config.env); }
     uint64_t at = support_deadline_ns(self->config.support);
     if (self->frontier_due_ns < at) { at = self->frontier_due_ns; }
     if (self->config.digest_interval_ns != 0 && self->digest_due_ns < at) {

@@ -94,6 +94,8 @@ void replica_table_each(struct replica_table *self,
 NODISCARD enum status replica_table_on_message(struct replica_table *self, struct node_id from,
                                                enum peer_message_type type, struct bytes *owner,
                                                struct slice body);
+// Notes a new connection to a peer: leaders ask at once what the former one has lost.
+void replica_table_on_connected(struct replica_table *self, struct node_id node);
 // Log writes became durable.
 void replica_table_on_durable(struct replica_table *self, const struct log_completion *items,
                               uint32_t count);

@@ -140,6 +140,16 @@ uint64_t support_distance_ns(const struct support *self, struct node_id peer) {
     return found == NULL ? 0 : distance_ns(&found->distance);
 }
 
+struct support_link *support_link(struct support *self, struct node_id peer) {
+    struct support_peer *found = support_find_mutable(self, peer);
+    return found == NULL ? NULL : &found->link;
+}
+
+bool support_is_crowded(const struct support *self, struct node_id peer) {
+    const struct support_peer *found = support_find(self, peer);
+    return found != NULL && found->link.crowded;
+}
+
 uint64_t support_next_sequence(struct support *self) {
     ASSERT(self->sequence < UINT64_MAX);
     self->sequence++;

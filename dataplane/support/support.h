@@ -57,6 +57,12 @@ struct support_reply {
     uint64_t replied_wall_us;
 };
 
+// What the owner knows of the connection to a peer.
+struct support_link {
+    bool crowded;           // its queue keeps the link busy: entries and chunks wait
+    uint64_t connected_ns;  // what was sent before may be lost with the former connection
+};
+
 struct support_peer {
     struct node_id node;  // 0 = slot free
     uint32_t boot;        // latest boot seen of the peer; 0 = none yet
@@ -71,7 +77,8 @@ struct support_peer {
     uint64_t heard_ns;          // last message of the peer
     uint64_t round_trip_ns;     // of the latest exchange; 0 = unknown
     struct distance distance;   // by all exchanges of this boot
-    int64_t wall_offset_us;     // peer's wall clock minus ours, by the latest exchange
+    struct support_link link;
+    int64_t wall_offset_us;  // peer's wall clock minus ours, by the latest exchange
 };
 
 struct support {
@@ -109,6 +116,10 @@ const struct support_peer *support_find(const struct support *self, struct node_
 // What a round trip to the peer takes at most, nearly always (distance.h); 0 = unknown, and for
 // this node itself.
 uint64_t support_distance_ns(const struct support *self, struct node_id peer);
+
+// Returns the link to a peer, for the owner to write; NULL for an unknown node.
+struct support_link *support_link(struct support *self, struct node_id peer);
+bool support_is_crowded(const struct support *self, struct node_id peer);
 
 // The record is the longest duration that may be in force, and the owner keeps it durably. Without
 // a record, grants last as long as the configuration says.

@@ -111,4 +111,6 @@ MUTANTS = (
     Mutant("GRANT_BEFORE_RECORD", 15, 300, (), SUPPORT + "support_duration_test"),
     Mutant("RECORD_IGNORED", 15, 300, (), SUPPORT + "support_duration_test"),
     Mutant("RECORD_FALLS_EARLY", 15, 300, (), SUPPORT + "support_duration_test"),
+    Mutant("LINK_STAYS_CROWDED", 64, 300, (), REPLICA + "replica_link_test"),
+    Mutant("LOST_CHUNK_IGNORED", 61, 300, (), REPLICA + "replica_snapshot_test"),
 )

@@ -156,9 +156,29 @@ static void put(struct sim_net *self, struct sim_node *to, const struct message 
     sim_world_put(self->world, &message->event, at);
 }
 
+// Returns when the message has left the queue of its link.
+static uint64_t leaves_ns(struct sim_net *self, const struct sim_node *to,
+                          const struct message *what) {
+    uint64_t *drained = &self->drained_ns[what->from->position][to->position];
+    if (*drained < self->world->now_ns) { *drained = self->world->now_ns; }
+    if (what->type == PEER_RAFT || what->type == PEER_SNAPSHOT) {
+        *drained += what->body->size * self->world->plan.byte_ns;
+    }
+    return *drained;
+}
+
+bool sim_net_is_crowded(const struct sim_net *self, const struct sim_node *from,
+                        struct node_id to) {
+    enum { CROWDED_SIZE = 400 };
+    const uint64_t byte_ns = self->world->plan.byte_ns;
+    const struct sim_node *peer = byte_ns == 0 ? NULL : sim_world_node(self->world, to);
+    return peer != NULL && self->drained_ns[from->position][peer->position] >
+                               self->world->now_ns + CROWDED_SIZE * byte_ns;
+}
+
 static void post(struct sim_net *self, struct sim_node *to, const struct message *what) {
     uint64_t *last = &self->last_ns[what->from->position][to->position];
-    uint64_t at = self->world->now_ns + draw_delay(self, what->from->position, to->position);
+    uint64_t at = leaves_ns(self, to, what) + draw_delay(self, what->from->position, to->position);
     if ((!self->world->plan.reorder || self->calm) && at < *last) { at = *last; }
     if (at > *last) { *last = at; }
     put(self, to, what, at);

@@ -23,6 +23,7 @@ struct sim_net {
     uint32_t blocked[SIM_NODES_MAX][SIM_NODES_MAX];    // causes
     uint64_t slower_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // of a slow link
     uint64_t slower_until_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // that ends then
+    uint64_t drained_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // when the queue of a narrow link is empty
     bool calm;  // after healing: nothing is lost, late or out of order
     uint64_t sent;
     uint64_t lost;
@@ -41,3 +42,4 @@ void sim_net_again(struct sim_net *self, const struct sim_net_seen *seen, uint64
 // One message from a node that is up.
 void sim_net_send(struct sim_net *self, struct sim_node *from, struct node_id to,
                   enum peer_message_type type, struct slice body);
+bool sim_net_is_crowded(const struct sim_net *self, const struct sim_node *from, struct node_id to);

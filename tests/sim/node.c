@@ -65,6 +65,10 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
     struct sim_node *self = ctx;
     sim_net_send(&self->world->net, self, peer, type, body);
 }
+static bool env_is_crowded(void *ctx, struct node_id peer) {
+    struct sim_node *self = ctx;
+    return sim_net_is_crowded(&self->world->net, self, peer);
+}
 
 // --- Disks ---
 
@@ -287,7 +291,8 @@ void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t posi
                              .monotonic_ns = env_monotonic,
                              .wall_us = env_wall,
                              .random = env_draw,
-                             .send = env_post};
+                             .send = env_post,
+                             .crowded = env_is_crowded};
     self->timer = (struct sim_event){.fire = on_timer, .node = self};
     self->turn = (struct sim_event){.fire = on_turn, .node = self};
     self->sync_done = (struct sim_event){.fire = on_sync_done, .node = self};

@@ -340,6 +340,14 @@ static void draw_regions(struct sim_plan *self) {
     self->warm_ns += far_call_ns(self);
 }
 
+// An eighth of the worlds without storms has narrow links, which a few entries crowd.
+static void draw_links(struct sim_plan *self) {
+    struct prng prng;
+    prng_init(&prng, self->seed ^ UINT64_C(0x6c696e6b73));
+    if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, 8)) { return; }
+    self->byte_ns = prng_between(&prng, 200, 2000);
+}
+
 // One world in 32, none of those known to catch mutants or of the regressions. Outcomes are to be
 // kept, and the cluster's version is to be one at which every participant keeps them.
 static void draw_ids(struct sim_plan *self) {
@@ -361,6 +369,7 @@ void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed
     draw_lead(self);
     draw_version(self);
     draw_regions(self);
+    draw_links(self);
     draw_ids(self);
     self->faults &= faults_allowed;
     clear_absent(self);
@@ -384,6 +393,7 @@ uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_
 
 void sim_plan_ordinary(struct sim_plan *self) {
     self->storm = SIM_STORM_NONE;
+    self->byte_ns = 0;
     self->far_ns_min = 0;
     self->far_ns_max = 0;
     self->append_size_max = 0;

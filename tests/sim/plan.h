@@ -98,6 +98,8 @@ struct sim_plan {
     // In a world of regions each pair of nodes is so far apart besides, one way; else 0.
     uint64_t far_ns_min;
     uint64_t far_ns_max;
+    uint64_t
+        byte_ns;  // what a byte of entries or chunks takes of a narrow link; 0 = links are wide
     uint32_t drop_ppm;
     uint32_t duplicate_ppm;
     uint32_t slow_ppm;

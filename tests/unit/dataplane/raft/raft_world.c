@@ -302,6 +302,7 @@ static void act(struct world_node *node, const struct raft_action *action) {
     case RAFT_ACTION_SNAPSHOT:
         world__act_snapshot(node, action);
         break;
+    case RAFT_ACTION_AWAIT_LINK:  // links of this world are never crowded
     case RAFT_ACTION_TYPE_COUNT:
         ASSERT(false);
     }

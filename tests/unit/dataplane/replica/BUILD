@@ -138,3 +138,12 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_link_test",
+    srcs = ["replica_link_test.c"],
+    deps = [
+        ":replica_cluster",
+        "//dataplane/replica",
+    ],
+)

@@ -224,7 +224,8 @@ static void test_snapshot_over_a_distance_is_sent_once(void **state) {
     machine->ingest_brief = NULL;
     world->delay_ns = ONE_WAY_NS;
     world->cut[2] = false;
-    assert_true(world_run_until(world, 30000, third_ingested));
+    assert_true(world_run_until(world, 30000, third_hears));
+    assert_true(world_run_until(world, 3 * ONE_WAY_NS / 1000000, third_ingested));  // one window
     assert_int_equal(mark_count("replica.snapshot.chunk_repeated"), 0);
 }
 
@@ -291,6 +292,7 @@ static void test_snapshot_waits_for_a_crowded_store(void **state) {
     world_run(world, 30000);
     assert_true(third_hears(world));
     assert_true(mark_count("replica.snapshot.store_crowded") > 0);
+    assert_int_equal(mark_count("replica.snapshot.chunk_repeated"), 0);  // silence only asks
     world->crowded = false;
     assert_true(world_run_until(world, 3000, world_is_equal));
     assert_int_equal(world_node(world, 3)->ingests_begun, 1);

@@ -239,6 +239,7 @@ static void letter_add(struct world *world, const struct world_letter *letter) {
     if (spoil) {
         added->body->data[prng_below(&world->prng, added->body->size)] ^= 0x10;
         world->dropped_chunks++;
+        added->spoiled = true;
     }
 }
 
@@ -248,7 +249,7 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
     struct world *world = node->world;
     assert_true(peer.v >= 1 && peer.v <= world->node_count);
     if (world->cut[peer.v - 1] || world->cut[node->id.v - 1]) { return; }
-    struct world_letter letter = {0, node->id, peer, type, bytes_copy(body)};
+    struct world_letter letter = {0, node->id, peer, type, bytes_copy(body), false};
     bool lost = prng_below(&world->prng, 100) < world->lose_percent ||
                 (world->filter != NULL && !world->filter(world, &letter));
     if (!lost) { letter_add(world, &letter); }
@@ -264,7 +265,7 @@ static void deliver(struct world *world, const struct world_letter *letter) {
     if (gone) { return; }
     enum status st = replica_table_on_message(to->table, letter->from, letter->type, letter->body,
                                               bytes_slice(letter->body));
-    if (world->corrupt_percent == 0) { assert_int_equal(st, STATUS_OK); }
+    assert_int_equal(st, letter->spoiled ? STATUS_CORRUPT : STATUS_OK);
     world_turn(to);
 }
 
@@ -466,7 +467,7 @@ struct world *world_create(uint32_t node_count, uint32_t voters, uint64_t seed) 
         struct world_node *node = &self->nodes[i];
         node->world = self;
         node->id = (struct node_id){i + 1};
-        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL};
+        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL};
         node->flush_every_ns = 100000000;
         world_machine_init(node);
         log_init(&node->log);

@@ -93,6 +93,7 @@ struct world_letter {
     struct node_id to;
     enum peer_message_type type;
     struct bytes *body;
+    bool spoiled;
 };
 
 struct world {

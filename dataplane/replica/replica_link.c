@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_link.c - shards take turns at a link that is slower than their writers.
+//
+// Entries and chunks join the queue of a peer only while it is short. What waits stays in its log,
+// where it costs no memory and cannot be dropped, and requests, votes and the entries of quiet
+// shards find little in front of them. A link stays crowded until its line is served, so that a
+// busy shard cannot pass those that wait.
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_internal.h"
+
+static struct replica_peer *peer_of(struct replica_table *table, struct node_id node) {
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        if (node_id_equal(table->peers[i].node, node)) { return &table->peers[i]; }
+    }
+    return NULL;
+}
+
+void replica__link_used(struct replica_table *table, struct node_id node) {
+    if (!env_crowded(table->config.env, node)) { return; }
+    struct replica_peer *peer = peer_of(table, node);
+    if (peer != NULL) { peer->link->crowded = true; }
+}
+
+void replica__link_await(struct replica *self, struct node_id node) {
+    struct replica_peer *peer = peer_of(self->table, node);
+    ASSERT(peer != NULL);  // no other link is ever crowded
+    struct replica_waiter *waiter = mem_alloc(sizeof(*waiter));
+    waiter->shard = self->descriptor.id;
+    *(peer->line_head == NULL ? &peer->line_head : &peer->line_tail->next) = waiter;
+    peer->line_tail = waiter;
+}
+
+static struct shard_id line_take(struct replica_peer *peer) {
+    struct replica_waiter *waiter = peer->line_head;
+    const struct shard_id shard = waiter->shard;
+    peer->line_head = waiter->next;
+    mem_free(waiter);
+    return shard;
+}
+
+static bool has_drained(const struct replica_table *table, const struct replica_peer *peer) {
+    return peer->link->crowded && !env_crowded(table->config.env, peer->node) &&
+           !MUTANT(LINK_STAYS_CROWDED);
+}
+
+bool replica__links_due(const struct replica_table *table) {
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        if (has_drained(table, &table->peers[i])) { return true; }
+    }
+    return false;
+}
+
+void replica__links_serve(struct replica_table *table) {
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        struct replica_peer *peer = &table->peers[i];
+        if (has_drained(table, peer)) { peer->link->crowded = false; }
+        while (peer->line_head != NULL && !peer->link->crowded) {
+            struct replica *replica = replica_table_find(table, line_take(peer));
+            if (replica == NULL) { continue; }
+            struct raft_event event = {.type = RAFT_EVENT_LINK_FREE};
+            event.u.target = peer->node;
+            const enum status st = replica__step(replica, &event);
+            ASSERT(st == STATUS_OK);
+        }
+    }
+}
+
+void replica__links_free(struct replica_table *table) {
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        while (table->peers[i].line_head != NULL) {
+            (void)line_take(&table->peers[i]);
+        }
+    }
+}
