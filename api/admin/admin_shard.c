@@ -161,6 +161,20 @@ static const struct node_replica_status *find_item(const struct node_replica_sta
     return NULL;
 }
 
+// A replica does not know by itself that its leader has trimmed what it needs.
+static void mark_outrun(const Lightcone__V1__ShardShowResponse *response,
+                        const struct node_replica_status *leader) {
+    for (size_t i = 0; i < response->n_replicas; i++) {
+        Lightcone__V1__ReplicaStatus *replica = response->replicas[i];
+        const bool whole = replica->present &&
+                           replica->health == LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE;
+        if (whole &&
+            (replica->snapshot_in || (leader != NULL && replica->last < leader->frontiers.trim))) {
+            replica->health = LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_OUTRUN;
+        }
+    }
+}
+
 // The members by the catalogue, answering or not, then whoever else answered and holds a replica or
 // is to hold one.
 static void shown(struct node_status_call *status, const struct node_replica_status *items,
@@ -187,6 +201,7 @@ static void shown(struct node_status_call *status, const struct node_replica_sta
         if (shard_descriptor_has_node(shard, items[i].node)) { continue; }
         response.replicas[response.n_replicas++] = status_of(call, items[i].node.v, &items[i]);
     }
+    mark_outrun(&response, find_item(items, count, status->members.leader));
     admin__reply(call, &response.base);
 }
 

@@ -105,6 +105,8 @@ const char *admin_json_health(Lightcone__V1__ReplicaHealth health) {
         return "hollow";
     case LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_DAMAGED:
         return "damaged";
+    case LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_OUTRUN:
+        return "outrun";
     case _LIGHTCONE__V1__REPLICA_HEALTH_IS_INT_SIZE:
         break;
     }

@@ -136,9 +136,12 @@ static uint64_t disk_free_size(struct node *self) {
 // The stores share a disk, or each has its own: the fuller one counts.
 static void watch_room(struct node *self, uint64_t now_ns) {
     uint64_t reserve = self->options.disk_reserve_size;
-    if (reserve == 0 || now_ns < self->room_due_ns) { return; }
+    if (now_ns < self->room_due_ns) { return; }
     self->room_due_ns = now_ns + NODE_ROOM_NS;
     uint64_t free_size = disk_free_size(self);
+    replica_table_set_spare(node_core_table(self->core),
+                            free_size > reserve ? free_size - reserve : 0);
+    if (reserve == 0) { return; }
     enum replica_room room = node_room_judge(self->room, free_size, reserve);
     char text[160];
     node_room_text(self->self.id, free_size, reserve, text, sizeof(text));

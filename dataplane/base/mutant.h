@@ -55,6 +55,10 @@
     X(FULL_DISK_SKIPS, 60, "an apply that meets a full disk is skipped")                       \
     X(CHUNK_UNCHECKED, 61, "a snapshot that lacks a chunk is taken as whole")                  \
     X(SNAPSHOT_PART_UNCOMPARED, 61, "a snapshot goes on over material that differs")           \
+    X(STAGE_IN_PLACE, 11, "chunks change a state that still counts as whole")                  \
+    X(SEAL_FORGOTTEN, 11, "a restart gives up a snapshot that is whole in its stage")          \
+    X(STAGE_KEEPS_REMOVALS, 61, "a stage removes what an earlier snapshot lacked")             \
+    X(STAGE_OVER_LATER_STATE, 61, "a stage is filled while entries change the state")          \
     X(OLD_BOOT, 62, "a restored node goes on under its old boot number")                       \
     X(OLD_COPY_SERVES, 62, "a node whose directory is an old copy is taken for restarted")     \
     X(LOST_LOG_IGNORED, 62, "a leader believes an acknowledgement that its peer has lost")     \

@@ -86,6 +86,19 @@ struct state_machine {
     void (*base)(void *ctx, struct shard_id shard, struct buf *out);
     bool (*hollow)(void *ctx, struct shard_id shard);
 
+    // --- A snapshot beside the state. All NULL: the machine has no stage. ---
+    // Begins as ingest_begin, but the state stays whole and chunks go to a stage. They count only
+    // if nothing is applied until stage_seal. False: the state holds nothing, or cannot be read.
+    bool (*stage_begin)(void *ctx, struct shard_id shard);
+    // Ends as ingest_end, but the shard is hollow until the stage is moved. False, and nothing
+    // changes, when a chunk is missing.
+    bool (*stage_seal)(void *ctx, struct shard_id shard, uint64_t index, struct slice base);
+    // Moves about size_max bytes of a sealed stage into place, also after a restart; with the last
+    // ones the shard is whole. STATUS_NOT_FOUND: none is sealed. Other errors as ingest.
+    enum status (*stage_move)(void *ctx, struct shard_id shard, uint32_t size_max);
+    // Drops the stage of a whole shard, if it has one.
+    void (*stage_drop)(void *ctx, struct shard_id shard);
+
     // --- Digests: equal on replicas that applied the same (replication.md "Replica") ---
     // A view of the shard as of applied(), called right after end(). Later applies do not show in
     // it. At most one a shard at a time; it pins what the store would drop. To be closed before

@@ -109,6 +109,8 @@ struct raft_message {
     bool transfer;          // vote request by TIMEOUT_NOW: ignores stickiness
     // and the sequence of that TIMEOUT_NOW: later promises to its sender still bind; else 0
     uint64_t transfer_sequence;
+    // snapshot offer, never on the wire: a whole replica stays whole, and is offered it again
+    bool keeps_state;
     uint32_t entry_count;
     const struct log_entry *entries;  // append
 };
@@ -272,9 +274,10 @@ void raft_destroy(struct raft_core *core);
 // FRONTIER, STEP_DOWN, SNAPSHOT_SENT, HOLLOWED and LINK_FREE always succeed.
 //
 // RAFT_SNAPSHOT_OFFER answers by its status: STATUS_OK, the snapshot is wanted, the replica is
-// hollow from now on and waits for SNAPSHOT_INSTALLED; STATUS_ALREADY_EXISTS, everything up to its
-// index is here, durable; STATUS_FAILED_PRECONDITION, refused (an earlier term's, or one that does
-// not reach far enough). All but the last have heard the leader.
+// hollow from now on (unless it keeps_state) and waits for SNAPSHOT_INSTALLED;
+// STATUS_ALREADY_EXISTS, everything up to its index is here, durable; STATUS_FAILED_PRECONDITION,
+// refused (an earlier term's, or one that does not reach far enough). All but the last have heard
+// the leader.
 NODISCARD enum status raft_core_step(struct raft_core *core, const struct raft_event *event,
                                      struct raft_actions *out);
 

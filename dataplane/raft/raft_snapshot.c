@@ -15,11 +15,11 @@
 // no leader can be elected without those who still hold it. Answers from before the damage that
 // arrive later would raise the match again; the order of the peer's own messages tells them apart.
 //
-// Follower. From the offer on it is hollow, because its driver drops what it has: it stores, votes
-// and acknowledges, but must not lead. When the snapshot is durable in the state machine, it stands
-// for everything up to its index. If the log holds the very entry at that index, the log goes on,
-// since its end may have been acknowledged to this leader; else the log begins anew after it.
-// Until the log's own write of that is durable, only the state machine keeps what the snapshot
+// Follower. It is hollow from the offer on with which its driver drops what it has: it stores,
+// votes and acknowledges, but must not lead. When the snapshot is durable in the state machine, it
+// stands for everything up to its index. If the log holds the very entry at that index, the log
+// goes on, since its end may have been acknowledged to this leader; else the log begins anew after
+// it. Until the log's own write of that is durable, only the state machine keeps what the snapshot
 // stands for, and the next snapshot may wipe it: so acknowledgements wait for that write.
 #include "dataplane/raft/raft_internal.h"
 
@@ -85,7 +85,7 @@ static enum status raft_offer_to_whole(struct raft_core *core, const struct raft
     if (m->index > core->announced) {
         bool held = m->index <= core->log.last && raft__term_at(core, m->index) == m->index_term;
         if (!held) {
-            core->health = RAFT_HOLLOW;
+            if (!m->keeps_state) { core->health = RAFT_HOLLOW; }
             return STATUS_OK;
         }
         core->commit = raft__max(core->commit, m->index);

@@ -46,6 +46,7 @@ const struct shard_descriptor *replica_descriptor(const struct replica *self) {
 static void snapshot_frontiers(const struct replica *self, struct replica_frontiers *out) {
     const struct replica_incoming *in = replica__incoming_of(self);
     out->snapshot_in = in != NULL;
+    out->snapshot_staged = in != NULL && in->kept != 0;
     out->snapshot_in_bytes = in == NULL ? 0 : in->bytes;
     out->snapshot_in_total = in == NULL ? 0 : in->header.total;
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
@@ -97,6 +98,8 @@ uint64_t replica_mark(const struct replica *self) {
     mark = mixed(mark, self->incarnation);
     mark = mixed(mark, self->digest_index);
     mark = mixed(mark, self->digest);
+    const struct replica_incoming *in = replica__incoming_of(self);
+    mark = mixed(mark, in == NULL ? 0 : in->next);
     mark = mixed(mark, raft_members(self->raft)->config_epoch);
     return mixed(mark, (uint64_t)raft_role(self->raft) << 8 | (uint64_t)raft_health_of(self->raft));
 }

@@ -52,6 +52,7 @@ struct replica_frontiers {
     // A snapshot that is on its way to this replica, and those that it sends; totals are what the
     // sender believed at the start, 0 = unknown.
     bool snapshot_in;
+    bool snapshot_staged;  // beside the state: a crash leaves the one or the other whole
     uint64_t snapshot_in_bytes;
     uint64_t snapshot_in_total;
     uint32_t snapshots_out;

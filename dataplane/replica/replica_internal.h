@@ -209,6 +209,7 @@ struct replica_table {
     struct replica_gather *gather_free;
     uint32_t gather_free_count;
     enum replica_room room;
+    uint64_t spare_size;
     char room_text[160];
     bool sick;
     uint64_t resign_due_ns;  // who was offered and still leads then steps down; 0 = nobody was

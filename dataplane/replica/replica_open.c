@@ -7,6 +7,7 @@
 // | log | state machine | what happened | what is done |
 // |---|---|---|---|
 // | last >= applied >= trim | whole | the ordinary case | entries above applied come again |
+// | any | sealed | a whole snapshot lies in the stage | it is moved into place, then as below |
 // | any | hollow | an ingest was broken off | HOLLOW: raft asks for a snapshot |
 // | trim > applied | whole, too old | its store was lost, or a removal came to half | HOLLOW |
 // | applied is not its entry | base at applied | ingested and flushed, log not begun anew | redo |
@@ -136,6 +137,16 @@ static void wipe(struct recovery *self) {
     forget_state(replica);
 }
 
+// The seal is durable, so the state that it completes is as good as flushed.
+// LIMIT: the node's loop waits for this, about as long as it takes to write the stage once.
+static void finish_move(const struct replica *self) {
+    const struct state_machine *machine = self->machine;
+    enum status st = machine->stage_move == NULL ? STATUS_NOT_FOUND : STATUS_OK;
+    while (st == STATUS_OK) {
+        st = machine->stage_move(machine->ctx, self->descriptor.id, REPLICA_CHUNK_SIZE);
+    }
+}
+
 static enum status recover_state(struct recovery *self) {
     struct replica *replica = self->replica;
     const struct state_machine *machine = replica->machine;
@@ -144,6 +155,7 @@ static enum status recover_state(struct recovery *self) {
     const bool fresh = empty && self->bounds.hard_state.term == 0;
     const bool lived = self->bounds.removed_incarnation != 0;
     ASSERT(machine->hollow != NULL && machine->base != NULL);
+    finish_move(replica);
     if (machine->hollow(machine->ctx, shard)) { self->health = RAFT_HOLLOW; }
     if (self->health == RAFT_WHOLE) { replica->applied = machine->applied(machine->ctx, shard); }
     // Half a state is worth nothing, whosever it was; one that holds no entry begins empty, also

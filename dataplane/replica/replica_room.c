@@ -24,6 +24,10 @@ void replica_table_set_room(struct replica_table *self, enum replica_room room, 
     (void)snprintf(self->room_text, sizeof(self->room_text), "%s", text);
 }
 
+void replica_table_set_spare(struct replica_table *self, uint64_t size) {
+    self->spare_size = size;
+}
+
 enum replica_room replica_table_room(const struct replica_table *self) {
     return self->room;
 }

@@ -22,5 +22,7 @@ enum replica_room {
 
 // text says to a human which disk it is, and what the threshold is.
 void replica_table_set_room(struct replica_table *self, enum replica_room room, const char *text);
+// Notes the bytes that are free beyond the reserve; without this call there are enough.
+void replica_table_set_spare(struct replica_table *self, uint64_t size);
 enum replica_room replica_table_room(const struct replica_table *self);
 const char *replica_table_room_text(const struct replica_table *self);

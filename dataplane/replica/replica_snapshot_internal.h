@@ -128,6 +128,7 @@ struct replica_outgoing {
 enum replica_incoming_state {
     REPLICA_INCOMING_FREE,
     REPLICA_INCOMING_INGESTING,
+    REPLICA_INCOMING_MOVING,    // whole in the stage, and being moved into place
     REPLICA_INCOMING_ENDED,     // ingested in this turn: not visible before end()
     REPLICA_INCOMING_FLUSHING,  // waits for a flush that begins from now on
     REPLICA_INCOMING_FLUSHED,   // such a flush is under way
@@ -148,7 +149,8 @@ struct replica_incoming {
     bool early_brief[REPLICA_CHUNKS_MAX];     // it is one in brief
     bool brief;                               // what this replica holds may be some of it
     uint64_t whole;                           // number of a chunk that differs from that
-    uint64_t take_at_ns;                      // the next chunk is not taken in before
+    uint64_t kept;        // applied index of the state that stays while INGESTING; 0 = none does
+    uint64_t take_at_ns;  // the next chunk is not taken in before
     uint64_t bytes;
     uint64_t heard_ns;
     uint64_t sequence;  // of the persist that INSTALLED waits for
@@ -161,6 +163,11 @@ static inline uint64_t replica__chunk_due(uint64_t due_ns, uint64_t begun_ns, ui
     const uint64_t cost_ns = 2 * (now_ns - begun_ns);
     if (due_ns + BURST_NS < begun_ns) { due_ns = begun_ns - BURST_NS; }
     return due_ns + (cost_ns > COST_NS_MIN ? cost_ns : COST_NS_MIN);
+}
+
+static inline uint32_t replica__chunk_size(const struct replica_table *table) {
+    const uint32_t size = table->config.snapshot_chunk_size;
+    return size == 0 ? REPLICA_CHUNK_SIZE : size;
 }
 
 // replica_snapshot_wire.c

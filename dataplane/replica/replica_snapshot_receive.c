@@ -20,6 +20,10 @@
 // | FLUSHED -> INSTALLED | install | the new state with its base; the log is old or begins anew |
 // | INSTALLED -> FREE | finish | all of it |
 //
+// Where the disk has room, a whole replica stays whole while INGESTING: chunks go to a stage beside
+// its state. The last chunk seals the stage, and MOVING puts it in place before ENDED. A crash then
+// leaves the old state, or a sealed stage, which the opening moves without any peer.
+//
 // A replica that is hollow keeps its log: it votes and stores, so that a shard with one replica
 // being rebuilt loses no more than that replica's reads. What is durable of the state is told by
 // the state machine alone; this file remembers nothing across a restart.
@@ -133,48 +137,75 @@ static void answer_state(const struct replica_incoming *in) {
 
 // --- the offer
 
-static enum status offer(struct replica *self, struct node_id from,
-                         const struct replica_snapshot_message *message) {
+static enum status offer(const struct replica_incoming *in, bool keeps_state) {
+    struct replica *self = in->replica;
     struct raft_message raft = {.type = RAFT_SNAPSHOT_OFFER,
-                                .from = from,
+                                .from = in->from,
                                 .to = self->table->config.self,
-                                .from_incarnation = message->from_incarnation,
-                                .to_incarnation = message->to_incarnation,
-                                .term = message->header.term,
-                                .sequence = message->header.sequence,
-                                .index = message->header.index,
-                                .index_term = message->header.index_term};
+                                .from_incarnation = in->from_incarnation,
+                                .to_incarnation = self->incarnation,
+                                .term = in->header.term,
+                                .sequence = in->header.sequence,
+                                .index = in->header.index,
+                                .index_term = in->header.index_term,
+                                .keeps_state = keeps_state};
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE};
     event.u.message = &raft;
     return replica__step(self, &event);
 }
 
-static void begin(struct replica_incoming *in, struct replica *self, struct node_id from,
-                  const struct replica_snapshot_message *message) {
+// Offers the snapshot once more, in earnest. To raft that is a header which came late: it refuses
+// when a later leader has spoken, or when the log has come as far.
+static enum status give_state_up(struct replica_incoming *in) {
+    struct replica *self = in->replica;
+    const enum status st = offer(in, false);
+    if (st != STATUS_OK) { return st; }
+    self->hollow = true;
+    self->applied = 0;
+    replica__digest_forget(self);
+    return STATUS_OK;
+}
+
+// A stage may grow to the size of its snapshot, and stays until its copy is in place.
+static bool has_room_for_stages(const struct replica_table *table) {
+    uint64_t spare = table->spare_size / 2;
+    for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
+        if (table->incoming[i].header.total >= spare) { return false; }
+        spare -= table->incoming[i].header.total;
+    }
+    return true;
+}
+
+static bool begin_stage(const struct replica *self) {
+    const struct state_machine *machine = self->machine;
+    return self->applied > 0 && machine->stage_begin != NULL &&
+           env_has_version(self->table->config.env, CLUSTER_VERSION_3) &&
+           has_room_for_stages(self->table) &&
+           machine->stage_begin(machine->ctx, self->descriptor.id);
+}
+
+static void begin(struct replica_incoming *in, const struct replica_incoming *offered) {
+    struct replica *self = offered->replica;
     ASSERT(!raft_is_leader(self->raft));
     if (in->state != REPLICA_INCOMING_FREE) {
         MARK("replica.snapshot.replaced");
         incoming_free(in);
     }
-    *in = (struct replica_incoming){.state = REPLICA_INCOMING_INGESTING,
-                                    .replica = self,
-                                    .from = from,
-                                    .from_incarnation = message->from_incarnation,
-                                    .id = message->id,
-                                    .header = message->header,
-                                    .membership = bytes_copy(message->header.membership),
-                                    .next = 1,
-                                    .brief = self->machine->ingest_brief != NULL,
-                                    .heard_ns = replica__now(self)};
+    *in = *offered;
+    in->membership = bytes_copy(in->header.membership);
     in->header.membership = bytes_slice(in->membership);
-    self->hollow = true;
-    self->applied = 0;
-    replica__digest_forget(self);
-    self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
+    if (begin_stage(self)) {
+        in->kept = self->applied;
+    } else {
+        const enum status st = give_state_up(in);
+        ASSERT(st == STATUS_OK);  // raft has just wanted it
+        self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
+    }
     replica__touch_machine(self->table, self->machine);
     replica__mark_dirty(self);
     LOG_INFO("replica.snapshot.receive", LOG_U64("shard", self->descriptor.id.v),
-             LOG_U64("from", from.v), LOG_U64("index", in->header.index));
+             LOG_U64("from", in->from.v), LOG_U64("index", in->header.index),
+             LOG_BOOL("keeps_state", in->kept != 0));
     answer_state(in);
 }
 
@@ -198,9 +229,18 @@ static void on_header(struct replica *self, struct node_id from,
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }
-    enum status st = offer(self, from, message);
+    const struct replica_incoming offered = {.state = REPLICA_INCOMING_INGESTING,
+                                             .replica = self,
+                                             .from = from,
+                                             .from_incarnation = message->from_incarnation,
+                                             .id = message->id,
+                                             .header = message->header,
+                                             .next = 1,
+                                             .brief = self->machine->ingest_brief != NULL,
+                                             .heard_ns = replica__now(self)};
+    enum status st = offer(&offered, true);
     if (st == STATUS_OK) {
-        begin(in, self, from, message);
+        begin(in, &offered);
     } else if (st == STATUS_ALREADY_EXISTS) {
         bool durable = raft_durable_index(self->raft) >= message->header.index;
         answer(self, &to, durable ? REPLICA_SNAPSHOT_DONE : REPLICA_SNAPSHOT_BUSY,
@@ -212,16 +252,32 @@ static void on_header(struct replica *self, struct node_id from,
 
 // --- chunks
 
-// False when the state machine says that something is missing.
-static bool ingested(struct replica_incoming *in) {
+// Ends the transfer. The replica stays as it is until raft has asked for another one.
+static void break_off(struct replica_incoming *in) {
+    const struct replica_snapshot_reply reply = reply_of(in, REPLICA_SNAPSHOT_REFUSED);
+    post(in->replica->table, in->from, &reply);
+    incoming_free(in);
+}
+
+// STATUS_CORRUPT when the state machine says that something is missing.
+static enum status ingested(struct replica_incoming *in) {
     struct replica *self = in->replica;
     const struct state_machine *machine = self->machine;
     const struct shard_id shard = self->descriptor.id;
+    const bool staged = in->kept != 0;
+    const enum status st = staged ? give_state_up(in) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
     replica__base_encode(&self->table->chunk, &in->header);
-    machine->ingest_end(machine->ctx, shard, in->header.index, buf_slice(&self->table->chunk));
-    if (machine->hollow(machine->ctx, shard)) { return false; }
-    in->state = REPLICA_INCOMING_ENDED;
-    return true;
+    const struct slice base = buf_slice(&self->table->chunk);
+    if (!staged) {
+        in->state = REPLICA_INCOMING_ENDED;
+        machine->ingest_end(machine->ctx, shard, in->header.index, base);
+        return machine->hollow(machine->ctx, shard) ? STATUS_CORRUPT : STATUS_OK;
+    }
+    in->state = REPLICA_INCOMING_MOVING;
+    if (machine->stage_seal(machine->ctx, shard, in->header.index, base)) { return STATUS_OK; }
+    machine->ingest_begin(machine->ctx, shard);
+    return STATUS_CORRUPT;
 }
 
 // A chunk in brief counts as taken in when this replica holds just that, and else is wanted whole.
@@ -238,56 +294,68 @@ static enum status take_brief(struct replica_incoming *in, struct slice brief, b
     return STATUS_OK;
 }
 
-// False when the state machine cannot use it; then this transfer is over.
-static bool take_chunk(struct replica_incoming *in, struct slice chunk, bool brief) {
-    struct replica *self = in->replica;
-    bool taken = true;
-    enum status st = brief ? take_brief(in, chunk, &taken)
-                           : self->machine->ingest(self->machine->ctx, self->descriptor.id, chunk);
-    if (st == STATUS_OK && taken) {
-        in->next++;
-        in->bytes += chunk.size;
-        if (in->next == in->last + 1 && !ingested(in)) { st = STATUS_CORRUPT; }
-    }
-    if (st != STATUS_OK) {
-        MARK("replica.snapshot.chunk_refused");
-        LOG_WARN("replica.snapshot.chunk", LOG_U64("shard", self->descriptor.id.v),
-                 LOG_U64("from", in->from.v), LOG_STATUS("status", st));
-        struct whom to = {in->from, in->from_incarnation, in->id};
-        incoming_free(in);  // hollow, until raft has asked for another
-        answer(self, &to, REPLICA_SNAPSHOT_REFUSED, 0);
-        return false;
-    }
-    replica__touch_machine(self->table, self->machine);
-    replica__mark_dirty(self);
-    return true;
-}
-
 static struct bytes **wanted_chunk(struct replica_incoming *in) {
     return &in->early[in->next % REPLICA_CHUNKS_MAX];
 }
 
-// Takes in the chunk that is wanted, when it is here, its time has come and the store has room.
-// False when it did not, or when the transfer ended with it.
-static bool take_next(struct replica_incoming *in) {
+static enum status take_chunk(struct replica_incoming *in) {
     const struct replica *self = in->replica;
+    // The stage holds what differs from one state: over another one it would make a mixture.
+    if (self->applied != in->kept && !MUTANT(STAGE_OVER_LATER_STATE)) {
+        return STATUS_FAILED_PRECONDITION;
+    }
+    struct bytes *chunk = *wanted_chunk(in);
+    *wanted_chunk(in) = NULL;
+    bool taken = true;
+    enum status st =
+        in->early_brief[in->next % REPLICA_CHUNKS_MAX]
+            ? take_brief(in, bytes_slice(chunk), &taken)
+            : self->machine->ingest(self->machine->ctx, self->descriptor.id, bytes_slice(chunk));
+    if (st == STATUS_OK && taken) {
+        in->next++;
+        in->bytes += chunk->size;
+        if (in->next == in->last + 1) { st = ingested(in); }
+    }
+    bytes_unref(chunk);
+    return st;
+}
+
+static enum status move_slice(struct replica_incoming *in) {
+    const struct state_machine *machine = in->replica->machine;
+    const struct shard_id shard = in->replica->descriptor.id;
+    const enum status st =
+        machine->stage_move(machine->ctx, shard, replica__chunk_size(in->replica->table));
+    if (!machine->hollow(machine->ctx, shard)) { in->state = REPLICA_INCOMING_ENDED; }
+    return st;
+}
+
+static bool has_work(struct replica_incoming *in) {
+    return in->state == REPLICA_INCOMING_MOVING ||
+           (in->state == REPLICA_INCOMING_INGESTING && *wanted_chunk(in) != NULL);
+}
+
+// Takes in the chunk that is wanted, or moves a slice of the stage, when its time has come and the
+// store has room. False when it did not, or when the transfer ended with it.
+static bool take_next(struct replica_incoming *in) {
+    struct replica *self = in->replica;
     const struct state_machine *machine = self->machine;
     const uint64_t now = replica__now(self);
-    struct bytes **place = wanted_chunk(in);
-    if (in->state != REPLICA_INCOMING_INGESTING || *place == NULL || now < in->take_at_ns) {
-        return false;
-    }
+    if (!has_work(in) || now < in->take_at_ns) { return false; }
     if (machine->ingest_ready != NULL && !machine->ingest_ready(machine->ctx)) {
         MARK("replica.snapshot.store_crowded");
         in->take_at_ns = now + CROWDED_NS;
         return false;
     }
-    struct bytes *chunk = *place;
-    const bool brief = in->early_brief[in->next % REPLICA_CHUNKS_MAX];
-    *place = NULL;
-    const bool taken = take_chunk(in, bytes_slice(chunk), brief);
-    bytes_unref(chunk);
-    if (!taken) { return false; }
+    const enum status st = in->state == REPLICA_INCOMING_MOVING ? move_slice(in) : take_chunk(in);
+    if (st != STATUS_OK) {
+        MARK("replica.snapshot.chunk_refused");
+        LOG_WARN("replica.snapshot.chunk", LOG_U64("shard", self->descriptor.id.v),
+                 LOG_U64("from", in->from.v), LOG_STATUS("status", st));
+        break_off(in);
+        return false;
+    }
+    replica__touch_machine(self->table, machine);
+    replica__mark_dirty(self);
     in->take_at_ns = replica__chunk_due(in->take_at_ns, now, replica__now(self));
     return true;
 }
@@ -414,11 +482,9 @@ static void refuse(struct replica_incoming *in, enum status why) {
     struct replica *self = in->replica;
     LOG_ERROR("replica.snapshot.not_installed", LOG_U64("shard", self->descriptor.id.v),
               LOG_U64("index", in->header.index), LOG_STATUS("status", why));
-    struct whom to = {in->from, in->from_incarnation, in->id};
     self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
     replica__touch_machine(self->table, self->machine);
-    incoming_free(in);
-    answer(self, &to, REPLICA_SNAPSHOT_REFUSED, 0);
+    break_off(in);
 }
 
 static void install(struct replica_incoming *in) {
@@ -457,7 +523,18 @@ void replica__snapshots_ended(struct replica_table *table) {
     }
 }
 
+// A stage waits for the next transfer, unless the log has helped instead or the disk needs room.
+static void drop_idle_stage(const struct replica *self) {
+    if (self->hollow || self->machine->stage_drop == NULL || incoming_of(self) != NULL) { return; }
+    if (raft_is_caught_up(self->raft) || self->table->room != REPLICA_ROOM_ENOUGH) {
+        self->machine->stage_drop(self->machine->ctx, self->descriptor.id);
+    }
+}
+
 void replica__snapshots_flush_begin(struct replica_table *table) {
+    for (uint32_t i = 0; i < table->count; i++) {
+        drop_idle_stage(table->replicas[i]);
+    }
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         struct replica_incoming *in = &table->incoming[i];
         if (in->state == REPLICA_INCOMING_FLUSHING) { in->state = REPLICA_INCOMING_FLUSHED; }
@@ -497,11 +574,10 @@ void replica__snapshots_durable(struct replica *self) {
 void replica__snapshots_receive_on_time(struct replica_table *table, uint64_t now_ns) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         struct replica_incoming *in = &table->incoming[i];
-        if (in->state != REPLICA_INCOMING_INGESTING) { continue; }
-        if (now_ns - in->heard_ns >= SILENCE_NS) {
+        if (in->state == REPLICA_INCOMING_INGESTING && now_ns - in->heard_ns >= SILENCE_NS) {
             MARK("replica.snapshot.sender_silent");
             incoming_free(in);
-        } else {
+        } else if (has_work(in)) {
             (void)take_some(in);
         }
     }
@@ -511,9 +587,9 @@ uint64_t replica__snapshots_receive_deadline(const struct replica_table *table) 
     uint64_t at = UINT64_MAX;
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         struct replica_incoming *in = &table->incoming[i];
+        if (has_work(in) && in->take_at_ns < at) { at = in->take_at_ns; }
         if (in->state != REPLICA_INCOMING_INGESTING) { continue; }
         if (in->heard_ns + SILENCE_NS < at) { at = in->heard_ns + SILENCE_NS; }
-        if (*wanted_chunk(in) != NULL && in->take_at_ns < at) { at = in->take_at_ns; }
     }
     return at;
 }

@@ -242,10 +242,11 @@ static bool is_sent_one(const struct replica *self, struct node_id node) {
     return false;
 }
 
-// A voter gives its state up for a snapshot. It has to wait while another one is without: else the
-// loss of one more node could take the last copy. Not for one that is away or that cannot be helped
-// now: that may need this very voter for its help, since only entries that commit can take a
-// snapshot as far as a damaged log went. A new leader gives the others a moment to be heard.
+// A voter may have to give its state up for a snapshot. It has to wait while another one is
+// without: else the loss of one more node could take the last copy. Not for one that is away or
+// that cannot be helped now: that may need this very voter for its help, since only entries that
+// commit can take a snapshot as far as a damaged log went. A new leader gives the others a moment
+// to be heard.
 static bool must_keep_state(const struct replica *self, struct replica_want *want) {
     const struct raft_membership *members = raft_members(self->raft);
     const struct raft_member *own = raft_membership_find(members, want->node);
@@ -412,8 +413,7 @@ static bool make_chunk(struct replica_outgoing *out) {
     struct buf *buf = &out->replica->table->chunk;
     bool last = false;
     buf_reset(buf);
-    uint32_t size = out->replica->table->config.snapshot_chunk_size;
-    if (size == 0) { size = REPLICA_CHUNK_SIZE; }
+    const uint32_t size = replica__chunk_size(out->replica->table);
     enum status st = machine->export_next(machine->ctx, out->export, size, buf, &last);
     if (st != STATUS_OK || buf->size > REPLICA_CHUNK_SIZE_MAX) {
         LOG_WARN("replica.snapshot.export", LOG_U64("shard", out->replica->descriptor.id.v),

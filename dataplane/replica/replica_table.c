@@ -30,6 +30,7 @@ struct replica_table *replica_table_create(const struct replica_table_config *co
     ASSERT(config->machine_for != NULL);
     struct replica_table *self = mem_alloc(sizeof(*self));
     self->config = *config;
+    self->spare_size = UINT64_MAX;
     self->bucket_count = TABLE_BUCKETS;
     self->buckets = mem_alloc_array(self->bucket_count, sizeof(*self->buckets));
     heap_init(&self->deadlines);

@@ -7,6 +7,8 @@ lightcone_cc_library(
         "snapshot_export.c",
         "snapshot_ingest.c",
         "snapshot_internal.h",
+        "snapshot_stage.c",
+        "snapshot_stock.c",
     ],
     hdrs = ["snapshot.h"],
     visibility = ["//visibility:public"],

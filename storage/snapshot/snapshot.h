@@ -3,8 +3,8 @@
 //              their export and ingest from.
 // Invariants: all chunks of an export show the store at one moment; a chunk changes nothing unless
 //             the whole of it is sound and is the next one; nothing is ever written outside the
-//             receiver's own spans; a stream counts as complete only when every record of it was
-//             taken or found, in order, and of one export, and the spans hold nothing else.
+//             receiver's own spans and stage; a stream counts as complete only when every record of
+//             it was taken or found, in order, and of one export, and the spans hold nothing else.
 // Ownership:  exports and ingests borrow the engine; spans and meta are copied.
 // Thread:     confined to the shard loop.
 // See:        storage/snapshot/README.md; tests/unit/storage/snapshot/snapshot_test.c
@@ -16,6 +16,7 @@
 enum {
     SNAPSHOT_SPANS_MAX = 8,
     SNAPSHOT_META_SIZE_MAX = 1024,
+    SNAPSHOT_STAGE_PREFIX_SIZE = 9,
     SNAPSHOT_KEY_SIZE_MAX = 64 << 10,
 };
 
@@ -48,6 +49,25 @@ NODISCARD enum status snapshot_export_next(struct state_export *self, uint32_t s
 NODISCARD enum status snapshot_export_brief(const struct state_export *self, struct buf *out);
 void snapshot_export_close(struct state_export *self);
 
+// --- Stages ---
+
+// A place beside the spans for what a stream changes: the keys of ENGINE_LOCAL under a prefix.
+struct snapshot_stage {
+    struct engine *engine;
+    uint8_t prefix[SNAPSHOT_STAGE_PREFIX_SIZE];
+};
+
+bool snapshot_stage_is_empty(const struct snapshot_stage *self);
+// Adds the removal of all that the stage holds to a batch.
+void snapshot_stage_clear(const struct snapshot_stage *self, struct engine_batch *batch);
+// Writes about size_max bytes of a complete stage to the spans, in one batch. *io_next says where
+// to go on: NULL before the first slice and after the last, else the caller's to unref. The stage
+// stays as it is, so a move may begin again at any time. Errors are those of the store.
+NODISCARD enum status snapshot_stage_move(const struct snapshot_stage *self, uint32_t size_max,
+                                          struct bytes **io_next);
+// Tells whether any span holds a record.
+bool snapshot_range_has_records(const struct snapshot_range *range);
+
 // --- In ---
 
 struct snapshot_ingest;
@@ -67,6 +87,10 @@ void snapshot_ingest_destroy(struct snapshot_ingest *self);
 // Before the first chunk: the caller has emptied the spans, and nothing that was there is read, not
 // even to find it gone. What lay there may be unreadable.
 void snapshot_ingest_on_empty(struct snapshot_ingest *self);
+// Before the first chunk: has all changes written to the stage. What an earlier stream left there
+// is material as well. The spans must stay as they are until the stage is moved.
+NODISCARD enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
+                                               const struct snapshot_stage *stage);
 // Takes the next chunk: writes its records in one batch, without sync. STATUS_CORRUPT: nothing of
 // the chunk was written, and this ingest takes no other. STATUS_NOT_SUPPORTED: of a newer format;
 // STATUS_NO_SPACE, STATUS_IO from the store: likewise.

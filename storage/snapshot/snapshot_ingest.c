@@ -5,7 +5,7 @@
 //
 // The number and the checksum of a chunk cannot tell that it comes from another export of the same
 // shard (a sender that began again). The count and the sum at the end can; until then the shard is
-// hollow, so a mixture is never served.
+// hollow, or the chunks lie in its stage, so a mixture is never served.
 //
 // What an earlier stream left, or the state that was given up, is compared and not wiped: to write
 // it again would cost most of a transfer. Each chunk stands for a stretch of the spans, from behind
@@ -22,7 +22,6 @@
 #include "storage/snapshot/snapshot_internal.h"
 
 enum phase { EXPECTS_FIRST, EXPECTS_MORE, COMPLETE, FAILED };
-enum { STRAY_MAX = 256 };  // records removed one by one before a range takes the rest
 
 struct snapshot_ingest {
     struct snapshot__spans spans;
@@ -32,6 +31,7 @@ struct snapshot_ingest {
     void *ctx;
     uint8_t kind;
     bool on_empty;
+    struct snapshot_stage stage;  // without an engine: none
     enum phase phase;
     uint32_t number;  // of the next chunk
     uint64_t count;
@@ -70,6 +70,20 @@ void snapshot_ingest_on_empty(struct snapshot_ingest *self) {
     self->on_empty = true;
 }
 
+enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
+                                     const struct snapshot_stage *stage) {
+    ASSERT(self->phase == EXPECTS_FIRST && !self->on_empty);
+    self->stage = *stage;
+    // This stream may hold what an earlier one lacked.
+    if (!MUTANT(STAGE_KEEPS_REMOVALS)) {
+        snapshot__stage_clear(stage, self->batch, SNAPSHOT_RECORD);
+    }
+    if (engine_batch_count(self->batch) == 0) { return STATUS_OK; }
+    const enum status st = engine_write(self->engine, self->batch, false);
+    engine_batch_clear(self->batch);
+    return st;
+}
+
 bool snapshot_ingest_is_complete(const struct snapshot_ingest *self) {
     return self->phase == COMPLETE;
 }
@@ -101,110 +115,29 @@ static bool is_in_place(const struct snapshot_ingest *self, uint32_t span, struc
            (span == self->last_span && slice_compare(key, buf_slice(&self->last_key)) > 0);
 }
 
-// --- What lies here already, from behind the last record taken on
-
-struct stock {
-    const struct snapshot_ingest *ingest;
-    uint32_t span;
-    struct engine_cursor *cursor;  // NULL behind the last span
-    enum status status;
-};
-
-static void stock_enter(struct stock *self, uint32_t span, struct slice from) {
-    const struct snapshot__spans *spans = &self->ingest->spans;
-    if (self->cursor != NULL) { engine_cursor_destroy(self->cursor); }
-    self->cursor = NULL;
-    self->span = span;
-    if (span == spans->count) { return; }
-    self->cursor = engine_cursor_create(self->ingest->engine, spans->items[span].family);
-    engine_cursor_seek(self->cursor, from);
-}
-
-// Goes on to the next span until there is a record, or an error, or nothing.
-static void stock_settle(struct stock *self) {
-    const struct snapshot__spans *spans = &self->ingest->spans;
-    while (self->cursor != NULL) {
-        if (engine_cursor_valid(self->cursor)) {
-            const struct slice end = bytes_slice(spans->items[self->span].end);
-            if (slice_compare(engine_cursor_key(self->cursor), end) < 0) { return; }
-        } else {
-            self->status = engine_cursor_status(self->cursor);
-            if (self->status != STATUS_OK) { return; }
-        }
-        const uint32_t next = self->span + 1;
-        const bool more = next < spans->count;
-        stock_enter(self, next, more ? bytes_slice(spans->items[next].start) : SLICE_EMPTY);
-    }
-}
-
-static void stock_open(struct stock *self, const struct snapshot_ingest *ingest) {
-    *self = (struct stock){.ingest = ingest, .span = ingest->spans.count};
-    if (ingest->on_empty) { return; }
-    if (ingest->count == 0) {
-        stock_enter(self, 0, bytes_slice(ingest->spans.items[0].start));
-    } else {
-        const struct slice last = buf_slice(&ingest->last_key);
-        stock_enter(self, ingest->last_span, last);
-        const bool stands =
-            engine_cursor_valid(self->cursor) && slice_equal(engine_cursor_key(self->cursor), last);
-        if (stands) { engine_cursor_next(self->cursor); }
-    }
-    stock_settle(self);
-}
-
-static void stock_next(struct stock *self) {
-    engine_cursor_next(self->cursor);
-    stock_settle(self);
-}
-
-static bool stock_has(const struct stock *self) {
-    return self->cursor != NULL && self->status == STATUS_OK;
-}
-
-// Of its record, as slice_compare with the given place.
-static int stock_compare(const struct stock *self, uint32_t span, struct slice key) {
-    if (self->span != span) { return self->span < span ? -1 : 1; }
-    return slice_compare(engine_cursor_key(self->cursor), key);
-}
-
-static void stock_close(struct stock *self) {
-    if (self->cursor != NULL) { engine_cursor_destroy(self->cursor); }
-    self->cursor = NULL;
-}
-
-// Removes what lies before the place, which the sender does not have.
-static void remove_strays(struct snapshot_ingest *self, struct stock *stock, uint32_t span,
-                          struct slice key) {
-    for (uint32_t n = 1; stock_has(stock) && stock_compare(stock, span, key) < 0; n++) {
-        const struct snapshot__span *own = &self->spans.items[stock->span];
-        const struct slice stray = engine_cursor_key(stock->cursor);
-        if (n % STRAY_MAX != 0) {
-            engine_remove(self->batch, own->family, stray);
-            stock_next(stock);
-            continue;
-        }
-        const struct slice end = stock->span == span ? key : bytes_slice(own->end);
-        engine_remove_range(self->batch, own->family, stray, end);
-        engine_cursor_seek(stock->cursor, end);
-        stock_settle(stock);
+// Opens what lies here already, from behind the last record taken on.
+static void stock_open(struct snapshot__stock *out, const struct snapshot_ingest *self) {
+    *out = (struct snapshot__stock){.engine = self->engine,
+                                    .batch = self->batch,
+                                    .spans = &self->spans,
+                                    .stage = self->stage.engine != NULL ? &self->stage : NULL};
+    const struct slice last = buf_slice(&self->last_key);
+    snapshot__stock_open(out, self->on_empty ? self->spans.count : self->last_span, last);
+    if (snapshot__stock_has(out) && snapshot__stock_compare(out, self->last_span, last) == 0) {
+        snapshot__stock_next(out);
     }
 }
 
 // --- Chunks
 
-static enum status take_record(struct snapshot_ingest *self, struct stock *stock, uint32_t span,
-                               struct codec_reader *r) {
+static enum status take_record(struct snapshot_ingest *self, struct snapshot__stock *stock,
+                               uint32_t span, struct codec_reader *r) {
     const struct slice key = codec_get_slice(r, SNAPSHOT_KEY_SIZE_MAX);
     const struct slice value = codec_get_slice(r, codec_remaining(r));
     if (r->status != STATUS_OK || !is_in_place(self, span, key)) { return STATUS_CORRUPT; }
     enum status st = self->check(self->ctx, span, key, value);
     if (st != STATUS_OK) { return st; }
-    remove_strays(self, stock, span, key);
-    const bool stands = stock_has(stock) && stock_compare(stock, span, key) == 0;
-    if (!stands || !slice_equal(engine_cursor_value(stock->cursor), value)) {
-        engine_put(self->batch, self->spans.items[span].family, key, value);
-    }
-    if (stands) { stock_next(stock); }
+    snapshot__stock_take(stock, span, key, value);
     self->sum = snapshot__sum(self->sum, span, key, value);
     self->count++;
     self->last_span = span;
@@ -213,7 +146,7 @@ static enum status take_record(struct snapshot_ingest *self, struct stock *stock
 }
 
 // The records, and what ends the chunk.
-static enum status take_body(struct snapshot_ingest *self, struct stock *stock,
+static enum status take_body(struct snapshot_ingest *self, struct snapshot__stock *stock,
                              struct codec_reader *r, bool *out_last) {
     for (;;) {
         const uint8_t tag = codec_get_u8(r);
@@ -228,7 +161,7 @@ static enum status take_body(struct snapshot_ingest *self, struct stock *stock,
                 MARK("snapshot.of_another_export");
                 return STATUS_CORRUPT;
             }
-            remove_strays(self, stock, self->spans.count, SLICE_EMPTY);
+            snapshot__stock_remove_before(stock, self->spans.count, SLICE_EMPTY);
             break;
         }
         const enum status st = take_record(self, stock, tag - 1u, r);
@@ -252,12 +185,12 @@ static enum status open_payload(struct snapshot_ingest *self, struct slice seale
 
 static enum status take_chunk(struct snapshot_ingest *self, struct slice chunk, bool *out_last) {
     struct codec_reader r;
-    struct stock stock;
+    struct snapshot__stock stock;
     enum status st = open_payload(self, chunk, self->kind, &r);
     if (st != STATUS_OK) { return st; }
     stock_open(&stock, self);
     st = take_body(self, &stock, &r, out_last);
-    stock_close(&stock);
+    snapshot__stock_close(&stock);
     if (st != STATUS_OK) { return st; }
     if (engine_batch_count(self->batch) == 0) { return STATUS_OK; }
     return engine_write(self->engine, self->batch, false);
@@ -308,16 +241,16 @@ static enum status read_brief(const struct snapshot_ingest *self, struct codec_r
 
 // Goes over the stretch of a chunk, at most over as many records as it has and one.
 static enum state_brief compare(const struct snapshot_ingest *self, const struct brief *brief,
-                                struct stock *stock) {
+                                struct snapshot__stock *stock) {
     uint64_t count = self->count;
     uint64_t sum = self->sum;
-    if (!stock_has(stock) && !(brief->last && brief->empty)) { return STATE_ABSENT; }
-    for (; stock_has(stock) && count <= brief->count; stock_next(stock)) {
+    if (!snapshot__stock_has(stock) && !(brief->last && brief->empty)) { return STATE_ABSENT; }
+    for (; snapshot__stock_has(stock) && count <= brief->count; snapshot__stock_next(stock)) {
         const bool inside =
-            brief->last || (!brief->empty && stock_compare(stock, brief->span, brief->key) <= 0);
+            brief->last ||
+            (!brief->empty && snapshot__stock_compare(stock, brief->span, brief->key) <= 0);
         if (!inside) { break; }
-        sum = snapshot__sum(sum, stock->span, engine_cursor_key(stock->cursor),
-                            engine_cursor_value(stock->cursor));
+        sum = snapshot__sum(sum, stock->span, stock->key, stock->value);
         count++;
     }
     return count == brief->count && sum == brief->sum ? STATE_SAME : STATE_DIFFERS;
@@ -327,7 +260,7 @@ enum status snapshot_ingest_brief(struct snapshot_ingest *self, struct slice sea
                                   enum state_brief *out) {
     struct codec_reader r;
     struct brief brief;
-    struct stock stock;
+    struct snapshot__stock stock;
     if (self->phase == COMPLETE || self->phase == FAILED) { return STATUS_CORRUPT; }
     enum status st = open_payload(self, sealed, (uint8_t)(self->kind | SNAPSHOT_BRIEF), &r);
     if (st == STATUS_OK) { st = read_brief(self, &r, &brief); }
@@ -335,7 +268,7 @@ enum status snapshot_ingest_brief(struct snapshot_ingest *self, struct slice sea
         stock_open(&stock, self);
         *out = compare(self, &brief, &stock);
         st = stock.status;
-        stock_close(&stock);
+        snapshot__stock_close(&stock);
     }
     if (st != STATUS_OK) { self->phase = FAILED; }
     if (MUTANT(SNAPSHOT_PART_UNCOMPARED) && *out == STATE_DIFFERS) { *out = STATE_SAME; }

@@ -46,3 +46,48 @@ void snapshot__spans_init(struct snapshot__spans *self, const struct snapshot_ra
 void snapshot__spans_deinit(struct snapshot__spans *self);
 // One more record into the sum of those before it.
 uint64_t snapshot__sum(uint64_t before, uint32_t span, struct slice key, struct slice value);
+
+// --- Keys of a stage (snapshot_stage.c)
+//
+//   prefix | 1 | u8 span | u8 family | key  ->  end of the range to remove; empty: the key alone
+//   prefix | 2 | u8 span | u8 family | key  ->  value
+enum snapshot__change { SNAPSHOT_REMOVAL = 1, SNAPSHOT_RECORD, SNAPSHOT_CHANGE_END };
+enum { SNAPSHOT_STAGE_HEAD_SIZE = SNAPSHOT_STAGE_PREFIX_SIZE + 3 };
+
+// Adds the removal of all changes of the kinds before `end` to a batch.
+void snapshot__stage_clear(const struct snapshot_stage *self, struct engine_batch *batch,
+                           enum snapshot__change end);
+
+// --- What a receiver holds, in order: its spans, and over them its stage (snapshot_stock.c)
+
+struct snapshot__stock {
+    // Set before the opening.
+    struct engine *engine;
+    struct engine_batch *batch;  // takes the changes
+    const struct snapshot__spans *spans;
+    const struct snapshot_stage *stage;  // NULL: changes go to the spans
+    // Read-only: the record at which it stands.
+    uint32_t span;
+    struct slice key;
+    struct slice value;
+    enum status status;
+    // Private.
+    struct engine_cursor *own;
+    struct engine_cursor *staged;
+    bool at_own;
+    bool at_staged;
+    struct buf keys[2];
+};
+
+// Stands at the first record from that place on. From behind the last span nothing is read.
+void snapshot__stock_open(struct snapshot__stock *self, uint32_t span, struct slice from);
+void snapshot__stock_close(struct snapshot__stock *self);
+bool snapshot__stock_has(const struct snapshot__stock *self);
+void snapshot__stock_next(struct snapshot__stock *self);
+// Compares its record with a place, as slice_compare.
+int snapshot__stock_compare(const struct snapshot__stock *self, uint32_t span, struct slice key);
+// Removes the records up to a place, and stands there.
+void snapshot__stock_remove_before(struct snapshot__stock *self, uint32_t span, struct slice key);
+// Makes this the next record, writes it unless it is there, and stands behind it.
+void snapshot__stock_take(struct snapshot__stock *self, uint32_t span, struct slice key,
+                          struct slice value);

@@ -56,7 +56,7 @@ static void note_whole(void *ctx, struct replica *replica) {
     struct sim_shard_record *record = record_of(self, replica_shard(replica));
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    record->whole[self->node->position] = f.health == RAFT_WHOLE;
+    record->whole[self->node->position] = f.health == RAFT_WHOLE || f.snapshot_staged;
 }
 
 void sim_checks_crash(struct sim_checks *self, struct sim_node *node) {
@@ -405,7 +405,7 @@ static void look(void *ctx, struct replica *replica) {
     record->sums[self->node->position] = sum;
     // A replica that is not whole applies nothing, and its state is that of no index.
     if (f.health != RAFT_WHOLE) { return; }
-    bool moved = record->walked[self->node->position] != f.applied;
+    bool moved = record->walked[self->node->position] != f.applied || f.snapshot_in;
     walk(self, record, &f);
     bool catalog = shard_id_equal(record->id, SHARD_CATALOG);
     if (moved && !catalog) { check_sum(self, record, replica, f.applied); }

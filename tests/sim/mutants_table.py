@@ -113,4 +113,8 @@ MUTANTS = (
     Mutant("RECORD_FALLS_EARLY", 15, 300, (), SUPPORT + "support_duration_test"),
     Mutant("LINK_STAYS_CROWDED", 64, 300, (), REPLICA + "replica_link_test"),
     Mutant("LOST_CHUNK_IGNORED", 61, 300, (), REPLICA + "replica_snapshot_test"),
+    Mutant("STAGE_IN_PLACE", 11, 300, (), APPLY + "apply_snapshot_test"),
+    Mutant("SEAL_FORGOTTEN", 11, 300, (), APPLY + "apply_snapshot_test"),
+    Mutant("STAGE_KEEPS_REMOVALS", 61, 300, (), STORAGE + "snapshot/snapshot_stage_test"),
+    Mutant("STAGE_OVER_LATER_STATE", 61, 300, (), REPLICA + "replica_stage_test"),
 )

@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_room.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/world.h"
@@ -474,6 +475,10 @@ void sim_node_start(struct sim_node *self) {
     }
     if (world->plan.kept_us != 0) {
         apply_set_kept(node_core_apply(self->core), world->plan.kept_us);
+    }
+    // A third of the boots has no room for a snapshot beside a state.
+    if (hash64_u64(self->incarnation + self->boot) % 3 == 0) {
+        replica_table_set_spare(node_core_table(self->core), 0);
     }
     self->up = true;
     sim_checks_boot(&world->checks, self);

@@ -24,6 +24,8 @@ enum {
     APPLY_LOCAL_HOLLOW = 0x12,  // there while a snapshot is being taken in
     APPLY_LOCAL_BASE = 0x13,    // of the latest snapshot that was
     APPLY_LOCAL_TXN = 0x14,     // what became of an attempt of a transaction over several shards
+    APPLY_LOCAL_SEAL = 0x15,    // there while a complete stage is moved into place
+    APPLY_LOCAL_STAGE = 0x16,   // a snapshot beside the state
     APPLY_LOCAL_FORMAT = 1,     // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
@@ -75,8 +77,12 @@ struct apply_shard {
     bool hollow;
     bool spoiled;                    // a snapshot failed on them: dropped before the next one
     struct snapshot_ingest *ingest;  // while one is being taken in
-    struct state_digest *digest;     // the walk under way, owned by who opened it
-    struct lock_table *locks;        // of the PREPARED records
+    bool staged;                     // its stage may hold something
+    uint64_t sealed;                 // index of the snapshot that its stage completes; 0 = none
+    struct hlc_ts sealed_timestamp;
+    struct bytes *move_next;      // see snapshot_stage_move
+    struct state_digest *digest;  // the walk under way, owned by who opened it
+    struct lock_table *locks;     // of the PREPARED records
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
@@ -94,6 +100,8 @@ NODISCARD enum status apply__outcome_decode(struct slice value, struct command_o
 bool apply__is_old(const struct apply *self, struct hlc_ts ended, struct hlc_ts now);
 // The record of the applied index into the batch.
 void apply__put_applied(struct apply *self, const struct apply_shard *shard);
+// The same for the seal.
+void apply__put_seal(struct apply *self, const struct apply_shard *shard);
 // Writes the batch as it is; FATAL when the store refuses.
 void apply__write_batch(struct apply *self);
 
@@ -116,8 +124,9 @@ void apply__spans(const struct apply_shard *shard, struct apply__spans *out);
 // A shard whose range is known, and its spans.
 struct apply_shard *apply__ranged_shard(struct apply *self, struct shard_id id,
                                         struct apply__spans *out_spans);
+struct snapshot_stage apply__stage(const struct apply *self, struct shard_id shard);
 // Removes all of it, and the records of the shard itself, in the batch.
-void apply__drop(struct apply *self, const struct apply_shard *shard);
+void apply__drop(struct apply *self, struct apply_shard *shard);
 // Fills in the part of the port that is about snapshots.
 void apply__snapshot_port(struct state_machine *port);
 

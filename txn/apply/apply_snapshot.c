@@ -10,6 +10,10 @@
 // replaces what differs, and leaves none that the sender does not have. Should that fail (a block
 // that cannot be read, a chunk that is none), the next attempt drops them all first.
 //
+//   whole at n --stage_begin, ingest ...--> whole at n --stage_seal--> sealed --stage_move ...--> m
+//
+// That is the way beside the state: a sealed shard is hollow, but its store alone makes it whole.
+//
 // What a snapshot holds: outcomes, records of transactions, versions. The applied index is
 // ingest_end's to say; the largest timestamp, on which the age of outcomes depends, travels in the
 // meta.
@@ -18,6 +22,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 
+#include <assert.h>
 #include <string.h>
 
 enum {
@@ -68,8 +73,27 @@ static void forget_index(struct apply *self, const struct apply_shard *shard) {
     }
 }
 
-void apply__drop(struct apply *self, const struct apply_shard *shard) {
+struct snapshot_stage apply__stage(const struct apply *self, struct shard_id shard) {
+    static_assert(SNAPSHOT_STAGE_PREFIX_SIZE == (int)APPLY_SHARD_KEY_SIZE, "one stage a shard");
+    struct snapshot_stage stage = {.engine = self->engine};
+    (void)apply__shard_key(APPLY_LOCAL_STAGE, shard, stage.prefix);
+    return stage;
+}
+
+static void forget_stage(struct apply *self, struct apply_shard *shard) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    const struct snapshot_stage stage = apply__stage(self, shard->id);
+    if (shard->staged) { snapshot_stage_clear(&stage, self->batch); }
+    engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_SEAL, shard->id, key));
+    bytes_unref(shard->move_next);
+    shard->move_next = NULL;
+    shard->staged = false;
+    shard->sealed = 0;
+}
+
+void apply__drop(struct apply *self, struct apply_shard *shard) {
     struct apply__spans spans;
+    forget_stage(self, shard);
     forget_index(self, shard);
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < spans.count; i++) {
@@ -178,34 +202,44 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     }
 }
 
-static void port_ingest_begin(void *ctx, struct shard_id id) {
-    struct apply *self = ctx;
+// Writes the batch, with the mark.
+static void become_hollow(struct apply *self, struct apply_shard *shard) {
     static const uint8_t mark[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
-    struct apply__spans spans;
-    apply__write(self);
-    struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
-    ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
     ASSERT(shard->digest == NULL);
-    const bool emptied = shard->spoiled;
-    if (emptied) {
-        apply__drop(self, shard);
-    } else {
-        forget_index(self, shard);
-    }
-    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, id, key),
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key),
                slice_make(mark, sizeof(mark)));
     apply__write_batch(self);
     shard->hollow = true;
-    shard->spoiled = false;
     shard->applied = 0;
     shard->written = 0;
     shard->timestamp = (struct hlc_ts){0};
     apply__locks_clear(shard);
+}
+
+// Ends the ingest under way; begins another one unless range is NULL.
+static void set_ingest(struct apply_shard *shard, const struct snapshot_range *range) {
     snapshot_ingest_destroy(shard->ingest);
+    shard->ingest = range == NULL ? NULL : snapshot_ingest_create(range, check_record, shard);
+}
+
+static void port_ingest_begin(void *ctx, struct shard_id id) {
+    struct apply *self = ctx;
+    struct apply__spans spans;
+    apply__write(self);
+    struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
+    ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
+    if (shard->spoiled) {
+        apply__drop(self, shard);
+    } else {
+        forget_stage(self, shard);
+        forget_index(self, shard);
+    }
+    become_hollow(self, shard);
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
-    shard->ingest = snapshot_ingest_create(&range, check_record, shard);
-    if (emptied) { snapshot_ingest_on_empty(shard->ingest); }
+    set_ingest(shard, &range);
+    if (shard->spoiled) { snapshot_ingest_on_empty(shard->ingest); }
+    shard->spoiled = false;
 }
 
 // Well before RocksDB makes writers wait: it does so for all of them, and what is applied for the
@@ -222,7 +256,7 @@ static bool port_ingest_ready(void *ctx) {
 static enum status port_ingest(void *ctx, struct shard_id id, struct slice chunk) {
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
-    ASSERT(shard->hollow && shard->ingest != NULL);
+    ASSERT((shard->hollow || shard->staged) && shard->ingest != NULL);
     const enum status st = snapshot_ingest_chunk(shard->ingest, chunk);
     shard->spoiled = shard->spoiled || st != STATUS_OK;
     return st;
@@ -231,7 +265,7 @@ static enum status port_ingest(void *ctx, struct shard_id id, struct slice chunk
 static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice brief,
                                      enum state_brief *out) {
     struct apply_shard *shard = apply__shard(ctx, id);
-    ASSERT(shard->hollow && shard->ingest != NULL);
+    ASSERT((shard->hollow || shard->staged) && shard->ingest != NULL);
     const enum status st = snapshot_ingest_brief(shard->ingest, brief, out);
     shard->spoiled = shard->spoiled || st != STATUS_OK;
     return st;
@@ -240,37 +274,99 @@ static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice
 static void put_base(struct apply *self, struct shard_id id, struct slice base) {
     static const uint8_t format[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
+    ASSERT(base.size < BASE_SIZE_MAX);
     engine_put_parts(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_BASE, id, key),
                      slice_make(format, sizeof(format)), base);
+}
+
+static bool is_complete(const struct apply_shard *shard, struct hlc_ts *out_timestamp) {
+    if (shard->ingest != NULL && snapshot_ingest_is_complete(shard->ingest) &&
+        meta_decode(snapshot_ingest_meta(shard->ingest), out_timestamp) == STATUS_OK) {
+        return true;
+    }
+    MARK("apply.snapshot_incomplete");
+    return false;
+}
+
+// Writes the batch, with the index and without the mark.
+static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t index,
+                         struct hlc_ts timestamp) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    ASSERT(index > 0 && shard->hollow);
+    shard->applied = index;
+    shard->written = index;
+    shard->timestamp = timestamp;
+    apply__put_applied(self, shard);
+    forget_stage(self, shard);
+    engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key));
+    apply__write_batch(self);
+    self->largest = hlc_larger(self->largest, timestamp);
+    self->collect_due = (struct hlc_ts){0};  // old outcomes may have come with it
+    shard->hollow = false;
+    apply__locks_load(self, shard);
+    set_ingest(shard, NULL);
 }
 
 static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struct slice base) {
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
     struct hlc_ts timestamp;
-    uint8_t key[APPLY_SHARD_KEY_SIZE];
-    ASSERT(index > 0);
-    ASSERT(base.size < BASE_SIZE_MAX);
-    if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest) ||
-        meta_decode(snapshot_ingest_meta(shard->ingest), &timestamp) != STATUS_OK) {
-        MARK("apply.snapshot_incomplete");
-        return;
-    }
+    if (!is_complete(shard, &timestamp)) { return; }
     apply__write(self);
-    shard->applied = index;
-    shard->written = index;
-    shard->timestamp = timestamp;
-    apply__put_applied(self, shard);
-    if (MUTANT(BASE_APART)) { apply__write_batch(self); }
     put_base(self, id, base);
-    engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, id, key));
+    if (MUTANT(BASE_APART)) { apply__write_batch(self); }
+    become_whole(self, shard, index, timestamp);
+}
+
+static bool port_stage_begin(void *ctx, struct shard_id id) {
+    struct apply *self = ctx;
+    struct apply__spans spans;
+    apply__write(self);
+    struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
+    ASSERT(!shard->hollow);
+    const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
+    if (shard->spoiled || !snapshot_range_has_records(&range)) { return false; }
+    const struct snapshot_stage stage = apply__stage(self, id);
+    shard->staged = true;
+    set_ingest(shard, &range);
+    return snapshot_ingest_on_stage(shard->ingest, &stage) == STATUS_OK;
+}
+
+static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struct slice base) {
+    struct apply *self = ctx;
+    struct apply_shard *shard = apply__shard(self, id);
+    ASSERT(index > 0 && shard->staged && !shard->hollow);
+    if (!is_complete(shard, &shard->sealed_timestamp)) { return false; }
+    apply__write(self);
+    shard->sealed = index;
+    forget_index(self, shard);
+    apply__put_seal(self, shard);
+    put_base(self, id, base);
+    become_hollow(self, shard);
+    return true;
+}
+
+static enum status port_stage_move(void *ctx, struct shard_id id, uint32_t size_max) {
+    struct apply *self = ctx;
+    struct apply_shard *shard = apply__shard(self, id);
+    if (shard->sealed == 0) { return STATUS_NOT_FOUND; }
+    const struct snapshot_stage stage = apply__stage(self, id);
+    const enum status st = snapshot_stage_move(&stage, size_max, &shard->move_next);
+    if (st != STATUS_OK || shard->move_next != NULL) { return st; }
+    apply__write(self);
+    become_whole(self, shard, shard->sealed, shard->sealed_timestamp);
+    return STATUS_OK;
+}
+
+static void port_stage_drop(void *ctx, struct shard_id id) {
+    struct apply *self = ctx;
+    struct apply_shard *shard = apply__shard(self, id);
+    ASSERT(!shard->hollow);
+    if (!shard->staged) { return; }
+    apply__write(self);
+    set_ingest(shard, NULL);
+    forget_stage(self, shard);
     apply__write_batch(self);
-    self->largest = hlc_larger(self->largest, timestamp);
-    self->collect_due = (struct hlc_ts){0};  // old outcomes may have come with it
-    shard->hollow = false;
-    apply__locks_load(self, shard);
-    snapshot_ingest_destroy(shard->ingest);
-    shard->ingest = NULL;
 }
 
 static void port_base(void *ctx, struct shard_id id, struct buf *out) {
@@ -306,6 +402,10 @@ void apply__snapshot_port(struct state_machine *port) {
     port->ingest = port_ingest;
     port->ingest_brief = port_ingest_brief;
     port->ingest_end = port_ingest_end;
+    port->stage_begin = port_stage_begin;
+    port->stage_seal = port_stage_seal;
+    port->stage_move = port_stage_move;
+    port->stage_drop = port_stage_drop;
     port->base = port_base;
     port->hollow = port_hollow;
 }

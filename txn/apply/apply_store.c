@@ -6,6 +6,8 @@
 //   0x12 | be64 shard             -> u8 format                 while hollow (apply_snapshot.c)
 //   0x13 | be64 shard             -> u8 format | base of the latest snapshot taken in
 //   0x14 | be64 shard | id        -> record of a transaction (apply_record.c)
+//   0x15 | be64 shard             -> as 0x10, of the snapshot that the stage completes
+//   0x16 | be64 shard | ...       -> the stage (storage/snapshot)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any
@@ -60,25 +62,35 @@ static enum status local_get(struct apply *self, struct slice key, struct codec_
     return STATUS_OK;
 }
 
+// Reads a record of an index and a timestamp. Returns the index; 0 = there is none.
+static uint64_t get_index(struct apply *self, uint8_t kind, struct shard_id id,
+                          struct hlc_ts *out_timestamp) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct codec_reader r;
+    if (local_get(self, apply__shard_key(kind, id, key), &r) == STATUS_NOT_FOUND) { return 0; }
+    const uint64_t index = codec_get_u64(&r);
+    out_timestamp->v = codec_get_u64(&r);
+    if (codec_finish(&r) != STATUS_OK) {
+        FATAL("shard %llu: its applied index does not decode", (unsigned long long)id.v);
+    }
+    return index;
+}
+
 static void load(struct apply *self, struct apply_shard *shard) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     struct codec_reader r;
+    const struct snapshot_stage stage = apply__stage(self, shard->id);
+    shard->staged = !snapshot_stage_is_empty(&stage);
     // The mark first: what stands beside it is a part of something.
     if (local_get(self, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key), &r) == STATUS_OK) {
         shard->hollow = true;
+        if (MUTANT(SEAL_FORGOTTEN)) { return; }
+        shard->sealed = get_index(self, APPLY_LOCAL_SEAL, shard->id, &shard->sealed_timestamp);
         return;
     }
-    if (local_get(self, apply__shard_key(APPLY_LOCAL_APPLIED, shard->id, key), &r) ==
-        STATUS_NOT_FOUND) {
-        return;
-    }
-    shard->applied = codec_get_u64(&r);
+    shard->applied = get_index(self, APPLY_LOCAL_APPLIED, shard->id, &shard->timestamp);
     shard->written = shard->applied;
-    shard->timestamp.v = codec_get_u64(&r);
     self->largest = hlc_larger(self->largest, shard->timestamp);
-    if (codec_finish(&r) != STATUS_OK) {
-        FATAL("shard %llu: its applied index does not decode", (unsigned long long)shard->id.v);
-    }
 }
 
 static struct shard_node *find_node(const struct apply *self, struct shard_id id) {
@@ -115,6 +127,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     ASSERT(node->shard.digest == NULL);  // a walk that nobody closed
     bytes_unref(node->shard.range_start);
     bytes_unref(node->shard.range_end);
+    bytes_unref(node->shard.move_next);
     snapshot_ingest_destroy(node->shard.ingest);
     lock_table_destroy(node->shard.locks);
     mem_free(node);
@@ -149,14 +162,23 @@ void apply__mark_dirty(struct apply *self, struct apply_shard *shard) {
     self->dirty = shard;
 }
 
-void apply__put_applied(struct apply *self, const struct apply_shard *shard) {
+static void put_index(struct apply *self, uint8_t kind, struct shard_id id, uint64_t index,
+                      struct hlc_ts timestamp) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     uint8_t value[1 + 2 * sizeof(uint64_t)];
     value[0] = APPLY_LOCAL_FORMAT;
-    codec_store_u64(value + 1, shard->applied);
-    codec_store_u64(value + 1 + sizeof(uint64_t), shard->timestamp.v);
-    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_APPLIED, shard->id, key),
+    codec_store_u64(value + 1, index);
+    codec_store_u64(value + 1 + sizeof(uint64_t), timestamp.v);
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(kind, id, key),
                slice_make(value, sizeof(value)));
+}
+
+void apply__put_applied(struct apply *self, const struct apply_shard *shard) {
+    put_index(self, APPLY_LOCAL_APPLIED, shard->id, shard->applied, shard->timestamp);
+}
+
+void apply__put_seal(struct apply *self, const struct apply_shard *shard) {
+    put_index(self, APPLY_LOCAL_SEAL, shard->id, shard->sealed, shard->sealed_timestamp);
 }
 
 void apply__write_batch(struct apply *self) {

@@ -147,3 +147,13 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_stage_test",
+    srcs = ["replica_stage_test.c"],
+    deps = [
+        ":replica_world",
+        "//dataplane/base",
+        "//dataplane/replica",
+    ],
+)

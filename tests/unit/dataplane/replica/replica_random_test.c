@@ -84,6 +84,7 @@ static void move(struct world *world) {
 }
 
 static void faults(struct world *world) {
+    world->stages = !world->stages;
     world->lose_percent = (uint32_t)draw(world, 2) * (uint32_t)draw(world, 20);
     world->repeat_percent = (uint32_t)draw(world, 2) * (uint32_t)draw(world, 20);
     world->delay_ns_max = draw(world, 2) * draw(world, 80000000);

@@ -46,6 +46,10 @@ static bool third_hears(struct world *world) {
     return world_frontiers(world, 3).snapshot_in;
 }
 
+static bool third_took_a_chunk(struct world *world) {
+    return world_frontiers(world, 3).snapshot_in_bytes >= world->chunk_pad;
+}
+
 static bool third_ingested(struct world *world) {
     return world_node(world, 3)->ingests_ended > 0;
 }
@@ -151,13 +155,14 @@ static void test_snapshot_sender_crashes_midway_and_another_leader_sends(void **
     leave_behind(world);
     world->cut[2] = false;
     world->delay_ns_max = 20000000;
-    assert_true(world_run_until(world, 3000, third_hears));
-    world_run(world, 60);
+    assert_true(world_run_until(world, 3000, third_took_a_chunk));
     world_crash(world, 1, false);
+    world->cut[0] = true;  // what is under way goes with its connection
     assert_false(third_ingested(world));
     assert_true(world_run_until(world, 20000, world_is_equal));
     assert_true(world_leader(world) == 2);
     assert_true(mark_count("replica.snapshot.went_on") > 0);  // by what the first one brought
+    world->cut[0] = false;
     world_start(world, 1, false);
     assert_true(world_run_until(world, 20000, world_is_equal));
 }

@@ -552,6 +552,16 @@ void world_want(struct world *self, const uint32_t *numbers, uint32_t count) {
     }
 }
 
+// Returns the replica of a node, unless a membership that was rolled back added it: such a one
+// stays, and follows no leader, until the members change again (as in tests/sim/checks.c).
+static struct replica *counted_replica(struct world *self, uint32_t number) {
+    struct replica *replica = world_replica(self, number);
+    const uint32_t leader = world_leader(self);
+    if (replica == NULL || leader == 0 || world_node(self, number)->placed) { return replica; }
+    const uint64_t epoch = replica_members(world_replica(self, leader))->config_epoch;
+    return replica_incarnation(replica) > epoch ? NULL : replica;
+}
+
 // The members are those that are wanted, and nobody else has a replica.
 static bool targets_reached(struct world *self) {
     if (self->target_count == 0) { return true; }
@@ -562,7 +572,7 @@ static bool targets_reached(struct world *self) {
         if (member == NULL || member->role != RAFT_VOTER) { return false; }
     }
     for (uint32_t i = 1; i <= self->node_count; i++) {
-        present += world_replica(self, i) != NULL;
+        present += counted_replica(self, i) != NULL;
     }
     return present == self->target_count && self->committed.count == self->target_count &&
            !raft_membership_is_joint(&self->committed);
@@ -572,7 +582,7 @@ bool world_is_equal(struct world *self) {
     const struct world_node *first = NULL;
     if (!targets_reached(self)) { return false; }
     for (uint32_t i = 1; i <= self->node_count; i++) {
-        struct replica *replica = world_replica(self, i);
+        struct replica *replica = counted_replica(self, i);
         if (replica == NULL) { continue; }
         const struct world_node *node = world_node(self, i);
         if (replica_health(replica) != RAFT_WHOLE || node->state.hollow) { return false; }

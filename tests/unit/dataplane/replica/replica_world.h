@@ -54,6 +54,9 @@ struct world_state {
     uint8_t base[4096];
     size_t base_size;
     uint64_t values[WORLD_KEYS];
+    bool staged;  // chunks go to `stage`
+    uint64_t sealed;
+    uint64_t stage[WORLD_KEYS];
 };
 
 struct world_node {
@@ -138,6 +141,7 @@ struct world {
     uint32_t refuse_chunks;  // so many are refused by the state machine
     bool deaf;               // owners do not hear of removals
     bool crowded;            // stores would make writers wait
+    bool stages;             // stores keep their state beside a snapshot
     bool no_briefs;          // stores compare nothing: chunks come whole
 };
 

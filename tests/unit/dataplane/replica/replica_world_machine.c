@@ -134,10 +134,15 @@ static bool machine_ingest_ready(void *ctx) {
     return !((const struct world_node *)ctx)->world->crowded;
 }
 
+static uint64_t *material_of(struct world_node *node) {
+    assert_true(node->state.hollow != node->state.staged);
+    return node->state.staged ? node->state.stage : node->state.values;
+}
+
 static enum status machine_ingest(void *ctx, struct shard_id shard, struct slice chunk) {
     (void)shard;
     struct world_node *node = ctx;
-    assert_true(node->state.hollow);
+    uint64_t *values = material_of(node);
     assert_false(node->world->crowded);
     node->ingested = node->ingested_ns == node->world->now_ns ? node->ingested + 1 : 1;
     assert_true(node->ingested <= WORLD_CHUNKS_A_TURN);
@@ -151,7 +156,7 @@ static enum status machine_ingest(void *ctx, struct shard_id shard, struct slice
         uint64_t key = codec_load_u64(chunk.data + i);
         if (chunk.data[i] == 0xff) { continue; }
         if (key >= WORLD_KEYS) { return STATUS_CORRUPT; }
-        node->state.values[key] = codec_load_u64(chunk.data + i + 8);
+        values[key] = codec_load_u64(chunk.data + i + 8);
     }
     node->ended = false;
     return STATUS_OK;
@@ -160,13 +165,12 @@ static enum status machine_ingest(void *ctx, struct shard_id shard, struct slice
 static enum status machine_ingest_brief(void *ctx, struct shard_id shard, struct slice brief,
                                         enum state_brief *out) {
     (void)shard;
-    const struct world_node *node = ctx;
-    assert_true(node->state.hollow);
+    struct world_node *node = ctx;
     assert_int_equal(brief.size, 24);
     const uint64_t from = codec_load_u64(brief.data);
     const uint64_t to = codec_load_u64(brief.data + 8);
     assert_true(from < to && to <= WORLD_KEYS);
-    const bool same = sum_of(node->state.values, from, to) == codec_load_u64(brief.data + 16);
+    const bool same = sum_of(material_of(node), from, to) == codec_load_u64(brief.data + 16);
     *out = same ? STATE_SAME : STATE_DIFFERS;
     if (node->world->no_briefs) { *out = STATE_ABSENT; }
     return STATUS_OK;
@@ -184,6 +188,51 @@ static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,
     node->state.base_size = base.size;
     node->ingests_ended++;
     check_history(node);
+}
+
+static bool machine_stage_begin(void *ctx, struct shard_id shard) {
+    (void)shard;
+    struct world_node *node = ctx;
+    assert_false(node->state.hollow);
+    node->state.staged = node->world->stages;
+    return node->state.staged;
+}
+
+static bool machine_stage_seal(void *ctx, struct shard_id shard, uint64_t index,
+                               struct slice base) {
+    (void)shard;
+    struct world_node *node = ctx;
+    assert_true(node->state.staged);
+    assert_int_equal(node->digests_open, 0);
+    node->state.hollow = true;
+    node->state.sealed = index;
+    memcpy(node->state.base, base.data, base.size);
+    node->state.base_size = base.size;
+    return true;
+}
+
+static void machine_stage_drop(void *ctx, struct shard_id shard) {
+    (void)shard;
+    struct world_state *state = &((struct world_node *)ctx)->state;
+    state->staged = false;
+    state->sealed = 0;
+    memset(state->stage, 0, sizeof(state->stage));
+}
+
+// Moves one value a call.
+static enum status machine_stage_move(void *ctx, struct shard_id shard, uint32_t size_max) {
+    (void)size_max;
+    struct world_state *state = &((struct world_node *)ctx)->state;
+    if (state->sealed == 0) { return STATUS_NOT_FOUND; }
+    for (uint32_t i = 0; i < WORLD_KEYS; i++) {
+        if (state->values[i] == state->stage[i]) { continue; }
+        state->values[i] = state->stage[i];
+        return STATUS_OK;
+    }
+    const struct world_state sealed = *state;
+    machine_stage_drop(ctx, shard);
+    machine_ingest_end(ctx, shard, sealed.sealed, slice_make(sealed.base, sealed.base_size));
+    return STATUS_OK;
 }
 
 static void machine_base(void *ctx, struct shard_id shard, struct buf *out) {
@@ -258,6 +307,10 @@ void world_machine_init(struct world_node *node) {
                                            .ingest = machine_ingest,
                                            .ingest_brief = machine_ingest_brief,
                                            .ingest_end = machine_ingest_end,
+                                           .stage_begin = machine_stage_begin,
+                                           .stage_seal = machine_stage_seal,
+                                           .stage_move = machine_stage_move,
+                                           .stage_drop = machine_stage_drop,
                                            .base = machine_base,
                                            .hollow = machine_hollow,
                                            .digest_open = machine_digest_open,

@@ -11,3 +11,13 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "snapshot_stage_test",
+    srcs = ["snapshot_stage_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//storage/snapshot",
+        "//tests/sim/disk",
+    ],
+)

@@ -648,6 +648,66 @@ static void test_apply_digest_ends_with_its_range(void **state) {
 
 #define SNAPSHOT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void stage_all(struct world *w) {
+    assert_true(w->to.machine->stage_begin(w->to.apply, ONE));
+    for (uint32_t i = 0; i < w->chunk_count; i++) {
+        assert_false(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+        assert_int_equal(take(&w->to, w->chunks[i]), STATUS_OK);
+    }
+}
+
+static void move_all(struct fixture *f) {
+    while (hollow(f, ONE)) {
+        assert_int_equal(f->machine->stage_move(f->apply, ONE, 200), STATUS_OK);
+    }
+}
+
+static bool has_stage(const struct fixture *f) {
+    const struct snapshot_stage stage = {f->engine, {0x16, [8] = 1}};
+    return !snapshot_stage_is_empty(&stage);
+}
+
+// Goal: with a stage, a crash after any batch leaves the old state or the new one, without a peer.
+static void test_apply_snapshot_staged_is_whole_after_any_crash(void **state) {
+    bool all = false;
+    for (uint64_t kept = 0; !all; kept++) {
+        struct world *w = *state;
+        const uint64_t old = digest(&w->to, ONE);
+        const uint64_t first = sim_engine_sequence(w->to.engine);
+        stage_all(w);
+        const uint64_t unsealed = sim_engine_sequence(w->to.engine);
+        assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+        move_all(&w->to);
+        assert_true(sim_engine_sequence(w->to.engine) > unsealed + 5);
+        all = first + kept == sim_engine_sequence(w->to.engine);
+        sim_engine_crash_at(w->to.engine, first + kept);
+        restart(&w->to);
+        move_all(&w->to);
+        if (first + kept <= unsealed) {
+            assert_int_equal(applied(&w->to, ONE), OLD);
+            assert_int_equal(digest(&w->to, ONE), old);
+            w->to.machine->stage_drop(w->to.apply, ONE);
+        } else {
+            assert_like_the_sender(w);
+        }
+        assert_false(has_stage(&w->to));
+        assert_int_equal(teardown(state), 0);
+        assert_int_equal(setup(state), 0);
+    }
+}
+
+// Goal: a seal does not outlive the records that it was made over.
+static void test_apply_snapshot_in_place_ends_a_sealed_stage(void **state) {
+    struct world *w = *state;
+    stage_all(w);
+    assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+    assert_true(has_stage(&w->to));
+    begin(&w->to);
+    restart(&w->to);
+    assert_false(has_stage(&w->to));
+    assert_int_equal(w->to.machine->stage_move(w->to.apply, ONE, 200), STATUS_NOT_FOUND);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         SNAPSHOT_TEST(test_apply_snapshot_round_trip),
@@ -667,6 +727,8 @@ int main(void) {
         SNAPSHOT_TEST(test_apply_digest_ignores_old_outcomes),
         SNAPSHOT_TEST(test_apply_digest_in_slices_is_of_its_index),
         SNAPSHOT_TEST(test_apply_digest_ends_with_its_range),
+        SNAPSHOT_TEST(test_apply_snapshot_staged_is_whole_after_any_crash),
+        SNAPSHOT_TEST(test_apply_snapshot_in_place_ends_a_sealed_stage),
     };
     return cmocka_run_group_tests_name("apply_snapshot", tests, NULL, NULL);
 }

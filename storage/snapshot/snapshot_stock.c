@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// The records that a receiver holds, as chunks are compared with them and replace them.
+//
+// With a stage they are those of the spans and of the stage together, and the stage wins. Removals
+// are only noted, and hide nothing: a stream never looks behind itself, and the next stream notes
+// its own. Rejected: to hide records by tombstones, of which one chunk may need millions.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "storage/snapshot/snapshot_internal.h"
+
+enum { STRAY_MAX = 256 };  // records removed one by one before a range takes the rest
+
+static struct slice staged_key(const struct snapshot__stock *self, enum snapshot__change change,
+                               uint32_t span, struct slice key, struct buf *out) {
+    struct codec_writer w;
+    buf_reset(out);
+    codec_writer_init(&w, out);
+    codec_put_raw(&w, slice_make(self->stage->prefix, sizeof(self->stage->prefix)));
+    codec_put_u8(&w, (uint8_t)change);
+    codec_put_u8(&w, (uint8_t)span);
+    codec_put_u8(&w, (uint8_t)self->spans->items[span].family);
+    codec_put_raw(&w, key);
+    ASSERT(w.status == STATUS_OK);
+    return buf_slice(out);
+}
+
+static void seek(struct snapshot__stock *self, struct slice key) {
+    engine_cursor_seek(self->own, key);
+    if (self->staged == NULL) { return; }
+    engine_cursor_seek(self->staged,
+                       staged_key(self, SNAPSHOT_RECORD, self->span, key, &self->keys[0]));
+}
+
+// An empty `from` is the start of the span.
+static void enter(struct snapshot__stock *self, uint32_t span, struct slice from) {
+    if (self->own != NULL) { engine_cursor_destroy(self->own); }
+    self->own = NULL;
+    self->span = span;
+    if (span == self->spans->count) { return; }
+    self->own = engine_cursor_create(self->engine, self->spans->items[span].family);
+    seek(self, from.size > 0 ? from : bytes_slice(self->spans->items[span].start));
+}
+
+static bool stands_before(struct snapshot__stock *self, const struct engine_cursor *cursor,
+                          struct slice end) {
+    if (engine_cursor_valid(cursor)) { return slice_compare(engine_cursor_key(cursor), end) < 0; }
+    if (self->status == STATUS_OK) { self->status = engine_cursor_status(cursor); }
+    return false;
+}
+
+// Chooses the smaller of the records at which the two cursors stand in this span.
+static void choose(struct snapshot__stock *self) {
+    const struct slice end = bytes_slice(self->spans->items[self->span].end);
+    self->at_own = stands_before(self, self->own, end);
+    if (self->at_own) {
+        self->key = engine_cursor_key(self->own);
+        self->value = engine_cursor_value(self->own);
+    }
+    self->at_staged =
+        self->staged != NULL &&
+        stands_before(self, self->staged,
+                      staged_key(self, SNAPSHOT_RECORD, self->span, end, &self->keys[0]));
+    if (!self->at_staged) { return; }
+    const struct slice whole = engine_cursor_key(self->staged);
+    const struct slice key =
+        slice_make(whole.data + SNAPSHOT_STAGE_HEAD_SIZE, whole.size - SNAPSHOT_STAGE_HEAD_SIZE);
+    const int order = self->at_own ? slice_compare(key, self->key) : -1;
+    self->at_own = order >= 0;
+    self->at_staged = order <= 0;
+    if (self->at_staged) {
+        self->key = key;
+        self->value = engine_cursor_value(self->staged);
+    }
+}
+
+// Goes on to the next span until there is a record, or an error, or nothing.
+static void settle(struct snapshot__stock *self) {
+    while (snapshot__stock_has(self)) {
+        choose(self);
+        if (self->at_own || self->at_staged) { return; }
+        enter(self, self->span + 1, SLICE_EMPTY);
+    }
+}
+
+void snapshot__stock_open(struct snapshot__stock *self, uint32_t span, struct slice from) {
+    buf_init(&self->keys[0], SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
+    buf_init(&self->keys[1], SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
+    if (self->stage != NULL) { self->staged = engine_cursor_create(self->engine, ENGINE_LOCAL); }
+    enter(self, span, from);
+    settle(self);
+}
+
+void snapshot__stock_close(struct snapshot__stock *self) {
+    if (self->own != NULL) { engine_cursor_destroy(self->own); }
+    if (self->staged != NULL) { engine_cursor_destroy(self->staged); }
+    buf_deinit(&self->keys[0]);
+    buf_deinit(&self->keys[1]);
+}
+
+bool snapshot__stock_has(const struct snapshot__stock *self) {
+    return self->own != NULL && self->status == STATUS_OK;
+}
+
+void snapshot__stock_next(struct snapshot__stock *self) {
+    if (self->at_own) { engine_cursor_next(self->own); }
+    if (self->at_staged) { engine_cursor_next(self->staged); }
+    settle(self);
+}
+
+int snapshot__stock_compare(const struct snapshot__stock *self, uint32_t span, struct slice key) {
+    if (self->span != span) { return self->span < span ? -1 : 1; }
+    return slice_compare(self->key, key);
+}
+
+// Removes its record, and those up to `end` unless that is empty.
+static void remove_here(struct snapshot__stock *self, struct slice end) {
+    enum engine_family family = self->spans->items[self->span].family;
+    struct slice key = self->key;
+    if (self->stage != NULL) {
+        family = ENGINE_LOCAL;
+        engine_put(self->batch, family,
+                   staged_key(self, SNAPSHOT_REMOVAL, self->span, key, &self->keys[0]), end);
+        key = staged_key(self, SNAPSHOT_RECORD, self->span, key, &self->keys[0]);
+        if (end.size > 0) {
+            end = staged_key(self, SNAPSHOT_RECORD, self->span, end, &self->keys[1]);
+        }
+    }
+    if (end.size > 0) {
+        engine_remove_range(self->batch, family, key, end);
+    } else {
+        engine_remove(self->batch, family, key);
+    }
+}
+
+void snapshot__stock_remove_before(struct snapshot__stock *self, uint32_t span, struct slice key) {
+    for (uint32_t n = 1; snapshot__stock_has(self) && snapshot__stock_compare(self, span, key) < 0;
+         n++) {
+        if (n % STRAY_MAX != 0) {
+            remove_here(self, SLICE_EMPTY);
+            snapshot__stock_next(self);
+            continue;
+        }
+        const struct slice end =
+            self->span == span ? key : bytes_slice(self->spans->items[self->span].end);
+        remove_here(self, end);
+        seek(self, end);
+        settle(self);
+    }
+}
+
+void snapshot__stock_take(struct snapshot__stock *self, uint32_t span, struct slice key,
+                          struct slice value) {
+    snapshot__stock_remove_before(self, span, key);
+    const bool stands = snapshot__stock_has(self) && snapshot__stock_compare(self, span, key) == 0;
+    const bool same = stands && slice_equal(self->value, value);
+    if (stands) { snapshot__stock_next(self); }
+    if (same) { return; }
+    if (self->stage == NULL || MUTANT(STAGE_IN_PLACE)) {
+        engine_put(self->batch, self->spans->items[span].family, key, value);
+    } else {
+        engine_put(self->batch, ENGINE_LOCAL,
+                   staged_key(self, SNAPSHOT_RECORD, span, key, &self->keys[0]), value);
+    }
+}
