@@ -16,8 +16,10 @@
 struct node_heard {
     struct node_id node;
     uint64_t version;
-    bool settled;       // as new as what its leader had committed
-    uint64_t heard_ns;  // when it last spoke
+    bool settled;            // as new as what its leader had committed
+    uint64_t heard_ns;       // when it last spoke
+    uint64_t delta_version;  // that the latest delta for it leads to
+    uint64_t delta_due_ns;   // until then that delta is on its way
 };
 
 // A shard whose members are changing, and how far its leader, which is here, is.

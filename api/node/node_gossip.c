@@ -101,7 +101,8 @@ bool node_core_is_current(struct node_core *self) {
     return self->current;
 }
 
-static void note_version(struct node_core *self, const struct node_heard *news) {
+// Returns what is known of the node; NULL when there is no room for it.
+static struct node_heard *note_version(struct node_core *self, const struct node_heard *news) {
     for (uint32_t i = 0; i < self->heard_count; i++) {
         struct node_heard *heard = &self->heard[i];
         if (!node_id_equal(heard->node, news->node)) { continue; }
@@ -109,10 +110,20 @@ static void note_version(struct node_core *self, const struct node_heard *news) 
         heard->settled = heard->settled || news->settled;
         heard->heard_ns = news->heard_ns;
         if (news->version > heard->version) { heard->version = news->version; }
-        return;
+        return heard;
     }
-    if (self->heard_count == CATALOG_NODES_MAX) { return; }
-    self->heard[self->heard_count++] = *news;
+    if (self->heard_count == CATALOG_NODES_MAX) { return NULL; }
+    self->heard[self->heard_count] = *news;
+    return &self->heard[self->heard_count++];
+}
+
+// A distant node asks several times before the first answer reaches it.
+static void send_delta_once(struct node_core *self, struct node_heard *to, uint64_t since) {
+    const uint64_t version = catalog_version(self->catalog);
+    if (to->delta_version == version && to->heard_ns < to->delta_due_ns) { return; }
+    to->delta_version = version;
+    to->delta_due_ns = to->heard_ns + support_distance_ns(&self->support, to->node);
+    send_catalog(self, to->node, true, since);
 }
 
 enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body) {
@@ -123,7 +134,11 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
     struct slice delta = codec_get_slice(&r, 32 << 20);
     enum status st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
-    note_version(self, &(struct node_heard){from, version, settled, env_now(self->config.env)});
+    struct node_heard news = {.node = from,
+                              .version = version,
+                              .settled = settled,
+                              .heard_ns = env_now(self->config.env)};
+    struct node_heard *heard = note_version(self, &news);
     if (delta.size > 0 && self->catalog_machine == NULL) {
         uint64_t before = catalog_version(self->catalog);
         st = catalog_apply_delta(self->catalog, delta);
@@ -131,7 +146,7 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
         return st;
     }
     if (delta.size == 0 && version < catalog_version(self->catalog) && !self->catalog_dirty) {
-        send_catalog(self, from, true, version);
+        send_delta_once(self, heard != NULL ? heard : &news, version);
     }
     return STATUS_OK;
 }
