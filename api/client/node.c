@@ -46,7 +46,6 @@ grpc_channel *lc__channel_create(const char *address) {
     n = lc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     n = lc_arg_int(args, n, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     n = lc_arg_int(args, n, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-    n = lc_arg_int(args, n, GRPC_ARG_HTTP2_BDP_PROBE, 0);
     n = lc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, LC_WINDOW_SIZE);
     n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, LC_KEEPALIVE_MS);
     n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, LC_KEEPALIVE_TIMEOUT_MS);

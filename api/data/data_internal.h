@@ -194,10 +194,10 @@ struct data_page {
     bool more;
     struct slice resume;  // full key; view into the result
 };
-// A ScanResponse. `left`: rows that the client still wants.
-NODISCARD enum status data__encode_page(struct data *self, struct proto_writer *w,
-                                        const struct session_result *result, uint64_t left,
-                                        struct data_page *out);
+// Writes a ScanResponse of the next rows of an answer, at most scan->row_limit. Rows are left when
+// the reader is not at its end afterwards.
+NODISCARD enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
+                                        const struct command_scan *scan, struct data_page *out);
 
 // data.c
 struct data_stream;

@@ -173,23 +173,25 @@ void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct com
     proto_close(w, mark);
 }
 
-// The limit of the whole scan makes the limit of its last page, so pages never hold rows too many.
-enum status data__encode_page(struct data *self, struct proto_writer *w,
-                              const struct session_result *result, uint64_t left,
-                              struct data_page *out) {
-    struct codec_reader r;
+enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
+                              const struct command_scan *scan, struct data_page *out) {
     struct command_row row;
+    struct slice last = SLICE_EMPTY;
     *out = (struct data_page){0};
-    codec_reader_init(&r, result->payload);
-    data__put_header(self, w, &result->certificate);
     for (;;) {
-        enum status st = command_scan_row_decode(&r, &row, &out->more, &out->resume);
+        const struct codec_reader before = *r;
+        enum status st = command_scan_row_decode(r, &row, &out->more, &out->resume);
         if (st != STATUS_OK) { return st; }
         if (!row.found) { break; }
-        if (row.key.size < SHARD_KEYSPACE_PREFIX_SIZE || out->rows == left) {
-            return STATUS_CORRUPT;
+        if (row.key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return STATUS_CORRUPT; }
+        if (out->rows == scan->row_limit) {
+            *r = before;
+            out->more = true;
+            out->resume = scan->reverse ? last : row.key;
+            break;
         }
         data__put_scan_row(w, 2, &row);
+        last = row.key;
         out->rows++;
     }
     if (out->more &&

@@ -5,9 +5,12 @@
 //                                              last page: send it and finish
 //
 // The next page is fetched when the transport has taken the last one: however slow the client and
-// large the range, a scan holds one page. The call's task is posted by one side at a time: first by
-// start, then by writable, which the rpc layer calls once a write; and by done for a page without
-// rows (the border of a shard), which is not sent.
+// large the range, a scan holds one answer. The call's task is posted by one side at a time: first
+// by start, then by writable, which the rpc layer calls once a write; and by done for a page
+// without rows (the border of a shard), which is not sent.
+//
+// Where answers are slow to come, as from a leader in another region, one command fetches as many
+// pages as an answer holds: each command costs a round trip.
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -17,7 +20,7 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { DATA_SCAN_PAYLOAD_MAX = 3 * SHARD_KEY_SIZE_MAX };
+enum { DATA_SCAN_PAYLOAD_MAX = 3 * SHARD_KEY_SIZE_MAX, DATA_SCAN_FAR_NS = 20000000 };
 
 // State of a call.
 struct data_scan {
@@ -31,6 +34,11 @@ struct data_scan {
     uint8_t bound[SHARD_KEY_SIZE_MAX];  // where the scan goes on
     struct buf payload;
     // The loop's.
+    uint64_t asked_ns;
+    bool far;                                // the latest answer was slow to come
+    struct command_certificate certificate;  // of that answer
+    struct codec_reader rows;                // of that answer, those not sent yet
+    struct bytes *kept;                      // holds them between two pages; NULL = none are left
     bool observed;
     bool running;
     bool cancelled;
@@ -70,15 +78,29 @@ static void data_scan_post(struct data_scan *state) {
     loop_post_completion(state->data->config.loop, &state->task);
 }
 
+// Keeps the rows that the page has not taken, beyond the life of their answer.
+static void data_scan_keep_rest(struct data_scan *state) {
+    const size_t size = codec_remaining(&state->rows);
+    if (size == 0) {
+        bytes_unref(state->kept);
+        state->kept = NULL;
+    } else if (state->kept == NULL) {
+        state->kept = bytes_copy(codec_get_raw(&state->rows, size));
+        codec_reader_init(&state->rows, bytes_slice(state->kept));
+    }
+}
+
 // Sends a page, and ends the call after the last.
-static void data_scan_send(struct data_scan *state, const struct session_result *result) {
+static void data_scan_send(struct data_scan *state) {
     struct rpc_call *call = rpc_call_of(state);
     struct data *data = state->data;
     struct data_page page;
     struct proto_writer w;
     buf_reset(&data->out);
     proto_writer_init(&w, &data->out);
-    enum status st = data__encode_page(data, &w, result, state->left, &page);
+    data__put_header(data, &w, &state->certificate);
+    enum status st = data__encode_page(&w, &state->rows, &state->request.scan, &page);
+    if (page.rows > state->left) { st = STATUS_CORRUPT; }  // no more were asked for
     state->left -= page.rows;
     bool more = page.more && state->left > 0;
     bool sends = page.rows > 0 || !more;
@@ -93,6 +115,7 @@ static void data_scan_send(struct data_scan *state, const struct session_result 
         return;
     }
     data_scan_resume(state, page.resume);
+    data_scan_keep_rest(state);
     if (sends) {
         rpc_flush(call);
     } else {
@@ -110,13 +133,22 @@ static void data_scan_done(struct session_call *session_call, const struct sessi
         struct rpc_error error = data__result_error(&answer);
         data_scan_fail(state, &error);
     } else {
-        data_scan_send(state, result);
+        state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
+        state->certificate = result->certificate;
+        codec_reader_init(&state->rows, result->payload);
+        data_scan_send(state);
     }
 }
 
 static void data_scan_page(struct data_scan *state) {
     struct data *data = state->data;
+    if (state->kept != NULL) {
+        data_scan_send(state);
+        return;
+    }
     struct command_scan scan = state->request.scan;
+    if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
+    state->asked_ns = data__now(data);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }
     struct codec_writer w;
     buf_reset(&state->payload);
@@ -127,7 +159,7 @@ static void data_scan_page(struct data_scan *state) {
         .kind = COMMAND_SCAN,
         .key = scan.start,
         .payload = buf_slice(&state->payload),
-        .deadline_ns = data__deadline(data__now(data), state->deadline_ns),
+        .deadline_ns = data__deadline(state->asked_ns, state->deadline_ns),
         .done = data_scan_done,
     };
     state->running = true;
@@ -233,6 +265,7 @@ static void data_scan_released(void *ctx, struct rpc_call *call) {
     struct data_scan *state = rpc_call_state(call);
     (void)ctx;
     if (state->data != NULL) { buf_deinit(&state->payload); }
+    bytes_unref(state->kept);
 }
 
 void data__scan_register(struct data *self) {

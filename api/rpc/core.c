@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Settings of the C core. What is switched off costs CPU in every call and serves nobody here:
-// channelz and census bookkeeping, bandwidth probing (a fixed window of 1 MiB per stream instead),
-// per-message compression (identity is the only encoding offered, which also disarms compression
-// bombs), and the core's timer per call (deadlines are handed to the handlers, which keep them; a
-// sweep ends streams whose client does not). On a quiet machine these settings brought a unary echo
-// from 24 to 16 us of CPU at each end.
+// channelz and census bookkeeping, per-message compression (identity is the only encoding offered,
+// which also disarms compression bombs), and the core's timer per call (deadlines are handed to the
+// handlers, which keep them; a sweep ends streams whose client does not). On a quiet machine these
+// settings brought a unary echo from 24 to 16 us of CPU at each end.
+//
+// Bandwidth probing stays on: nothing else raises the window of a connection above 64 KiB, which is
+// then all that a round trip carries.
 #include "api/rpc/rpc_internal.h"
 
 #include <grpc/grpc_security.h>
@@ -37,7 +39,6 @@ size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     n = rpc_arg_int(args, n, GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1);
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0);
-    n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_BDP_PROBE, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_SIZE);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_MS);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
