@@ -111,7 +111,9 @@ void replica__tell_outcomes(struct replica_table *table) {
     uint32_t count = table->outcome_count;
     for (uint32_t i = 0; i < count; i++) {
         struct replica_outcome *outcome = &table->outcomes[i];
-        outcome->result.applied.payload.data = table->outcome_bytes.data + outcome->payload_offset;
+        struct slice *payload = &outcome->result.applied.payload;
+        payload->data =
+            payload->size == 0 ? NULL : table->outcome_bytes.data + outcome->payload_offset;
         outcome->proposal->done(outcome->proposal, &outcome->result);
     }
     ASSERT(table->outcome_count ==
