@@ -68,7 +68,7 @@ static enum cli_exit get(struct cli *cli, struct lc_read *read) {
 }
 
 static enum cli_exit take_read(struct cli *cli, struct lc_read *out) {
-    struct read_options read;
+    struct lc_snapshot read;
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit != CLI_OK) { return exit; }
     if (args_flag(&cli->args, "read-index")) {
@@ -77,16 +77,13 @@ static enum cli_exit take_read(struct cli *cli, struct lc_read *out) {
         }
         read.consistency = LC_STRONG_READ_INDEX;
     }
-    out->consistency = read.consistency;
-    out->at_least = read.at_least;
-    out->at = read.at;
-    out->max_staleness_us = read.max_staleness_us;
+    *out = (struct lc_read){.key_count = 1, LC_SNAPSHOT_OF(read)};
     return CLI_OK;
 }
 
 static enum cli_exit run(struct cli *cli) {
     struct buf key;
-    struct lc_read read = {.key_count = 1};
+    struct lc_read read = {0};
     buf_init(&key, TEXT_BUF_MAX);
     enum cli_exit exit =
         session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);

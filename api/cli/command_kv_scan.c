@@ -90,7 +90,7 @@ static void end(struct printing *self, const struct session *session,
 }
 
 static enum cli_exit scan(struct cli *cli, const struct range *range,
-                          const struct read_options *read) {
+                          const struct lc_snapshot *read) {
     struct session session;
     enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
@@ -120,7 +120,7 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
 
 static enum cli_exit run(struct cli *cli) {
     struct range range;
-    struct read_options read;
+    struct lc_snapshot read;
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit == CLI_OK && read.consistency == LC_STRICT) {
         exit = cli_usage(cli, "--consistency strict is for single keys; `at` shows one instant");

@@ -37,47 +37,52 @@ bool commands_has_noun(const char *noun);
 // Whether the noun is a whole command, without verbs.
 bool commands_stands_alone(const char *noun);
 
-// One a file.
-extern const struct cli_command commands_dev_up;
-extern const struct cli_command commands_dev_down;
-extern const struct cli_command commands_dev_status;
-extern const struct cli_command commands_dev_kill;
-extern const struct cli_command commands_dev_start;
-extern const struct cli_command commands_dev_partition;
-extern const struct cli_command commands_dev_heal;
-extern const struct cli_command commands_dev_skew;
-extern const struct cli_command commands_cluster_init;
-extern const struct cli_command commands_cluster_status;
-extern const struct cli_command commands_cluster_upgrade;
-extern const struct cli_command commands_node_list;
-extern const struct cli_command commands_node_show;
-extern const struct cli_command commands_node_skew;
-extern const struct cli_command commands_keyspace_create;
-extern const struct cli_command commands_keyspace_list;
-extern const struct cli_command commands_shard_list;
-extern const struct cli_command commands_shard_show;
-extern const struct cli_command commands_shard_place;
-extern const struct cli_command commands_shard_move;
-extern const struct cli_command commands_shard_cancel;
-extern const struct cli_command commands_shard_transfer;
-extern const struct cli_command commands_shard_transfer_leader;
-extern const struct cli_command commands_kv_get;
-extern const struct cli_command commands_kv_put;
-extern const struct cli_command commands_kv_delete;
-extern const struct cli_command commands_kv_incr;
-extern const struct cli_command commands_kv_scan;
-extern const struct cli_command commands_kv_import;
-extern const struct cli_command commands_kv_export;
-extern const struct cli_command commands_kv_checksum;
-extern const struct cli_command commands_kv_verify;
-extern const struct cli_command commands_txn_list;
-extern const struct cli_command commands_txn_why;
-extern const struct cli_command commands_txn_run;
-extern const struct cli_command commands_txn_status;
-extern const struct cli_command commands_history;
-extern const struct cli_command commands_shell;
-extern const struct cli_command commands_trace;
-extern const struct cli_command commands_bench;
-extern const struct cli_command commands_completion_bash;
-extern const struct cli_command commands_help;
-extern const struct cli_command commands_version;
+// One a file, in the order of the help.
+#define COMMANDS(X)          \
+    X(dev_up)                \
+    X(dev_down)              \
+    X(dev_status)            \
+    X(dev_kill)              \
+    X(dev_start)             \
+    X(dev_partition)         \
+    X(dev_heal)              \
+    X(dev_skew)              \
+    X(cluster_init)          \
+    X(cluster_status)        \
+    X(cluster_upgrade)       \
+    X(node_list)             \
+    X(node_show)             \
+    X(node_skew)             \
+    X(keyspace_create)       \
+    X(keyspace_list)         \
+    X(shard_list)            \
+    X(shard_show)            \
+    X(shard_place)           \
+    X(shard_move)            \
+    X(shard_cancel)          \
+    X(shard_transfer)        \
+    X(shard_transfer_leader) \
+    X(kv_get)                \
+    X(kv_put)                \
+    X(kv_delete)             \
+    X(kv_incr)               \
+    X(kv_scan)               \
+    X(kv_import)             \
+    X(kv_export)             \
+    X(kv_checksum)           \
+    X(kv_verify)             \
+    X(txn_run)               \
+    X(txn_list)              \
+    X(txn_why)               \
+    X(txn_status)            \
+    X(history)               \
+    X(trace)                 \
+    X(shell)                 \
+    X(bench)                 \
+    X(completion_bash)       \
+    X(help)                  \
+    X(version)
+
+#define COMMANDS_DECLARE(name) extern const struct cli_command commands_##name;
+COMMANDS(COMMANDS_DECLARE)
+#undef COMMANDS_DECLARE

@@ -27,7 +27,7 @@ struct range_walk {
     uint64_t limit;
     bool reverse;
     bool keys_only;
-    struct read_options read;
+    struct lc_snapshot read;
     range_row_fn row;
     void *ctx;
     struct lc_certificate certificate;  // read-only: of the last page with rows

@@ -73,9 +73,9 @@ static enum cli_exit choose(struct cli *cli, enum lc_consistency *out) {
     return CLI_OK;
 }
 
-enum cli_exit read_options_take(struct cli *cli, struct read_options *out) {
+enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out) {
     uint64_t token = 0;
-    *out = (struct read_options){.consistency = LC_STRONG};
+    *out = (struct lc_snapshot){.consistency = LC_STRONG};
     enum cli_exit exit = choose(cli, &out->consistency);
     if (exit == CLI_OK) { exit = take_timestamp(cli, "at", &out->at); }
     if (exit == CLI_OK) { exit = take_timestamp(cli, "at-least", &out->at_least); }

@@ -8,15 +8,8 @@
 
 #include "api/cli/session.h"
 
-struct read_options {
-    enum lc_consistency consistency;
-    uint64_t at_least;
-    uint64_t at;
-    uint64_t max_staleness_us;
-};
-
 // Reads --consistency and what belongs to it.
-NODISCARD enum cli_exit read_options_take(struct cli *cli, struct read_options *out);
+NODISCARD enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out);
 // --verbose: the certificate in full; --show-token: the session token, also with --quiet.
 void read_options_note(struct cli *cli, const struct session *session,
                        const struct lc_certificate *certificate);

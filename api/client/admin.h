@@ -10,14 +10,15 @@
 #include "api/client/lightcone.h"
 #include "api/proto/lightcone.pb-c.h"
 
-// The general form: `method` is a name in service Admin. timeout_ms 0 = the client's. On failure
-// err holds the server's sentence.
+// The general form: `method` is a name in service Admin, or "Service/Name". timeout_ms 0 = the
+// client's. On failure err holds the server's sentence.
 struct lc_admin_call {
     const char *method;
     const ProtobufCMessage *request;
     const ProtobufCMessageDescriptor *response;
     uint32_t node;  // ask this node; 0 = any
     uint32_t timeout_ms;
+    bool only_reads;  // may be sent again to another node; known by name for methods of Admin
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

@@ -154,7 +154,8 @@ static bool lc_only_reads(const char *method) {
 static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err) {
     char path[LC_PATH_SIZE];
-    (void)snprintf(path, sizeof(path), "/lightcone.v1.Admin/%s", call->method);
+    const char *service = strchr(call->method, '/') == NULL ? "Admin/" : "";
+    (void)snprintf(path, sizeof(path), "/lightcone.v1.%s%s", service, call->method);
     blocking->path = path;
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
@@ -201,15 +202,14 @@ static struct slice lc_pack(const ProtobufCMessage *message, uint8_t **out_memor
     return slice_make(*out_memory, size);
 }
 
-enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
-                     ProtobufCMessage **out_response, struct err *err) {
+enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
+                            struct slice request, ProtobufCMessage **out_response,
+                            struct err *err) {
     ASSERT(!lc__is_own_thread(self));
     struct lc_node *nodes[LC_NODES_MAX];
     uint32_t count = lc_admin_nodes(self, call->node, nodes);
     uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
-    uint8_t *memory = NULL;
-    struct slice request = lc_pack(call->request, &memory);
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
     for (uint32_t i = 0; i < count; i++) {
@@ -218,8 +218,18 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
         struct lc_blocking blocking = {
             .channel = nodes[i]->channel, .request = request, .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
-        if (st != STATUS_UNAVAILABLE || !lc_only_reads(call->method)) { break; }
+        if (st != STATUS_UNAVAILABLE || !(call->only_reads || lc_only_reads(call->method))) {
+            break;
+        }
     }
+    return st;
+}
+
+enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
+                     ProtobufCMessage **out_response, struct err *err) {
+    uint8_t *memory = NULL;
+    const enum status st =
+        lc__call_packed(self, call, lc_pack(call->request, &memory), out_response, err);
     mem_free(memory);
     return st;
 }

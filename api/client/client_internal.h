@@ -8,6 +8,7 @@
 // See:        api/client/README.md
 #pragma once
 
+#include "api/client/admin.h"
 #include "api/client/lightcone.h"
 #include "api/proto/wire.h"
 #include "dataplane/base/heap.h"
@@ -276,6 +277,8 @@ uint64_t lc__retry_delay(struct lc_client *self, uint32_t attempts, uint32_t aft
 void lc__note_result(struct lc_client *self, const struct lc_result *result);
 
 // --- encode.c: INVALID_ARGUMENT with err; RESOURCE_EXHAUSTED ---
+void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbers,
+                      const struct lc_snapshot *snapshot, uint64_t hlc);
 NODISCARD enum status lc__encode_read(struct lc_request *request, const struct lc_read *read);
 NODISCARD enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit);
 NODISCARD enum status lc__encode_txn_status(struct lc_request *request, uint32_t keyspace,
@@ -354,6 +357,10 @@ struct lc_blocking {
     struct slice request;
     uint64_t deadline_ns;
 };
+// Does what lc_admin does, with a request that is packed already.
+NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
+                                      struct slice request, ProtobufCMessage **out_response,
+                                      struct err *err);
 // The response message, which the caller destroys, or the error in err.
 NODISCARD enum status lc__blocking_call(const struct lc_blocking *call,
                                         grpc_byte_buffer **out_response, struct err *err);

@@ -69,6 +69,15 @@ bool lc__is_strong(enum lc_consistency consistency) {
            consistency == LC_STRICT;
 }
 
+void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbers,
+                      const struct lc_snapshot *snapshot, uint64_t hlc) {
+    proto_put_uint(w, numbers.consistency, (uint64_t)snapshot->consistency);
+    proto_put_fixed64(w, numbers.at_least, snapshot->at_least);
+    proto_put_fixed64(w, numbers.hlc, hlc);
+    proto_put_fixed64(w, numbers.at, snapshot->at);
+    proto_put_uint(w, numbers.max_staleness_us, snapshot->max_staleness_us);
+}
+
 enum status lc__encode_read(struct lc_request *request, const struct lc_read *read) {
     struct proto_writer w;
     if (read->key_count == 0 || read->keys == NULL) { return STATUS_INVALID_ARGUMENT; }
@@ -77,13 +86,11 @@ enum status lc__encode_read(struct lc_request *request, const struct lc_read *re
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 3, read->keys[i]);
     }
-    uint64_t at_least = read->at_least;
-    if (read->consistency == LC_SESSION && at_least == 0) { at_least = request->session; }
-    proto_put_uint(&w, 4, (uint64_t)read->consistency);
-    proto_put_fixed64(&w, 5, at_least);
-    proto_put_fixed64(&w, 6, request->hlc);
-    proto_put_fixed64(&w, 7, read->at);
-    proto_put_uint(&w, 8, read->max_staleness_us);
+    struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(*read)};
+    if (read->consistency == LC_SESSION && read->at_least == 0) {
+        snapshot.at_least = request->session;
+    }
+    lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, request->hlc);
     request->any_replica = !lc__is_strong(read->consistency);
     for (uint32_t i = 0; w.status == STATUS_OK && read->key_count > 1 && i < read->key_count; i++) {
         w.status = lc_touches(request, read->keyspace, read->keys[i]);

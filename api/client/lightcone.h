@@ -146,6 +146,18 @@ enum lc_consistency {
     LC_ANY,                // whatever the replica has; the certificate says how old
 };
 
+// The fields by which a read names its snapshot; lc_read says what each one means.
+struct lc_snapshot {
+    enum lc_consistency consistency;
+    uint64_t at_least;
+    uint64_t at;
+    uint64_t max_staleness_us;
+};
+// Initialises these fields from any struct that has them: {.keyspace = 1, LC_SNAPSHOT_OF(read)}.
+#define LC_SNAPSHOT_OF(from)                                                         \
+    .consistency = (from).consistency, .at_least = (from).at_least, .at = (from).at, \
+    .max_staleness_us = (from).max_staleness_us
+
 struct lc_read {
     uint32_t keyspace;
     const struct slice *keys;

@@ -61,11 +61,8 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, struct buf 
     proto_put_uint(&w, 6, self->options.page_rows);
     proto_put_uint(&w, 7, self->options.reverse ? 1 : 0);
     proto_put_uint(&w, 8, self->options.keys_only ? 1 : 0);
-    proto_put_uint(&w, 9, (uint64_t)self->options.consistency);
-    proto_put_fixed64(&w, 10, self->options.at_least);
-    proto_put_fixed64(&w, 11, hlc);
-    proto_put_fixed64(&w, 12, self->options.at);
-    proto_put_uint(&w, 13, self->options.max_staleness_us);
+    const struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(self->options)};
+    lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     ASSERT(w.status == STATUS_OK);  // the bounds were checked at open
 }
 

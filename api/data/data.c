@@ -131,8 +131,9 @@ void data__scratch_give(struct data *self, struct data_scratch *scratch) {
 
 void data__count(struct data *self, enum command_kind kind) {
     atomic_uint_fast64_t *counter = &self->statuses;
-    if (kind == COMMAND_READ) { counter = &self->reads; }
-    if (kind == COMMAND_SCAN) { counter = &self->scans; }
+    const enum command_subject subject = command_traits(kind).subject;
+    if (subject == COMMAND_OF_KEYS) { counter = &self->reads; }
+    if (subject == COMMAND_OF_RANGE) { counter = &self->scans; }
     if (kind == COMMAND_COMMIT) { counter = &self->commits; }
     atomic_fetch_add_explicit(counter, 1, memory_order_relaxed);
 }

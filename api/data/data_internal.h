@@ -90,15 +90,10 @@ struct data_scan_request {
 
 // decode.c, decode_scan.c: INVALID_ARGUMENT, NOT_FOUND (keyspace), UNAVAILABLE (no directory yet),
 // RESOURCE_EXHAUSTED, with the refusal filled.
-NODISCARD enum status data__decode_read(struct data_scratch *scratch, struct slice request,
-                                        struct data_prepared *out, struct data_refusal *refusal);
 // needs_id: an empty txn_id is refused; else one is made up.
 NODISCARD enum status data__decode_commit(struct data_scratch *scratch, struct slice request,
                                           bool needs_id, struct data_prepared *out,
                                           struct data_refusal *refusal);
-NODISCARD enum status data__decode_txn_status(struct data_scratch *scratch, struct slice request,
-                                              struct data_prepared *out,
-                                              struct data_refusal *refusal);
 NODISCARD enum status data__decode_scan(struct data_scratch *scratch, struct slice request,
                                         struct data_scan_request *out,
                                         struct data_refusal *refusal);
@@ -156,8 +151,10 @@ NODISCARD enum status data__span_since(const struct data_scratch *scratch, size_
 
 // decode_key.c: what all requests have in common.
 enum status data__garbage(struct data_refusal *refusal);
-enum status data__get_consistency(struct proto_reader *r, const struct proto_field *field,
-                                  struct data_common *common, struct data_refusal *refusal);
+// Takes a field of a read if it names the keyspace, the snapshot or the client's clock.
+enum status data__get_common(struct proto_reader *r, const struct proto_field *field,
+                             struct proto_snapshot_fields numbers, struct data_common *common,
+                             struct data_refusal *refusal);
 // What the fields of a snapshot must be to one another, with the name that the client knows. One
 // that names `at` is a snapshot at that time from here on, whatever its consistency.
 enum status data__check_snapshot(struct command_snapshot *snapshot, struct data_refusal *refusal);
@@ -177,7 +174,7 @@ struct data_answer {
 };
 // Whether the result is a message rather than an error.
 bool data__is_success(const struct data_answer *answer);
-// Appends the fields of ReadResponse, CommitResponse or TxnStatusResponse. CORRUPT when the rows do
+// Appends the fields of the response of its method in DATA_METHODS. CORRUPT when the rows do
 // not decode.
 NODISCARD enum status data__encode(struct data *self, struct proto_writer *w,
                                    const struct data_answer *answer);
@@ -198,6 +195,24 @@ struct data_page {
 // the reader is not at its end afterwards.
 NODISCARD enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
                                         const struct command_scan *scan, struct data_page *out);
+
+// The unary methods: name, kind of command, decoder of the request, encoder of the answer.
+#define DATA_METHODS(X)                                                       \
+    X(Read, COMMAND_READ, data__decode_read, data__encode_read)               \
+    X(Commit, COMMAND_COMMIT, data__decode_unary_commit, data__encode_commit) \
+    X(TxnStatus, COMMAND_TXN_STATUS, data__decode_txn_status, data__encode_txn_status)
+
+typedef enum status (*data_decode_fn)(struct data_scratch *scratch, struct slice request,
+                                      struct data_prepared *out, struct data_refusal *refusal);
+typedef enum status (*data_encode_fn)(struct data *self, struct proto_writer *w,
+                                      const struct data_answer *answer);
+#define DATA_DECLARE(name, kind, decode, encode)                                           \
+    NODISCARD enum status decode(struct data_scratch *scratch, struct slice request,       \
+                                 struct data_prepared *out, struct data_refusal *refusal); \
+    NODISCARD enum status encode(struct data *self, struct proto_writer *w,                \
+                                 const struct data_answer *answer);
+DATA_METHODS(DATA_DECLARE)
+#undef DATA_DECLARE
 
 // data.c
 struct data_stream;

@@ -55,36 +55,12 @@ static enum status data_read_fields(struct data_scratch *scratch, struct slice r
     enum status st = STATUS_OK;
     proto_reader_init(&r, request);
     while (st == STATUS_OK && proto_next(&r, &field)) {
-        switch (field.number) {
-        case 1:
-            common->keyspace = proto_get_bytes(&r, &field);
-            break;
-        case 2:
-            common->keyspace_id = proto_get_uint32(&r, &field);
-            break;
-        case 3:
-            if (count == COMMAND_READ_KEYS_MAX) {
-                return data__too_many(refusal, "keys", COMMAND_READ_KEYS_MAX);
-            }
+        if (field.number != 3) {
+            st = data__get_common(&r, &field, PROTO_SNAPSHOT_OF_KEYS, common, refusal);
+        } else if (count == COMMAND_READ_KEYS_MAX) {
+            return data__too_many(refusal, "keys", COMMAND_READ_KEYS_MAX);
+        } else {
             scratch->keys[count++] = proto_get_bytes(&r, &field);
-            break;
-        case 4:
-            st = data__get_consistency(&r, &field, common, refusal);
-            break;
-        case 5:
-            common->snapshot.at_least.v = proto_get_fixed64(&r, &field);
-            break;
-        case 6:
-            common->hlc.v = proto_get_fixed64(&r, &field);
-            break;
-        case 7:
-            common->snapshot.at.v = proto_get_fixed64(&r, &field);
-            break;
-        case 8:
-            common->snapshot.staleness_us = proto_get_uint(&r, &field);
-            break;
-        default:
-            break;
         }
     }
     *out_count = count;

@@ -36,14 +36,29 @@ enum status data__garbage(struct data_refusal *refusal) {
                         "the request does not decode as protobuf of its type");
 }
 
-enum status data__get_consistency(struct proto_reader *r, const struct proto_field *field,
-                                  struct data_common *common, struct data_refusal *refusal) {
+static enum status data_get_consistency(struct proto_reader *r, const struct proto_field *field,
+                                        struct data_common *common, struct data_refusal *refusal) {
     uint64_t value = proto_get_uint(r, field);
     if (value >= COMMAND_CONSISTENCY_COUNT) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "consistency",
                             COMMAND_CONSISTENCY_COUNT - 1, "unknown consistency");
     }
     common->snapshot.consistency = (enum command_consistency)value;
+    return STATUS_OK;
+}
+
+enum status data__get_common(struct proto_reader *r, const struct proto_field *field,
+                             struct proto_snapshot_fields numbers, struct data_common *common,
+                             struct data_refusal *refusal) {
+    struct command_snapshot *snapshot = &common->snapshot;
+    const uint32_t number = field->number;
+    if (number == numbers.consistency) { return data_get_consistency(r, field, common, refusal); }
+    if (number == 1) { common->keyspace = proto_get_bytes(r, field); }
+    if (number == 2) { common->keyspace_id = proto_get_uint32(r, field); }
+    if (number == numbers.hlc) { common->hlc.v = proto_get_fixed64(r, field); }
+    if (number == numbers.at_least) { snapshot->at_least.v = proto_get_fixed64(r, field); }
+    if (number == numbers.at) { snapshot->at.v = proto_get_fixed64(r, field); }
+    if (number == numbers.max_staleness_us) { snapshot->staleness_us = proto_get_uint(r, field); }
     return STATUS_OK;
 }
 

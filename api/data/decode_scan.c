@@ -15,12 +15,6 @@ struct data_scan_fields {
 static void data_scan_field(struct proto_reader *r, const struct proto_field *field,
                             struct data_scan_fields *out) {
     switch (field->number) {
-    case 1:
-        out->common.keyspace = proto_get_bytes(r, field);
-        break;
-    case 2:
-        out->common.keyspace_id = proto_get_uint32(r, field);
-        break;
     case 3:
         out->start = proto_get_bytes(r, field);
         break;
@@ -39,18 +33,6 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
     case 8:
         out->keys_only = proto_get_bool(r, field);
         break;
-    case 10:
-        out->common.snapshot.at_least.v = proto_get_fixed64(r, field);
-        break;
-    case 11:
-        out->common.hlc.v = proto_get_fixed64(r, field);
-        break;
-    case 12:
-        out->common.snapshot.at.v = proto_get_fixed64(r, field);
-        break;
-    case 13:
-        out->common.snapshot.staleness_us = proto_get_uint(r, field);
-        break;
     default:
         break;
     }
@@ -63,11 +45,8 @@ static enum status data_scan_fields(struct slice request, struct data_scan_field
     proto_reader_init(&r, request);
     enum status st = STATUS_OK;
     while (st == STATUS_OK && proto_next(&r, &field)) {
-        if (field.number == 9) {
-            st = data__get_consistency(&r, &field, &out->common, refusal);
-        } else {
-            data_scan_field(&r, &field, out);
-        }
+        st = data__get_common(&r, &field, PROTO_SNAPSHOT_OF_RANGE, &out->common, refusal);
+        data_scan_field(&r, &field, out);
     }
     if (st != STATUS_OK) { return st; }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }

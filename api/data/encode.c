@@ -52,8 +52,9 @@ void data__put_read_row(struct proto_writer *w, uint32_t field, const struct com
     proto_close(w, mark);
 }
 
-static enum status data_encode_read(struct data *self, struct proto_writer *w,
-                                    const struct session_result *result) {
+enum status data__encode_read(struct data *self, struct proto_writer *w,
+                              const struct data_answer *answer) {
+    const struct session_result *result = answer->result;
     struct codec_reader r;
     struct command_row row;
     codec_reader_init(&r, result->payload);
@@ -85,15 +86,15 @@ static enum status data_put_outcome(struct proto_writer *w, struct slice payload
     return w->status;
 }
 
-static enum status data_encode_commit(struct data *self, struct proto_writer *w,
-                                      const struct data_answer *answer) {
+enum status data__encode_commit(struct data *self, struct proto_writer *w,
+                                const struct data_answer *answer) {
     data__put_header(self, w, &answer->result->certificate);
     proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
     return data_put_outcome(w, answer->result->payload, 3);
 }
 
-static enum status data_encode_txn_status(struct data *self, struct proto_writer *w,
-                                          const struct data_answer *answer) {
+enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
+                                    const struct data_answer *answer) {
     data__put_header(self, w, &answer->result->certificate);
     if (answer->result->status == STATUS_NOT_FOUND) {
         // One byte says that it is prepared (txn/session).
@@ -117,10 +118,11 @@ bool data__is_success(const struct data_answer *answer) {
 enum status data__encode(struct data *self, struct proto_writer *w,
                          const struct data_answer *answer) {
     ASSERT(data__is_success(answer));
-    if (answer->kind == COMMAND_READ) { return data_encode_read(self, w, answer->result); }
-    if (answer->kind == COMMAND_COMMIT) { return data_encode_commit(self, w, answer); }
-    ASSERT(answer->kind == COMMAND_TXN_STATUS);
-    return data_encode_txn_status(self, w, answer);
+#define DATA_ENCODER(name, kind, decode, encode) [kind] = encode,
+    static const data_encode_fn encoders[COMMAND_KIND_COUNT] = {DATA_METHODS(DATA_ENCODER)};
+#undef DATA_ENCODER
+    ASSERT(encoders[answer->kind] != NULL);
+    return encoders[answer->kind](self, w, answer);
 }
 
 // What was in the way, when the shard said so.

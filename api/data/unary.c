@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Read, Commit and TxnStatus as calls of their own: decode on the poller, one task to the loop, the
-// session, one reply, sent by the poller when the turn has ended. The request's bytes and the
+// The requests of DATA_METHODS as calls of their own: decode on the poller, one task to the loop,
+// the session, one reply, sent by the poller when the turn has ended. The request's bytes and the
 // encoded command stay in the call until it is released. A client that goes away is not noticed
 // before the reply (that would cost each call a second trip through the core); its deadline bounds
 // what it leaves behind.
@@ -155,21 +155,13 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     return true;
 }
 
-static enum status data_unary_decode(struct data_scratch *scratch, enum command_kind kind,
-                                     struct slice request, struct data_prepared *out,
-                                     struct data_refusal *refusal) {
-    if (data__room_for_keys(scratch, request.size) != STATUS_OK) {
-        return data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
-    }
-    if (kind == COMMAND_READ) { return data__decode_read(scratch, request, out, refusal); }
-    if (kind == COMMAND_COMMIT) {
-        return data__decode_commit(scratch, request, false, out, refusal);
-    }
-    return data__decode_txn_status(scratch, request, out, refusal);
+enum status data__decode_unary_commit(struct data_scratch *scratch, struct slice request,
+                                      struct data_prepared *out, struct data_refusal *refusal) {
+    return data__decode_commit(scratch, request, false, out, refusal);
 }
 
 static void data_unary_start(struct data *data, struct rpc_call *call, struct slice request,
-                             enum command_kind kind) {
+                             data_decode_fn decode) {
     struct data_unary *state = rpc_call_state(call);
     struct data_refusal refusal;
     struct data_prepared prepared;
@@ -177,7 +169,10 @@ static void data_unary_start(struct data *data, struct rpc_call *call, struct sl
     state->data = data;
     state->task.run = data_unary_run;
     struct data_scratch *scratch = data__scratch_take(data);
-    enum status st = data_unary_decode(scratch, kind, request, &prepared, &refusal);
+    enum status st = data__room_for_keys(scratch, request.size);
+    st = st == STATUS_OK
+             ? decode(scratch, request, &prepared, &refusal)
+             : data__refuse(&refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
     if (st == STATUS_OK && !data_unary_place(state, &prepared, &scratch->encoded)) {
         st = data__refuse(&refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
     }
@@ -193,27 +188,18 @@ static void data_unary_start(struct data *data, struct rpc_call *call, struct sl
     }
 }
 
-static void data_read(void *ctx, struct rpc_call *call, struct slice request) {
-    data_unary_start(ctx, call, request, COMMAND_READ);
-}
+#define DATA_HANDLER(name, kind, decode, encode)                                         \
+    static void decode##_start(void *ctx, struct rpc_call *call, struct slice request) { \
+        data_unary_start(ctx, call, request, decode);                                    \
+    }                                                                                    \
+    static const struct rpc_handler decode##_handler = {.start = decode##_start};
+DATA_METHODS(DATA_HANDLER)
 
-static void data_commit(void *ctx, struct rpc_call *call, struct slice request) {
-    data_unary_start(ctx, call, request, COMMAND_COMMIT);
-}
-
-static void data_txn_status(void *ctx, struct rpc_call *call, struct slice request) {
-    data_unary_start(ctx, call, request, COMMAND_TXN_STATUS);
-}
+#define DATA_METHOD(name, kind, decode, encode) \
+    {.path = "/lightcone.v1.Data/" #name, .handler = &decode##_handler},
 
 void data__unary_register(struct data *self) {
-    static const struct rpc_handler read = {.start = data_read};
-    static const struct rpc_handler commit = {.start = data_commit};
-    static const struct rpc_handler txn_status = {.start = data_txn_status};
-    struct rpc_method methods[] = {
-        {.path = "/lightcone.v1.Data/Read", .handler = &read},
-        {.path = "/lightcone.v1.Data/Commit", .handler = &commit},
-        {.path = "/lightcone.v1.Data/TxnStatus", .handler = &txn_status},
-    };
+    struct rpc_method methods[] = {DATA_METHODS(DATA_METHOD)};
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
         methods[i].kind = RPC_UNARY;
         methods[i].state_size = sizeof(struct data_unary);

@@ -60,3 +60,14 @@ uint32_t proto_get_uint32(struct proto_reader *self, const struct proto_field *f
 bool proto_get_bool(struct proto_reader *self, const struct proto_field *field);
 uint64_t proto_get_fixed64(struct proto_reader *self, const struct proto_field *field);
 struct slice proto_get_bytes(struct proto_reader *self, const struct proto_field *field);
+
+// The numbers under which a request has the fields of its snapshot, and the client's clock.
+struct proto_snapshot_fields {
+    uint32_t consistency;
+    uint32_t at_least;
+    uint32_t hlc;
+    uint32_t at;
+    uint32_t max_staleness_us;
+};
+#define PROTO_SNAPSHOT_OF_KEYS  ((struct proto_snapshot_fields){4, 5, 6, 7, 8})
+#define PROTO_SNAPSHOT_OF_RANGE ((struct proto_snapshot_fields){9, 10, 11, 12, 13})

@@ -17,6 +17,7 @@ lightcone_cc_library(
     hdrs = [
         "command.h",
         "command_hold.h",
+        "command_kind.h",
         "command_merge.h",
         "command_txn.h",
         "command_versions.h",

@@ -14,6 +14,7 @@
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_kind.h"
 
 enum {
     COMMAND_OPS_MAX = 10000,           // conditions + mutations of one commit, at least 1
@@ -237,22 +238,6 @@ NODISCARD enum status command_scan_row_decode(struct codec_reader *r, struct com
                                               bool *out_more, struct slice *out_resume);
 
 // --- The envelope between gateway and replica ---
-enum command_kind {
-    COMMAND_COMMIT = 1,
-    COMMAND_READ,
-    COMMAND_SCAN,
-    COMMAND_TXN_STATUS,  // payload: the 16 bytes of a transaction id; asks for its outcome
-    COMMAND_CATALOG,     // payload: a catalogue command, for SHARD_CATALOG only
-    COMMAND_PREPARE,     // payload: command_prepare; answered by a command_txn_answer
-    COMMAND_RESOLVE,     // payload: resolutions; answered by one command_txn_answer each
-    COMMAND_VERSIONS,    // payload: command_versions; answered by rows of versions
-    COMMAND_HOLD,        // payload: command_hold; changes no shard, and is never certified
-    // COMMAND_PREPARE of an attempt that is nowhere else yet: it holds nothing, so it may wait for
-    // whoever is in the way.
-    COMMAND_PREPARE_ALONE,
-    COMMAND_KIND_COUNT
-};
-
 enum command_method {
     COMMAND_METHOD_NONE,
     COMMAND_METHOD_LEASE,

@@ -85,7 +85,7 @@ void gateway__end_call(struct session_call *call, enum status st, const char *te
 
 // False for certain when all keys lie on one shard that the map knows.
 static bool may_be_many(const struct gateway *self, const struct session_call *call) {
-    if (call->kind != COMMAND_COMMIT && call->kind != COMMAND_READ) { return false; }
+    if (command_traits(call->kind).reach == COMMAND_ONE_SHARD) { return false; }
     if (call->key_high.size == 0) { return false; }
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, call->key);
     return descriptor == NULL || !shard_descriptor_contains(descriptor, call->key_high);
@@ -93,10 +93,7 @@ static bool may_be_many(const struct gateway *self, const struct session_call *c
 
 static bool needs_coordination(const struct session_call *call) {
     if (call->kind == COMMAND_COMMIT) { return true; }
-    if (call->kind != COMMAND_READ && call->kind != COMMAND_SCAN &&
-        call->kind != COMMAND_VERSIONS) {
-        return false;
-    }
+    if (!command_has_snapshot(call->kind)) { return false; }
     struct command_snapshot snapshot;
     return command_snapshot_peek(call->payload, &snapshot) == STATUS_OK &&
            command_consistency_is_strong(snapshot.consistency);
@@ -122,6 +119,10 @@ void gateway_start(struct gateway *self, struct session_call *call) {
     self->may_start = true;
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
+    } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {
+        gateway__end_call(
+            call, STATUS_FAILED_PRECONDITION,
+            "the cluster's version is too old for this: run `lightcone cluster upgrade`");
     } else if (is_kept_out(self, call)) {
         // Ended, or started again by gateway_turn.
     } else if (call->kind == COMMAND_RESOLVE) {
@@ -129,7 +130,7 @@ void gateway_start(struct gateway *self, struct session_call *call) {
     } else if (!may_be_many(self, call)) {
         self->stats.one_phase += call->kind == COMMAND_COMMIT ? 1 : 0;
         session_start(self->config.session, call);
-    } else if (call->kind == COMMAND_READ) {
+    } else if (command_only_reads(call->kind)) {
         gateway__read_start(self, call);
     } else {
         gateway__txn_start(self, call);

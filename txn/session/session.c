@@ -82,7 +82,7 @@ void session_destroy(struct session *self) {
 // A read that needs no leader.
 static bool may_go_anywhere(const struct session_call *call) {
     struct command_snapshot snapshot;
-    return (call->kind == COMMAND_READ || call->kind == COMMAND_SCAN) &&
+    return command_traits(call->kind).anywhere &&
            command_snapshot_peek(call->payload, &snapshot) == STATUS_OK &&
            !command_consistency_is_strong(snapshot.consistency);
 }
@@ -223,7 +223,7 @@ static void check_slot(const struct session *self, const struct session_slot *sl
     ASSERT_IF(slot->exec.waiter.room != NULL,
               slot->state == SESSION_SLOT_LOCAL && !slot->exec.pending);
     ASSERT_IF(has_call, session__slot_of_call(self, slot->call) == slot);
-    ASSERT_IF(slot->maybe_applied, has_call && session_route_mutates(slot->call->kind));
+    ASSERT_IF(slot->maybe_applied, has_call && command_traits(slot->call->kind).mutates);
 }
 
 void session_check(const struct session *self) {

@@ -150,7 +150,7 @@ void session__finish_text(struct session_slot *slot, enum status status, const c
 void session__give_up(struct session_slot *slot, enum status otherwise) {
     const enum command_kind kind = slot->call->kind;
     const bool under_way = slot->state == SESSION_SLOT_REMOTE || slot->exec.pending;
-    const bool maybe = session_route_mutates(kind) && (slot->maybe_applied || under_way);
+    const bool maybe = command_traits(kind).mutates && (slot->maybe_applied || under_way);
     const enum status status = session_route_give_up(kind, maybe, otherwise);
     char detail[DETAIL_SIZE];
     if (slot->attempts == 0 && slot->shard.v == 0) {
@@ -436,7 +436,7 @@ static void note_silence(struct session_slot *slot) {
 static void attempt_timed_out(struct session_slot *slot) {
     MARK("session.attempt_timed_out");
     leave_waiters(slot);
-    if (session_route_mutates(slot->call->kind)) { slot->maybe_applied = true; }
+    if (command_traits(slot->call->kind).mutates) { slot->maybe_applied = true; }
     slot->last_status = STATUS_DEADLINE_EXCEEDED;
     slot->avoid = slot->target;
     slot->anywhere = false;
@@ -490,7 +490,7 @@ static bool refused_clock(struct session *self, const struct session_slot *slot,
     const bool refuses = response->status == STATUS_CLOCK_AHEAD && hlc_before(limit, response->hlc);
     const enum session_belief belief = session__follow(self, from, response->hlc);
     const bool certified = response->certificate.method != COMMAND_METHOD_NONE;
-    const bool reads = certified && !session_route_mutates(slot->call->kind);
+    const bool reads = certified && !command_traits(slot->call->kind).mutates;
     const bool again = old || (refuses ? belief != SESSION_REFUSED : belief == SESSION_UNDECIDED);
     if (!(reads && belief != SESSION_FOLLOWED) && !(refuses && again) && !old) { return false; }
     *response = (struct command_response){

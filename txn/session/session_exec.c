@@ -76,18 +76,13 @@ const struct lock_table *session__locks(const struct session_exec *self) {
     return apply_locks(self->session->config.apply, self->shard);
 }
 
-static bool only_reads(enum command_kind kind) {
-    return kind == COMMAND_READ || kind == COMMAND_SCAN || kind == COMMAND_TXN_STATUS ||
-           kind == COMMAND_VERSIONS;
-}
-
 uint64_t session__ready_until_ns(const struct session_exec *self) {
     return self->arrived_ns + READY_NS + session__farthest_ns(self->session, self->shard);
 }
 
 // A new leader takes no write before a majority has its first entry: a round trip away.
 static bool awaits_first_entry(struct session_exec *self, const struct replica *replica) {
-    return !only_reads(self->kind) && !replica_is_ready(replica) &&
+    return !command_only_reads(self->kind) && !replica_is_ready(replica) &&
            session__park_for(self, AGAIN_NS, session__ready_until_ns(self));
 }
 
@@ -99,7 +94,7 @@ bool session__exec_again(struct session_exec *self, struct command_response *out
         answer_elsewhere(self, out);
         return true;
     }
-    if (!replica_is_leader(replica) && !only_reads(self->kind)) {
+    if (!replica_is_leader(replica) && !command_only_reads(self->kind)) {
         answer_not_leader(replica, out);
         return true;
     }

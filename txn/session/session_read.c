@@ -118,15 +118,21 @@ static enum status read_execute(struct session_exec *self,
     *out_detail = "";
     self->rows = session__buf_take(self->session);
     enum status st = STATUS_OK;
-    if (self->kind == COMMAND_READ) {
+    switch (command_traits(self->kind).subject) {
+    case COMMAND_OF_KEYS:
         st = session__read_rows(self, descriptor, out_detail);
-    } else if (self->kind == COMMAND_SCAN) {
+        break;
+    case COMMAND_OF_RANGE:
         st = session__scan_rows(self, descriptor, out_detail);
-    } else if (self->kind == COMMAND_VERSIONS) {
+        break;
+    case COMMAND_OF_HISTORY:
         st = session__version_rows(self, descriptor, out_detail);
-    } else {
-        ASSERT(self->kind == COMMAND_TXN_STATUS);
+        break;
+    case COMMAND_OF_OUTCOME:
         st = txn_status_rows(self);
+        break;
+    case COMMAND_NO_READ:
+        ASSERT(false);
     }
     if (st == STATUS_OK && self->uncertain.v != 0) { buf_reset(&self->rows); }
     return st;

@@ -60,14 +60,9 @@ struct node_id session_route_nearest(const struct session_nearest *self) {
     return node_id_equal(self->leader, self->self) ? (struct node_id){0} : self->leader;
 }
 
-bool session_route_mutates(enum command_kind kind) {
-    return kind == COMMAND_COMMIT || kind == COMMAND_CATALOG || kind == COMMAND_PREPARE ||
-           kind == COMMAND_PREPARE_ALONE || kind == COMMAND_RESOLVE;
-}
-
 enum status session_route_give_up(enum command_kind kind, bool maybe_applied,
                                   enum status otherwise) {
-    ASSERT_IF(maybe_applied, session_route_mutates(kind));
+    ASSERT_IF(maybe_applied, command_traits(kind).mutates);
     return maybe_applied ? STATUS_UNKNOWN_OUTCOME : otherwise;
 }
 
@@ -76,7 +71,7 @@ static enum session_step retry_now_if(const struct session_judgement *self, bool
 }
 
 struct session_verdict session_route_judge(const struct session_judgement *self) {
-    ASSERT_IF(self->maybe_applied, session_route_mutates(self->kind));
+    ASSERT_IF(self->maybe_applied, command_traits(self->kind).mutates);
     struct session_verdict verdict = {
         .step = SESSION_FINISH, .status = self->status, .maybe_applied = self->maybe_applied};
     if (self->locked) {
@@ -93,7 +88,7 @@ struct session_verdict session_route_judge(const struct session_judgement *self)
     } else if (self->status == STATUS_UNAVAILABLE) {
         verdict.step = SESSION_RETRY_LATER;
         verdict.maybe_applied =
-            self->maybe_applied || (self->entered_log && session_route_mutates(self->kind));
+            self->maybe_applied || (self->entered_log && command_traits(self->kind).mutates);
     } else if (self->maybe_applied) {
         // A refusal of this attempt says nothing about the one before: ask on until the deadline.
         verdict.step = SESSION_RETRY_LATER;

@@ -63,8 +63,6 @@ struct session_verdict {
 };
 struct session_verdict session_route_judge(const struct session_judgement *self);
 
-// True for kinds of which a lost attempt may have had an effect.
-bool session_route_mutates(enum command_kind kind);
 // How a call ends whose time is up (or that is cancelled: `otherwise`).
 enum status session_route_give_up(enum command_kind kind, bool maybe_applied,
                                   enum status otherwise);

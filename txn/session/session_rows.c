@@ -238,14 +238,9 @@ static bool keys_blocked(const struct session_exec *self, const struct lock_tabl
     return false;
 }
 
-bool session__read_blocked(struct session_exec *self, const struct shard_descriptor *descriptor,
-                           struct hlc_ts limit, struct lock_conflict *out) {
-    const struct lock_table *locks = session__locks(self);
-    if (locks == NULL || hlc_before(limit, lock_table_min_prepared(locks))) { return false; }
-    if (self->kind == COMMAND_READ) { return keys_blocked(self, locks, limit, out); }
-    if (self->kind == COMMAND_VERSIONS) {
-        return session__versions_blocked(self, locks, limit, out);
-    }
+static bool range_blocked(const struct session_exec *self,
+                          const struct shard_descriptor *descriptor, const struct lock_table *locks,
+                          struct hlc_ts limit, struct lock_conflict *out) {
     struct command_scan scan;
     struct mvcc_scan part;
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -255,4 +250,22 @@ bool session__read_blocked(struct session_exec *self, const struct shard_descrip
     // would have ended before it.
     return clamp(&scan, descriptor, &part) &&
            lock_table_blocks_scan(locks, part.start, part.end, limit, out);
+}
+
+bool session__read_blocked(struct session_exec *self, const struct shard_descriptor *descriptor,
+                           struct hlc_ts limit, struct lock_conflict *out) {
+    const struct lock_table *locks = session__locks(self);
+    if (locks == NULL || hlc_before(limit, lock_table_min_prepared(locks))) { return false; }
+    switch (command_traits(self->kind).subject) {
+    case COMMAND_OF_KEYS:
+        return keys_blocked(self, locks, limit, out);
+    case COMMAND_OF_RANGE:
+        return range_blocked(self, descriptor, locks, limit, out);
+    case COMMAND_OF_HISTORY:
+        return session__versions_blocked(self, locks, limit, out);
+    case COMMAND_OF_OUTCOME:
+    case COMMAND_NO_READ:
+        break;
+    }
+    return false;
 }

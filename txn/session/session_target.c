@@ -162,7 +162,7 @@ static void route_anywhere(struct session_slot *slot, const struct shard_descrip
 bool session__routing_key(const struct session_call *call, uint8_t out[SHARD_KEY_SIZE_MAX],
                           struct slice *out_key) {
     *out_key = call->key;
-    if (call->kind != COMMAND_SCAN) { return true; }
+    if (command_traits(call->kind).subject != COMMAND_OF_RANGE) { return true; }
     struct command_scan scan;
     if (command_scan_decode(call->payload, &scan) != STATUS_OK) { return false; }
     *out_key = session__scan_key(&scan, out);
@@ -171,7 +171,7 @@ bool session__routing_key(const struct session_call *call, uint8_t out[SHARD_KEY
 
 // True when the descriptor holds all that the call touches, as far as the gateway can tell.
 static bool holds_all(const struct session_call *call, const struct shard_descriptor *descriptor) {
-    if (call->kind != COMMAND_COMMIT && call->kind != COMMAND_READ) { return true; }
+    if (command_traits(call->kind).reach != COMMAND_KEY_SHARDS) { return true; }
     if (call->key_high.size == 0 || shard_descriptor_contains(descriptor, call->key_high)) {
         return true;
     }

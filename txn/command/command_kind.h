@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// command_kind.h - the kinds of requests to a shard, and the one table of how each is handled.
+// Invariants: kinds travel by value: append only. Each kind has a row, or the build fails.
+// Ownership:  constants.
+// Thread:     any.
+// See:        docs/ARCHITECTURE.md "A new read, layer by layer"
+#pragma once
+
+#include "dataplane/base/cluster_version.h"
+
+#include <stdbool.h>
+
+enum command_kind {
+    COMMAND_COMMIT = 1,
+    COMMAND_READ,
+    COMMAND_SCAN,
+    COMMAND_TXN_STATUS,  // payload: the 16 bytes of a transaction id; asks for its outcome
+    COMMAND_CATALOG,     // payload: a catalogue command, for SHARD_CATALOG only
+    COMMAND_PREPARE,     // payload: command_prepare; answered by a command_txn_answer
+    COMMAND_RESOLVE,     // payload: resolutions; answered by one command_txn_answer each
+    COMMAND_VERSIONS,    // payload: command_versions; answered by rows of versions
+    COMMAND_HOLD,        // payload: command_hold; changes no shard, and is never certified
+    // COMMAND_PREPARE of an attempt that is nowhere else yet: it holds nothing, so it may wait for
+    // whoever is in the way.
+    COMMAND_PREPARE_ALONE,
+    COMMAND_KIND_COUNT
+};
+
+// What a read looks at. All but an outcome are read at the snapshot that begins the payload.
+enum command_subject {
+    COMMAND_NO_READ,
+    COMMAND_OF_OUTCOME,
+    COMMAND_OF_KEYS,
+    COMMAND_OF_RANGE,  // the payload is a command_scan, which also says where it is routed
+    COMMAND_OF_HISTORY,
+};
+
+// Which shards a call needs.
+enum command_reach {
+    COMMAND_ONE_SHARD,
+    COMMAND_KEY_SHARDS,  // those of its keys, which lie from `key` to `key_high`
+};
+
+struct command_traits {
+    enum command_subject subject;
+    enum command_reach reach;
+    bool mutates;                  // a lost answer leaves unknown whether the shard has changed
+    bool anywhere;                 // goes to a near replica, unless its snapshot is a strong one
+    enum cluster_version version;  // from which on nodes take it; 0 = all do
+};
+
+static inline struct command_traits command_traits(enum command_kind kind) {
+    switch (kind) {
+    case COMMAND_COMMIT:
+        return (struct command_traits){.reach = COMMAND_KEY_SHARDS, .mutates = true};
+    case COMMAND_READ:
+        return (struct command_traits){COMMAND_OF_KEYS, COMMAND_KEY_SHARDS, .anywhere = true};
+    case COMMAND_SCAN:
+        return (struct command_traits){COMMAND_OF_RANGE, .anywhere = true};
+    case COMMAND_TXN_STATUS:
+        return (struct command_traits){.subject = COMMAND_OF_OUTCOME};
+    case COMMAND_VERSIONS:
+        return (struct command_traits){.subject = COMMAND_OF_HISTORY};
+    case COMMAND_CATALOG:
+    case COMMAND_PREPARE:
+    case COMMAND_PREPARE_ALONE:
+    case COMMAND_RESOLVE:
+        return (struct command_traits){.mutates = true};
+    case COMMAND_HOLD:
+    case COMMAND_KIND_COUNT:
+        break;
+    }
+    return (struct command_traits){0};
+}
+
+static inline bool command_only_reads(enum command_kind kind) {
+    return command_traits(kind).subject != COMMAND_NO_READ;
+}
+
+static inline bool command_has_snapshot(enum command_kind kind) {
+    return command_traits(kind).subject > COMMAND_OF_OUTCOME;
+}
