@@ -107,6 +107,7 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
         .limit = args_number(&cli->args, "limit"),
         .reverse = args_flag(&cli->args, "reverse"),
         .keys_only = printing.keys_only,
+        .one_snapshot = args_flag(&cli->args, "one-snapshot"),
         .read = *read,
         .row = print_row,
         .ctx = &printing,
@@ -143,6 +144,7 @@ static const struct args_option options[] = {
     {.name = "reverse", .kind = ARGS_FLAG, .help = "from the end down to the start"},
     {.name = "raw", .kind = ARGS_FLAG, .help = "write the bytes of keys and values as they are"},
     {.name = "keys-only", .kind = ARGS_FLAG, .help = "leave the values out"},
+    {.name = "one-snapshot", .kind = ARGS_FLAG, .help = "all pages and shards show one moment"},
     READ_OPTIONS,
 };
 
@@ -153,7 +155,7 @@ const struct cli_command commands_kv_scan = {
     .summary = "print rows in key order",
     .details =
         "A row a line: key, tab, value, with control characters escaped; --raw writes bytes.\n"
-        "Each page of a long scan is a snapshot of its own, unless --at names one for all.",
+        "Each page of a long scan is a snapshot of its own, without --one-snapshot or --at.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
                 "  lightcone kv scan users --reverse --limit 1 --format json\n"

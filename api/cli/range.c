@@ -59,6 +59,7 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
         .limit = walk->limit,
         .reverse = walk->reverse,
         .keys_only = walk->keys_only,
+        .one_snapshot = walk->one_snapshot,
         LC_SNAPSHOT_OF(walk->read),
     };
     struct lc_scan *scan = NULL;

@@ -27,6 +27,7 @@ struct range_walk {
     uint64_t limit;
     bool reverse;
     bool keys_only;
+    bool one_snapshot;
     struct lc_snapshot read;
     range_row_fn row;
     void *ctx;

@@ -292,6 +292,7 @@ struct lc_scan_options {
     uint64_t at;
     uint64_t max_staleness_us;
     uint32_t timeout_ms;  // of the whole scan; 0 = none
+    bool one_snapshot;    // for all pages and shards; NOT_SUPPORTED where a node gives several
 };
 struct lc_scan;
 

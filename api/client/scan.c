@@ -63,6 +63,7 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, struct buf 
     proto_put_uint(&w, 8, self->options.keys_only ? 1 : 0);
     const struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(self->options)};
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
+    proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
     ASSERT(w.status == STATUS_OK);  // the bounds were checked at open
 }
 
@@ -167,6 +168,16 @@ static enum status lc_scan_open_page(struct lc_scan *self) {
     (void)pthread_mutex_unlock(&self->client->mu);
     proto_reader_init(&self->reader, lc__slice(&self->page));
     return st == STATUS_OK ? r.status : st;
+}
+
+// Keeps the snapshot of the first page for the streams that may follow, and holds later pages to
+// it.
+static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) {
+    if (!self->options.one_snapshot) { return STATUS_OK; }
+    if (self->options.at == 0) { self->options.at = self->certificate.timestamp; }
+    if (self->options.at == self->certificate.timestamp) { return STATUS_OK; }
+    lc_scan_drop_page(self);
+    return err_set(err, STATUS_NOT_SUPPORTED, "the node's release cannot scan at one snapshot");
 }
 
 // The next page of the stream: true, or false at its end (self->code says which).
@@ -295,6 +306,7 @@ enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, st
         if (lc_scan_read(self)) {
             st = lc_scan_open_page(self);
             if (st != STATUS_OK) { return err_set(err, st, "a page does not decode"); }
+            st = lc_scan_keep_snapshot(self, err);
         } else {
             st = lc_scan_ended(self, err);
         }

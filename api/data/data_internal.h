@@ -85,6 +85,7 @@ struct data_common {
 struct data_scan_request {
     struct command_scan scan;  // row_limit: of a page
     uint64_t limit;            // rows in all; UINT64_MAX = unlimited
+    bool pins;                 // one snapshot has to be chosen before the first page
     struct hlc_ts hlc;
 };
 

@@ -10,6 +10,7 @@ struct data_scan_fields {
     uint32_t page_rows;
     bool reverse;
     bool keys_only;
+    bool one_snapshot;
 };
 
 static void data_scan_field(struct proto_reader *r, const struct proto_field *field,
@@ -32,6 +33,9 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
         break;
     case 8:
         out->keys_only = proto_get_bool(r, field);
+        break;
+    case 14:
+        out->one_snapshot = proto_get_bool(r, field);
         break;
     default:
         break;
@@ -85,6 +89,7 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
                  .reverse = fields.reverse,
                  .keys_only = fields.keys_only},
         .limit = fields.limit == 0 ? UINT64_MAX : fields.limit,
+        .pins = fields.one_snapshot && fields.common.snapshot.at.v == 0,
         .hlc = fields.common.hlc,
     };
     if (fields.end.size > 0) { out->scan.end = data__full_key(scratch, keyspace, fields.end); }

@@ -132,6 +132,11 @@ static void data_scan_done(struct session_call *session_call, const struct sessi
     } else if (result->status != STATUS_OK) {
         struct rpc_error error = data__result_error(&answer);
         data_scan_fail(state, &error);
+    } else if (state->request.pins) {
+        state->request.pins = false;
+        state->request.scan.snapshot = (struct command_snapshot){
+            .consistency = COMMAND_AT, .at = result->certificate.timestamp};
+        data_scan_post(state);
     } else {
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
         state->certificate = result->certificate;
@@ -156,7 +161,7 @@ static void data_scan_page(struct data_scan *state) {
     command_scan_encode(&w, &scan);
     ASSERT(w.status == STATUS_OK);
     state->call = (struct session_call){
-        .kind = COMMAND_SCAN,
+        .kind = state->request.pins ? COMMAND_PIN : COMMAND_SCAN,
         .key = scan.start,
         .payload = buf_slice(&state->payload),
         .deadline_ns = data__deadline(state->asked_ns, state->deadline_ns),

@@ -66,6 +66,8 @@
     X(RAISED_UNPREPARED, 63, "the cluster's version rises before old programs are ruled out")  \
     X(READ_IGNORES_LOCKS, 42, "a strong read does not wait for prepared writes")               \
     X(UNCERTAIN_BY_COMMIT, 30, "what is uncertain is judged by commit timestamps alone")       \
+    X(PIN_BY_OWN_CLOCK, 30, "a range is read at its gateway's clock")                          \
+    X(PIN_UNSETTLED, 30, "clocks are asked for before what is prepared has ended")             \
     X(FOLLOWER_READS_EARLY, 26, "a replica serves snapshots that it has not closed")           \
     X(CLOSED_OUTLIVES_STATE, 26, "an emptied replica keeps what its old state had closed")     \
     X(CLOSED_OF_LOST_STATE, 26, "an older snapshot leaves closed where it was")                \

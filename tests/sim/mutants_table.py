@@ -117,4 +117,6 @@ MUTANTS = (
     Mutant("SEAL_FORGOTTEN", 11, 300, (), APPLY + "apply_snapshot_test"),
     Mutant("STAGE_KEEPS_REMOVALS", 61, 300, (), STORAGE + "snapshot/snapshot_stage_test"),
     Mutant("STAGE_OVER_LATER_STATE", 61, 300, (), REPLICA + "replica_stage_test"),
+    Mutant("PIN_BY_OWN_CLOCK", 30, 300, (), TXN + "gateway/gateway_range_test"),
+    Mutant("PIN_UNSETTLED", 30, 300, (), TXN + "gateway/gateway_range_test"),
 )

@@ -23,6 +23,7 @@ enum command_kind {
     // COMMAND_PREPARE of an attempt that is nowhere else yet: it holds nothing, so it may wait for
     // whoever is in the way.
     COMMAND_PREPARE_ALONE,
+    COMMAND_PIN,  // payload: command_scan; a gateway answers with one snapshot for the range
     COMMAND_KIND_COUNT
 };
 
@@ -38,7 +39,8 @@ enum command_subject {
 // Which shards a call needs.
 enum command_reach {
     COMMAND_ONE_SHARD,
-    COMMAND_KEY_SHARDS,  // those of its keys, which lie from `key` to `key_high`
+    COMMAND_KEY_SHARDS,    // those of its keys, which lie from `key` to `key_high`
+    COMMAND_RANGE_SHARDS,  // all that hold a part of its range
 };
 
 struct command_traits {
@@ -57,6 +59,8 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){COMMAND_OF_KEYS, COMMAND_KEY_SHARDS, .anywhere = true};
     case COMMAND_SCAN:
         return (struct command_traits){COMMAND_OF_RANGE, .anywhere = true};
+    case COMMAND_PIN:
+        return (struct command_traits){COMMAND_OF_RANGE, .reach = COMMAND_RANGE_SHARDS};
     case COMMAND_TXN_STATUS:
         return (struct command_traits){.subject = COMMAND_OF_OUTCOME};
     case COMMAND_VERSIONS:

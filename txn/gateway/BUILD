@@ -10,6 +10,8 @@ lightcone_cc_library(
         "gateway_hold.c",
         "gateway_internal.h",
         "gateway_read.c",
+        "gateway_read_keys.c",
+        "gateway_read_range.c",
         "gateway_settle.c",
         "gateway_split.c",
         "gateway_tell.c",

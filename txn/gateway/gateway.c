@@ -5,7 +5,7 @@
 //   gateway_txn.c    transactions over several shards, recoveries
 //   gateway_tell.c   what their clients are told
 //   gateway_batch.c  resolutions, gathered by shard
-//   gateway_read.c   reads over several shards
+//   gateway_read.c   reads over several shards: of keys, and of ranges, in a file each
 //   gateway_split.c  which operation lies where
 //   gateway_held.c   what waits for a verdict about the clock
 //   gateway_hold.c   keys that interactive transactions hold
@@ -85,7 +85,8 @@ void gateway__end_call(struct session_call *call, enum status st, const char *te
 
 // False for certain when all keys lie on one shard that the map knows.
 static bool may_be_many(const struct gateway *self, const struct session_call *call) {
-    if (command_traits(call->kind).reach == COMMAND_ONE_SHARD) { return false; }
+    const enum command_reach reach = command_traits(call->kind).reach;
+    if (reach != COMMAND_KEY_SHARDS) { return reach == COMMAND_RANGE_SHARDS; }
     if (call->key_high.size == 0) { return false; }
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, call->key);
     return descriptor == NULL || !shard_descriptor_contains(descriptor, call->key_high);

@@ -173,6 +173,8 @@ enum gateway_read_round {
     GATEWAY_READ_ROWS,      // at r
     GATEWAY_READ_VALIDATE,  // are they still the newest?
     GATEWAY_READ_CLOSED,    // how far is everybody? Rows too, each at its own snapshot
+    GATEWAY_READ_SETTLE,    // each leader waits for what is prepared in its part of a range
+    GATEWAY_READ_CLOCKS,    // and then tells its clock
 };
 
 struct gateway_read;
@@ -181,18 +183,36 @@ struct gateway_read_part {
     struct session_call call;
     struct gateway_read *read;
     bool calling;
-    bool has_rows;  // at r
+    bool has_rows;  // this round wants no more of it
     struct shard_id shard;
     uint32_t key_count;
-    uint32_t key_at;     // first of its keys, grouped by part
-    struct buf request;  // of this round
-    struct buf rows;
+    uint32_t key_at;                // first of its keys, grouped by part
+    struct buf request;             // of this round
+    struct buf rows;                // of a range: the command_scan of what is left of it
     struct codec_reader rows_left;  // while rows are put together
     struct hlc_ts contact;
     struct command_certificate certificate;
 };
 
+// What differs between reads of keys and reads of a range.
+struct gateway_read_shape {
+    // The snapshot is chosen before any row is read, and never raised: rows may be many.
+    bool pins;
+    // Sets the snapshot that was asked for, and makes the parts. UNAVAILABLE: the map has a gap.
+    enum status (*split)(struct gateway_read *read);
+    // Writes the next request of a part, and sets kind and key of its call.
+    void (*encode)(struct gateway_read_part *part, const struct command_snapshot *snapshot,
+                   struct codec_writer *w);
+    // Takes the answer to it; clears has_rows when another request has to follow.
+    enum status (*take)(struct gateway_read_part *part, struct slice payload);
+    // Writes the answer to the whole read.
+    enum status (*join)(struct gateway_read *read, struct codec_writer *w);
+};
+extern const struct gateway_read_shape gateway__read_keys;
+extern const struct gateway_read_shape gateway__read_range;
+
 struct gateway_read {
+    const struct gateway_read_shape *shape;
     struct gateway *gateway;
     uint32_t place;
     struct heap_node timer;
@@ -210,12 +230,15 @@ struct gateway_read {
     uint64_t due_ns;  // when the round begins; UINT64_MAX = it is under way
     uint32_t key_count;
     uint16_t key_parts[COMMAND_READ_KEYS_MAX];
+    struct slice *keys;  // grouped by part
+    uint64_t sum;        // of a range: what its pages came to
     uint32_t part_count;
     uint32_t calling;  // parts that have not answered
     struct gateway_read_part *parts;
     uint32_t part_capacity;
 };
 
+struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, struct shard_id shard);
 void gateway__read_start(struct gateway *self, struct session_call *call);
 struct gateway_read *gateway__read_of_call(const struct gateway *self,
                                            const struct session_call *call);

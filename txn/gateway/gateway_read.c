@@ -10,16 +10,24 @@
 //   bounded, any   CLOSED: each shard at what it has; then those that are ahead again, at the
 //            smallest
 //
+// A range is too long to be read again, and under load always holds something uncertain. So a
+// strong read of one takes two rounds first, SETTLE and CLOCKS, and then ROWS at the largest clock.
+//
 // Rounds begin in gateway_turn, for answers may come where the session must not be called.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>
 #include <string.h>
 
-enum { REQUEST_SIZE_MAX = COMMAND_READ_KEYS_MAX * (SHARD_KEY_SIZE_MAX + 4) + 64 };
+enum {
+    REQUEST_SIZE_MAX = COMMAND_READ_KEYS_MAX * (SHARD_KEY_SIZE_MAX + 4) + 64,
+    PAGES_AT_ONCE = 4,
+    PAGE_PAUSE_NS = 1000000,  // between two pages the loop serves others
+};
 
 // --- Pool ---
 
@@ -90,6 +98,7 @@ void gateway__read_free(struct gateway_read *read) {
         buf_deinit(&read->parts[i].rows);
     }
     mem_free(read->parts);
+    mem_free(read->keys);
     mem_free(read);
 }
 
@@ -126,7 +135,7 @@ static void begin_round(struct gateway_read *read, enum gateway_read_round round
 
 // --- Parts ---
 
-static void make_part(struct gateway_read *read, struct shard_id shard) {
+struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, struct shard_id shard) {
     if (read->part_count == read->part_capacity) {
         const uint32_t capacity = read->part_capacity == 0 ? 4 : 2 * read->part_capacity;
         struct gateway_read_part *parts = mem_alloc_array(capacity, sizeof(parts[0]));
@@ -149,89 +158,16 @@ static void make_part(struct gateway_read *read, struct shard_id shard) {
                                        .contact = read->snapshot.contact,
                                        .request = request,
                                        .rows = rows};
-}
-
-static uint32_t part_of(struct gateway_read *read, struct shard_id shard) {
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        if (shard_id_equal(read->parts[i].shard, shard)) { return i; }
-    }
-    make_part(read, shard);
-    return read->part_count - 1;
-}
-
-// Which key lies where. UNAVAILABLE: in no shard that the map knows; CORRUPT.
-static enum status split(struct gateway_read *read) {
-    struct command_read_reader reader;
-    enum status st = command_read_open(&reader, read->call->payload);
-    if (st != STATUS_OK) { return st; }
-    read->snapshot = reader.snapshot;
-    read->key_count = reader.key_count;
-    read->part_count = 0;
-    for (uint32_t i = 0; i < reader.key_count; i++) {
-        struct slice key;
-        st = command_read_next(&reader, &key);
-        if (st != STATUS_OK) { return st; }
-        const struct shard_descriptor *descriptor = shard_map_find(read->gateway->config.map, key);
-        if (descriptor == NULL) { return STATUS_UNAVAILABLE; }
-        const uint32_t part = part_of(read, descriptor->id);
-        read->parts[part].key_count++;
-        read->key_parts[i] = (uint16_t)part;
-    }
-    uint32_t at = 0;
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        read->parts[i].key_at = at;
-        at += read->parts[i].key_count;
-    }
-    return STATUS_OK;
-}
-
-// The keys of the request, grouped by part.
-static void group_keys(const struct gateway_read *read, struct slice keys[COMMAND_READ_KEYS_MAX]) {
-    uint32_t next[COMMAND_READ_KEYS_MAX];
-    struct command_read_reader reader;
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        next[i] = read->parts[i].key_at;
-    }
-    enum status st = command_read_open(&reader, read->call->payload);
-    for (uint32_t i = 0; st == STATUS_OK && i < read->key_count; i++) {
-        st = command_read_next(&reader, &keys[next[read->key_parts[i]]++]);
-    }
-    ASSERT(st == STATUS_OK);
+    return part;
 }
 
 // --- The end, with rows ---
 
-static bool next_row(struct gateway_read_part *part, struct command_row *out) {
-    return codec_remaining(&part->rows_left) > 0 &&
-           command_read_row_decode(&part->rows_left, out) == STATUS_OK;
-}
-
-static void open_rows(struct gateway_read *read) {
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        codec_reader_init(&read->parts[i].rows_left, buf_slice(&read->parts[i].rows));
-    }
-}
-
-// Rows in the order of the request, into gateway->told.
-static enum status join_rows(struct gateway_read *read) {
-    struct gateway *self = read->gateway;
-    struct codec_writer w;
-    gateway__buf_trim(&self->told);
-    codec_writer_init(&w, &self->told);
-    open_rows(read);
-    for (uint32_t i = 0; i < read->key_count; i++) {
-        struct command_row row;
-        if (!next_row(&read->parts[read->key_parts[i]], &row)) { return STATUS_CORRUPT; }
-        command_read_row_encode(&w, &row);
-        if (w.status != STATUS_OK || self->told.size > COMMAND_READ_SIZE_MAX) {
-            return STATUS_RESOURCE_EXHAUSTED;
-        }
-    }
-    return STATUS_OK;
-}
-
 static void finish(struct gateway_read *read) {
-    const enum status st = join_rows(read);
+    struct codec_writer w;
+    gateway__buf_trim(&read->gateway->told);
+    codec_writer_init(&w, &read->gateway->told);
+    const enum status st = read->shape->join(read, &w);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
         end_text(read, st, "the values read exceed 16 MiB together; read fewer keys");
         return;
@@ -241,7 +177,7 @@ static void finish(struct gateway_read *read) {
         return;
     }
     struct session_result result = {.status = STATUS_OK,
-                                    .certificate = read->parts[read->key_parts[0]].certificate,
+                                    .certificate = read->parts[0].certificate,
                                     .payload = buf_slice(&read->gateway->told)};
     result.certificate.timestamp = read->r;
     for (uint32_t i = 0; i < read->part_count; i++) {
@@ -276,11 +212,17 @@ static void forget_rows(struct gateway_read *read) {
     }
 }
 
+static void forget_contacts(struct gateway_read *read) {
+    forget_rows(read);
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        read->parts[i].contact = HLC_ZERO;
+    }
+}
+
 static void raise_snapshot(struct gateway_read *read) {
     if (is_given(read)) {
         const struct session_result result = {.status = STATUS_ABORTED_RETRY,
-                                              .certificate =
-                                                  read->parts[read->key_parts[0]].certificate,
+                                              .certificate = read->parts[0].certificate,
                                               .uncertain = read->raise};
         end(read, &result);
         return;
@@ -298,11 +240,26 @@ static void read_anew(struct gateway_read *read) {
     if (!another_round(read)) { return; }
     MARK("gateway.read_invalid");
     read->r = gateway__clock(read->gateway);
-    forget_rows(read);
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        read->parts[i].contact = HLC_ZERO;
-    }
+    forget_contacts(read);
     begin_round(read, GATEWAY_READ_ROWS);
+}
+
+// Goes on at r, which is final.
+static void pinned(struct gateway_read *read) {
+    if (read->call->kind == COMMAND_PIN) {
+        finish(read);
+        return;
+    }
+    forget_rows(read);
+    begin_round(read, GATEWAY_READ_ROWS);
+}
+
+// What was acknowledged before the read began is resolved at each leader, whose clock is above it.
+static void choose_clock(struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count && !MUTANT(PIN_BY_OWN_CLOCK); i++) {
+        read->r = hlc_larger(read->r, read->parts[i].contact);
+    }
+    pinned(read);
 }
 
 // The smallest snapshot at which somebody answered; who answered at a later one is asked again.
@@ -312,6 +269,10 @@ static void choose_closed(struct gateway_read *read) {
         r = hlc_smaller(r, read->parts[i].certificate.timestamp);
     }
     read->r = r;
+    if (read->shape->pins) {
+        pinned(read);
+        return;
+    }
     bool all = true;
     for (uint32_t i = 0; i < read->part_count; i++) {
         struct gateway_read_part *part = &read->parts[i];
@@ -326,11 +287,25 @@ static void choose_closed(struct gateway_read *read) {
 }
 
 static void end_round(struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        if (read->parts[i].has_rows) { continue; }
+        read->due_ns = gateway__now(read->gateway) + PAGE_PAUSE_NS;
+        set_timer(read);
+        return;
+    }
     switch (read->round) {
+    case GATEWAY_READ_SETTLE:
+        forget_contacts(read);
+        begin_round(read, GATEWAY_READ_CLOCKS);
+        return;
+    case GATEWAY_READ_CLOCKS:
+        choose_clock(read);
+        return;
     case GATEWAY_READ_ROWS:
-        if (read->raise.v != 0) {
+        if (read->raise.v != 0 && !read->shape->pins) {
             raise_snapshot(read);
-        } else if (read->snapshot.consistency == COMMAND_STRICT) {
+        } else if (read->snapshot.consistency == COMMAND_STRICT && !read->shape->pins) {
+            forget_rows(read);
             begin_round(read, GATEWAY_READ_VALIDATE);
         } else {
             finish(read);
@@ -354,34 +329,16 @@ static void end_round(struct gateway_read *read) {
 
 // --- Answers of shards ---
 
-static bool same_versions(struct gateway_read_part *part, struct slice now) {
-    struct codec_reader r;
-    codec_reader_init(&r, now);
-    codec_reader_init(&part->rows_left, buf_slice(&part->rows));
-    for (uint32_t i = 0; i < part->key_count; i++) {
-        struct command_row was;
-        struct command_row is;
-        if (!next_row(part, &was) || command_read_row_decode(&r, &is) != STATUS_OK) {
-            return false;
-        }
-        if (!hlc_equal(was.version, is.version)) { return false; }
-    }
-    return true;
-}
-
 // OK, or why the rows cannot be kept.
 static enum status take_rows(struct gateway_read_part *part, const struct session_result *result) {
     struct gateway_read *read = part->read;
-    if (read->round == GATEWAY_READ_VALIDATE) {
-        read->changed = read->changed || !same_versions(part, result->payload);
-        return STATUS_OK;
-    }
-    if (part->contact.v == 0) { part->contact = result->contact; }
-    read->raise = hlc_larger(read->raise, result->uncertain);
-    part->certificate = result->certificate;
     part->has_rows = true;
-    buf_reset(&part->rows);
-    return buf_append(&part->rows, result->payload);
+    if (read->round != GATEWAY_READ_VALIDATE) {
+        if (part->contact.v == 0) { part->contact = result->contact; }
+        read->raise = hlc_larger(read->raise, result->uncertain);
+        part->certificate = result->certificate;
+    }
+    return read->shape->take(part, result->payload);
 }
 
 static void part_done(struct session_call *call, const struct session_result *result) {
@@ -397,8 +354,10 @@ static void part_done(struct session_call *call, const struct session_result *re
         end(read, result);
         return;
     }
-    if (take_rows(part, result) != STATUS_OK) {
-        end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory for the rows");
+    const enum status st = take_rows(part, result);
+    if (st != STATUS_OK) {
+        end_text(read, st,
+                 st == STATUS_CORRUPT ? "a shard's rows do not decode" : "no memory for the rows");
         return;
     }
     if (read->calling == 0 && !read->starting) { end_round(read); }
@@ -424,7 +383,7 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
         return out;
     }
     out = (struct command_snapshot){.consistency = COMMAND_AT, .at = read->r};
-    if (is_strong(read)) {
+    if (is_strong(read) && !(read->shape->pins && read->round == GATEWAY_READ_ROWS)) {
         out.consistency = read->snapshot.consistency == COMMAND_STRONG_READ_INDEX
                               ? COMMAND_STRONG_READ_INDEX
                               : COMMAND_STRONG;
@@ -437,34 +396,29 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
     return out;
 }
 
-static bool encode_part(struct gateway_read_part *part, const struct slice *keys) {
-    const struct command_read request = {
-        .snapshot = part_snapshot(part->read, part), .key_count = part->key_count, .keys = keys};
+static void ask_part(struct gateway_read_part *part) {
+    struct gateway_read *read = part->read;
+    const struct command_snapshot snapshot = part_snapshot(read, part);
     struct codec_writer w;
     buf_reset(&part->request);
     codec_writer_init(&w, &part->request);
-    command_read_encode(&w, &request);
-    return w.status == STATUS_OK;
-}
-
-static void ask_part(struct gateway_read_part *part, struct slice key) {
-    struct gateway_read *read = part->read;
+    part->call = (struct session_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
+    read->shape->encode(part, &snapshot, &w);
+    if (w.status != STATUS_OK) {
+        end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
+        return;
+    }
+    part->call.payload = buf_slice(&part->request);
     part->calling = true;
     read->calling++;
-    part->call = (struct session_call){
-        .kind = COMMAND_READ,
-        .key = key,
-        .payload = buf_slice(&part->request),
-        .deadline_ns = read->call->deadline_ns,
-        .done = part_done,
-    };
     session_start(read->gateway->config.session, &part->call);
 }
 
-// Asks every shard that has no rows for this round. The call may end on the way.
+// Asks the shards that have no rows for this round: all of a read of keys, some of a range. The
+// call may end on the way.
 static void ask_all(struct gateway_read *read) {
-    struct slice keys[COMMAND_READ_KEYS_MAX];
-    group_keys(read, keys);
+    const bool pages = read->shape->pins && read->round == GATEWAY_READ_ROWS;
+    uint32_t left = pages ? PAGES_AT_ONCE : COMMAND_READ_KEYS_MAX;
     const uint64_t generation = read->generation;
     read->raise = HLC_ZERO;
     read->changed = false;
@@ -473,13 +427,9 @@ static void ask_all(struct gateway_read *read) {
     read->starting = true;
     for (uint32_t i = 0; i < read->part_count; i++) {
         struct gateway_read_part *part = &read->parts[i];
-        if (part->has_rows && read->round == GATEWAY_READ_ROWS) { continue; }
-        const struct slice *first = &keys[part->key_at];
-        if (!encode_part(part, first)) {
-            end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
-        } else {
-            ask_part(part, *first);
-        }
+        if (part->has_rows || left == 0) { continue; }
+        left--;
+        ask_part(part);
         // It may have ended, and the object may serve another call by now.
         if (read->generation != generation) { return; }
     }
@@ -500,6 +450,9 @@ static void begin(struct gateway_read *read) {
         read->r = hlc_larger(read->r, read->snapshot.at_least);
         if (read->snapshot.at.v != 0) { read->r = read->snapshot.at; }
         read->round = GATEWAY_READ_ROWS;
+        if (read->shape->pins && !is_given(read)) {
+            read->round = MUTANT(PIN_UNSETTLED) ? GATEWAY_READ_CLOCKS : GATEWAY_READ_SETTLE;
+        }
         break;
     case COMMAND_AT:
         read->r = read->snapshot.at;
@@ -520,7 +473,8 @@ static void begin(struct gateway_read *read) {
 
 static void split_and_begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
-    const enum status st = split(read);
+    read->part_count = 0;
+    const enum status st = read->shape->split(read);
     if (st == STATUS_UNAVAILABLE) {
         read->due_ns = gateway__now(self) + gateway__backoff_ns(self, read->waits++);
         set_timer(read);
@@ -539,6 +493,8 @@ void gateway__read_start(struct gateway *self, struct session_call *call) {
         return;
     }
     read->call = call;
+    const bool ranged = command_traits(call->kind).reach == COMMAND_RANGE_SHARDS;
+    read->shape = ranged ? &gateway__read_range : &gateway__read_keys;
     call->id = GATEWAY_ID_READ | read->place;
     set_timer(read);
     split_and_begin(read);

@@ -28,6 +28,7 @@ lightcone_cc_library(
     ],
 ) for name in [
     "gateway_hold_test",
+    "gateway_range_test",
     "gateway_read_test",
     "gateway_settle_test",
     "gateway_split_test",

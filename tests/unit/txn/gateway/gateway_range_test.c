@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// How the snapshot of a range is chosen, over a session whose answers are the test's.
+#include "tests/unit/txn/gateway/gateway_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+struct pin {
+    struct session_call call;  // first
+    struct buf payload;
+    struct world *world;
+    struct hlc_ts chosen;
+};
+
+static void on_done(struct session_call *call, const struct session_result *result) {
+    assert_int_equal(result->status, STATUS_OK);
+    ((struct pin *)call)->chosen = result->certificate.timestamp;
+}
+
+// Asks for a range that ends where the third shard begins.
+static void pin_start(struct pin *self, enum command_consistency consistency) {
+    const struct command_scan scan = {
+        {.consistency = consistency}, KEY("c"), KEY("p"), .row_limit = 9};
+    struct codec_writer w;
+    *self = (struct pin){.world = world_create(2, 2)};
+    buf_init(&self->payload, 1024);
+    codec_writer_init(&w, &self->payload);
+    command_scan_encode(&w, &scan);
+    self->call = (struct session_call){.kind = COMMAND_PIN,
+                                       .payload = buf_slice(&self->payload),
+                                       .deadline_ns = UINT64_MAX - 1,
+                                       .done = on_done};
+    gateway_start(self->world->gateway, &self->call);
+    assert_int_equal(self->world->call_count, 2);
+}
+
+static void reply(struct pin *self, struct shard_id shard, uint64_t clock) {
+    struct session_call *call = world_find(self->world, COMMAND_SCAN, shard);
+    struct command_scan scan;
+    assert_non_null(call);
+    assert_int_equal(command_scan_decode(call->payload, &scan), STATUS_OK);
+    assert_true(slice_equal(scan.end, shard.v == WORLD_A.v ? KEY("g") : KEY("p")));
+    assert_int_equal(scan.snapshot.contact.v, 0);
+    const struct session_result result = {
+        .certificate = {.method = COMMAND_METHOD_LEASE, .timestamp = {clock}}, .contact = {clock}};
+    world_end(self->world, call, &result);
+    world_advance(self->world, 1);
+}
+
+static void pin_end(struct pin *self, uint64_t wanted) {
+    assert_int_equal(self->chosen.v, wanted);
+    world_destroy(self->world);
+    buf_deinit(&self->payload);
+}
+
+// What a leader resolves while it waits may lie above the clock that it had at first.
+static void test_range_is_read_at_the_largest_clock_after_the_wait(void **state) {
+    (void)state;
+    struct pin pin;
+    pin_start(&pin, COMMAND_STRONG);
+    const uint64_t own = pin.world->hlc.last.v;
+    reply(&pin, WORLD_A, own + 10);
+    reply(&pin, WORLD_B, own + 20);
+    reply(&pin, WORLD_A, own + 900);
+    reply(&pin, WORLD_B, own + 30);
+    pin_end(&pin, own + 900);
+}
+
+static void test_range_of_any_replica_is_read_where_all_have_closed(void **state) {
+    (void)state;
+    struct pin pin;
+    pin_start(&pin, COMMAND_ANY);
+    reply(&pin, WORLD_A, 70);
+    reply(&pin, WORLD_B, 50);
+    pin_end(&pin, 50);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_range_is_read_at_the_largest_clock_after_the_wait),
+        cmocka_unit_test(test_range_of_any_replica_is_read_where_all_have_closed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// A read of keys over several shards: a part has the keys of one shard, and the answer has the rows
+// in the order of the request.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "txn/gateway/gateway_internal.h"
+
+static uint32_t part_of(struct gateway_read *read, struct shard_id shard) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        if (shard_id_equal(read->parts[i].shard, shard)) { return i; }
+    }
+    (void)gateway__read_add_part(read, shard);
+    return read->part_count - 1;
+}
+
+// The keys of the request, grouped by part.
+static void group_keys(struct gateway_read *read) {
+    read->keys = mem_realloc(read->keys, read->key_count * sizeof(*read->keys));
+    uint32_t next[COMMAND_READ_KEYS_MAX];
+    struct command_read_reader reader;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        next[i] = read->parts[i].key_at;
+    }
+    enum status st = command_read_open(&reader, read->call->payload);
+    for (uint32_t i = 0; st == STATUS_OK && i < read->key_count; i++) {
+        st = command_read_next(&reader, &read->keys[next[read->key_parts[i]]++]);
+    }
+    ASSERT(st == STATUS_OK);
+}
+
+// Which key lies where. UNAVAILABLE: in no shard that the map knows; CORRUPT.
+static enum status split(struct gateway_read *read) {
+    struct command_read_reader reader;
+    enum status st = command_read_open(&reader, read->call->payload);
+    if (st != STATUS_OK) { return st; }
+    read->snapshot = reader.snapshot;
+    read->key_count = reader.key_count;
+    for (uint32_t i = 0; i < reader.key_count; i++) {
+        struct slice key;
+        st = command_read_next(&reader, &key);
+        if (st != STATUS_OK) { return st; }
+        const struct shard_descriptor *descriptor = shard_map_find(read->gateway->config.map, key);
+        if (descriptor == NULL) { return STATUS_UNAVAILABLE; }
+        const uint32_t part = part_of(read, descriptor->id);
+        read->parts[part].key_count++;
+        read->key_parts[i] = (uint16_t)part;
+    }
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        read->parts[i].key_at = at;
+        at += read->parts[i].key_count;
+    }
+    group_keys(read);
+    return STATUS_OK;
+}
+
+static bool next_row(struct gateway_read_part *part, struct command_row *out) {
+    return codec_remaining(&part->rows_left) > 0 &&
+           command_read_row_decode(&part->rows_left, out) == STATUS_OK;
+}
+
+static void open_rows(struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        codec_reader_init(&read->parts[i].rows_left, buf_slice(&read->parts[i].rows));
+    }
+}
+
+static enum status join_rows(struct gateway_read *read, struct codec_writer *w) {
+    open_rows(read);
+    for (uint32_t i = 0; i < read->key_count; i++) {
+        struct command_row row;
+        if (!next_row(&read->parts[read->key_parts[i]], &row)) { return STATUS_CORRUPT; }
+        command_read_row_encode(w, &row);
+        if (w->status != STATUS_OK || w->buf->size > COMMAND_READ_SIZE_MAX) {
+            return STATUS_RESOURCE_EXHAUSTED;
+        }
+    }
+    return STATUS_OK;
+}
+
+static bool same_versions(struct gateway_read_part *part, struct slice now) {
+    struct codec_reader r;
+    codec_reader_init(&r, now);
+    codec_reader_init(&part->rows_left, buf_slice(&part->rows));
+    for (uint32_t i = 0; i < part->key_count; i++) {
+        struct command_row was;
+        struct command_row is;
+        if (!next_row(part, &was) || command_read_row_decode(&r, &is) != STATUS_OK) {
+            return false;
+        }
+        if (!hlc_equal(was.version, is.version)) { return false; }
+    }
+    return true;
+}
+
+static enum status take(struct gateway_read_part *part, struct slice payload) {
+    struct gateway_read *read = part->read;
+    if (read->round == GATEWAY_READ_VALIDATE) {
+        read->changed = read->changed || !same_versions(part, payload);
+        return STATUS_OK;
+    }
+    buf_reset(&part->rows);
+    return buf_append(&part->rows, payload);
+}
+
+static void encode(struct gateway_read_part *part, const struct command_snapshot *snapshot,
+                   struct codec_writer *w) {
+    const struct command_read request = {*snapshot, part->key_count,
+                                         &part->read->keys[part->key_at]};
+    command_read_encode(w, &request);
+    part->call.kind = COMMAND_READ;
+    part->call.key = request.keys[0];
+}
+
+const struct gateway_read_shape gateway__read_keys = {
+    .split = split, .encode = encode, .take = take, .join = join_rows};

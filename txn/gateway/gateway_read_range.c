@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// A read of a range over several shards: a part is the piece of the range in one shard. While the
+// snapshot is being chosen, a part is asked for one key: that waits for the locks of all of it.
+#include "dataplane/base/assert.h"
+#include "txn/gateway/gateway_internal.h"
+
+static enum status set_piece(struct gateway_read_part *part, const struct command_scan *piece) {
+    struct codec_writer w;
+    buf_reset(&part->rows);
+    codec_writer_init(&w, &part->rows);
+    command_scan_encode(&w, piece);
+    return w.status;
+}
+
+static struct command_scan piece_of(const struct buf *encoded) {
+    struct command_scan piece;
+    const enum status st = command_scan_decode(buf_slice(encoded), &piece);
+    ASSERT(st == STATUS_OK);
+    return piece;
+}
+
+static enum status split(struct gateway_read *read) {
+    struct command_scan piece;
+    enum status st = command_scan_decode(read->call->payload, &piece);
+    if (st != STATUS_OK) { return st; }
+    uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
+    const struct slice end =
+        piece.end.size > 0 ? piece.end : command_keyspace_end(piece.start, next);
+    read->snapshot = piece.snapshot;
+    read->sum = 0;
+    piece.reverse = false;
+    piece.keys_only = true;
+    for (bool more = true; more && st == STATUS_OK; piece.start = piece.end) {
+        const struct shard_descriptor *shard =
+            shard_map_find(read->gateway->config.map, piece.start);
+        if (shard == NULL) { return STATUS_UNAVAILABLE; }
+        const struct slice border = bytes_slice(shard->end);
+        more = border.size > 0 && (end.size == 0 || slice_compare(border, end) < 0);
+        piece.end = more ? border : end;
+        st = command_scan_check(&piece, NULL);
+        if (st == STATUS_OK) { st = set_piece(gateway__read_add_part(read, shard->id), &piece); }
+    }
+    return st;
+}
+
+static void encode(struct gateway_read_part *part, const struct command_snapshot *snapshot,
+                   struct codec_writer *w) {
+    struct command_scan piece = piece_of(&part->rows);
+    const bool reads =
+        part->read->round == GATEWAY_READ_ROWS && part->read->call->kind != COMMAND_PIN;
+    piece.snapshot = *snapshot;
+    piece.row_limit = reads ? COMMAND_SCAN_ROWS_MAX : 1;
+    command_scan_encode(w, &piece);
+    part->call.kind = reads ? part->read->call->kind : COMMAND_SCAN;
+    part->call.key = piece.start;
+}
+
+static enum status take(struct gateway_read_part *part, struct slice payload) {
+    (void)part;
+    (void)payload;
+    return STATUS_OK;
+}
+
+static enum status join(struct gateway_read *read, struct codec_writer *w) {
+    codec_put_varint(w, read->sum);
+    return w->status;
+}
+
+const struct gateway_read_shape gateway__read_range = {
+    .pins = true, .split = split, .encode = encode, .take = take, .join = join};
