@@ -94,6 +94,7 @@ lightcone_cc_library(
         "command_keyspace_create.c",
         "command_keyspace_list.c",
         "command_kv_checksum.c",
+        "command_kv_count.c",
         "command_kv_delete.c",
         "command_kv_export.c",
         "command_kv_get.c",

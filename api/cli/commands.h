@@ -67,6 +67,7 @@ bool commands_stands_alone(const char *noun);
     X(kv_delete)             \
     X(kv_incr)               \
     X(kv_scan)               \
+    X(kv_count)              \
     X(kv_import)             \
     X(kv_export)             \
     X(kv_checksum)           \

@@ -307,6 +307,12 @@ const struct lc_certificate *lc_scan_certificate(const struct lc_scan *self);
 // NULL is allowed.
 void lc_scan_close(struct lc_scan *self);
 
+// Counts the keys of a range on the nodes, at one snapshot; waits. Of the options it takes
+// keyspace, bounds, snapshot and timeout_ms (0 = the client's).
+NODISCARD enum status lc_count(struct lc_client *self, const struct lc_scan_options *options,
+                               uint64_t *out_count, struct lc_certificate *out_certificate,
+                               struct err *err);
+
 // --- Diagnostics ---
 
 struct lc_stats {

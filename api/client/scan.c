@@ -257,14 +257,20 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
 
 // --- The iterator ---
 
-enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
-                         struct lc_scan **out_scan, struct err *err) {
-    ASSERT(!lc__is_own_thread(self));
+static enum status lc_check_bounds(const struct lc_scan_options *options, struct err *err) {
     if (options->start.size > SHARD_USER_KEY_SIZE_MAX ||
         options->end.size > SHARD_USER_KEY_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a bound has at most %d bytes",
                        SHARD_USER_KEY_SIZE_MAX);
     }
+    return STATUS_OK;
+}
+
+enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
+                         struct lc_scan **out_scan, struct err *err) {
+    ASSERT(!lc__is_own_thread(self));
+    enum status st = lc_check_bounds(options, err);
+    if (st != STATUS_OK) { return st; }
     struct lc_scan *scan = mem_alloc(sizeof(*scan));
     scan->client = self;
     scan->options = *options;
@@ -277,7 +283,7 @@ enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *o
                             : lc__now_ns() + (uint64_t)options->timeout_ms * UINT64_C(1000000);
     buf_init(&scan->start, SHARD_USER_KEY_SIZE_MAX);
     buf_init(&scan->end, SHARD_USER_KEY_SIZE_MAX);
-    enum status st = buf_append(&scan->start, options->start);
+    st = buf_append(&scan->start, options->start);
     if (st == STATUS_OK) { st = buf_append(&scan->end, options->end); }
     scan->cq = grpc_completion_queue_create_for_pluck(NULL);
     if (st != STATUS_OK) {
@@ -331,4 +337,55 @@ void lc_scan_close(struct lc_scan *self) {
     buf_deinit(&self->start);
     buf_deinit(&self->end);
     mem_free(self);
+}
+
+// --- Counts ---
+
+static enum status lc_take_count(struct lc_client *self,
+                                 const Lightcone__V1__CountResponse *response, uint64_t *out_count,
+                                 struct lc_certificate *out_certificate) {
+    const Lightcone__V1__Certificate *c =
+        response->header == NULL ? NULL : response->header->certificate;
+    if (c == NULL) { return STATUS_CORRUPT; }
+    *out_count = response->count;
+    *out_certificate =
+        (struct lc_certificate){(uint32_t)c->method, c->shard,  c->config_epoch, c->term, c->index,
+                                c->timestamp,        c->closed, c->age_us};
+    const struct lc_result header = {.certificate = *out_certificate, .hlc = response->header->hlc};
+    (void)pthread_mutex_lock(&self->mu);
+    lc__note_result(self, &header);
+    (void)pthread_mutex_unlock(&self->mu);
+    return STATUS_OK;
+}
+
+enum status lc_count(struct lc_client *self, const struct lc_scan_options *options,
+                     uint64_t *out_count, struct lc_certificate *out_certificate, struct err *err) {
+    enum status st = lc_check_bounds(options, err);
+    if (st != STATUS_OK) { return st; }
+    struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(*options)};
+    if (snapshot.consistency == LC_SESSION && snapshot.at_least == 0) {
+        snapshot.at_least = lc_session_token(self);
+    }
+    struct buf request;
+    struct proto_writer w;
+    buf_init(&request, LC_SCAN_REQUEST_MAX);
+    proto_writer_init(&w, &request);
+    proto_put_uint(&w, 2, options->keyspace);
+    proto_put_bytes(&w, 3, options->start);
+    proto_put_bytes(&w, 4, options->end);
+    (void)pthread_mutex_lock(&self->mu);
+    lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, self->hlc);
+    (void)pthread_mutex_unlock(&self->mu);
+    ASSERT(w.status == STATUS_OK);
+    const struct lc_admin_call call = {.method = "Data/Count",
+                                       .response = &lightcone__v1__count_response__descriptor,
+                                       .timeout_ms = options->timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    st = lc__call_packed(self, &call, buf_slice(&request), &response, err);
+    buf_deinit(&request);
+    if (st != STATUS_OK) { return st; }
+    st = lc_take_count(self, (const void *)response, out_count, out_certificate);
+    protobuf_c_message_free_unpacked(response, NULL);
+    return st == STATUS_OK ? st : err_set(err, st, "the count has no certificate");
 }

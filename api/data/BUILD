@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "data",
     srcs = [
         "batch.c",
+        "count.c",
         "data.c",
         "data_internal.h",
         "decode.c",

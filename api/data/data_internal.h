@@ -200,6 +200,7 @@ NODISCARD enum status data__encode_page(struct proto_writer *w, struct codec_rea
 // The unary methods: name, kind of command, decoder of the request, encoder of the answer.
 #define DATA_METHODS(X)                                                       \
     X(Read, COMMAND_READ, data__decode_read, data__encode_read)               \
+    X(Count, COMMAND_COUNT_ROWS, data__decode_count, data__encode_count)      \
     X(Commit, COMMAND_COMMIT, data__decode_unary_commit, data__encode_commit) \
     X(TxnStatus, COMMAND_TXN_STATUS, data__decode_txn_status, data__encode_txn_status)
 

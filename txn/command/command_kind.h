@@ -24,6 +24,9 @@ enum command_kind {
     // whoever is in the way.
     COMMAND_PREPARE_ALONE,
     COMMAND_PIN,  // payload: command_scan; a gateway answers with one snapshot for the range
+    // Payload: command_scan. A shard answers with a varint and the end of a page, a gateway with
+    // the varint alone: the number of rows.
+    COMMAND_COUNT_ROWS,
     COMMAND_KIND_COUNT
 };
 
@@ -61,6 +64,9 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){COMMAND_OF_RANGE, .anywhere = true};
     case COMMAND_PIN:
         return (struct command_traits){COMMAND_OF_RANGE, .reach = COMMAND_RANGE_SHARDS};
+    case COMMAND_COUNT_ROWS:
+        return (struct command_traits){COMMAND_OF_RANGE, COMMAND_RANGE_SHARDS, .anywhere = true,
+                                       .version = CLUSTER_VERSION_3};
     case COMMAND_TXN_STATUS:
         return (struct command_traits){.subject = COMMAND_OF_OUTCOME};
     case COMMAND_VERSIONS:

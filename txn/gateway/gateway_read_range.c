@@ -56,9 +56,23 @@ static void encode(struct gateway_read_part *part, const struct command_snapshot
 }
 
 static enum status take(struct gateway_read_part *part, struct slice payload) {
-    (void)part;
-    (void)payload;
-    return STATUS_OK;
+    if (part->call.kind != COMMAND_COUNT_ROWS) { return STATUS_OK; }
+    struct command_scan piece = piece_of(&part->request);
+    const struct slice start = piece.start;
+    struct codec_reader r;
+    struct command_row row;
+    bool more = false;
+    codec_reader_init(&r, payload);
+    part->read->sum += codec_get_varint(&r);
+    if (command_scan_row_decode(&r, &row, &more, &piece.start) != STATUS_OK || row.found) {
+        return STATUS_CORRUPT;
+    }
+    if (!more) { return STATUS_OK; }
+    if (slice_compare(piece.start, start) <= 0 || command_scan_check(&piece, NULL) != STATUS_OK) {
+        return STATUS_CORRUPT;
+    }
+    part->has_rows = false;
+    return set_piece(part, &piece);
 }
 
 static enum status join(struct gateway_read *read, struct codec_writer *w) {

@@ -122,7 +122,8 @@ struct page {
     const struct command_scan *scan;
     struct codec_writer w;
     uint32_t rows;
-    bool full;  // stopped with a row left over
+    bool counts;  // the number of the rows stands for them
+    bool full;    // stopped with a row left over
     struct slice resume;
     uint8_t resume_key[SHARD_KEY_SIZE_MAX];
 };
@@ -146,7 +147,7 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
     }
     const struct command_row row = {
         .found = true, .key = key, .value = value, .version = version->ts};
-    command_scan_row_encode(&self->w, &row);
+    if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
     if (self->scan->reverse) { set_resume(self, key); }
     return self->w.status == STATUS_OK;
@@ -175,6 +176,7 @@ static void page_end(struct page *self, const struct mvcc_scan *part) {
         const bool beyond = !slice_equal(border, scan->reverse ? scan->start : scan->end);
         self->resume = beyond ? border : SLICE_EMPTY;
     }
+    if (self->counts) { codec_put_varint(&self->w, self->rows); }
     command_scan_end_encode(&self->w, self->resume.size > 0, self->resume);
 }
 
@@ -199,7 +201,7 @@ enum status session__scan_rows(struct session_exec *self, const struct shard_des
     if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
     scan_bound(&scan, next);
-    struct page page = {.scan = &scan};
+    struct page page = {.scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
     codec_writer_init(&page.w, &self->rows);
     struct mvcc_scan part = {
         .ts = self->read.timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
