@@ -254,6 +254,9 @@ static bool conflicts(const struct session_exec *self, struct txn_id txn, struct
                         lock_table_conflicts(locks, txn, commit, out);
     if (latches == NULL || !lock_table_conflicts(latches, txn, commit, &latch)) { return locked; }
     MARK("session.latched");
+    // A wait is for an id: the age of the attempt that holds its locks counts, not that of a
+    // repeat.
+    if (locked && lock_table_find(locks, latch.holder->txn) != NULL) { return true; }
     if (!locked || txn_is_older(out->holder->begin, out->holder->txn, latch.holder->begin,
                                 latch.holder->txn)) {
         *out = latch;
