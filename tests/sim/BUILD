@@ -107,8 +107,10 @@ lightcone_cc_library(
     testonly = True,
     srcs = [
         "call.c",
+        "actor.c",
         "checks.c",
         "clients.c",
+        "clients_counts.c",
         "clients_ids.c",
         "clients_txn.c",
         "clients_txn_internal.h",
@@ -131,8 +133,10 @@ lightcone_cc_library(
         "world.c",
     ],
     hdrs = [
+        "actor.h",
         "checks.h",
         "clients.h",
+        "clients_counts.h",
         "clients_ids.h",
         "clients_txn.h",
         "damage.h",

@@ -455,11 +455,14 @@ static void all_keys(const struct sim_client *self, struct sim_op *op) {
     }
 }
 
+// A scan or a range would meet the keys of other loads.
+static bool is_only_load(const struct sim_plan *plan) {
+    return plan->txn_client_count == 0 && !plan->ids && !plan->counts;
+}
+
 static void draw_read(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_READ;
-    // A scan or a range would meet the keys of transactions.
-    bool alone = self->world->plan.txn_client_count == 0 && !self->world->plan.ids;
-    self->scanning = prng_chance(&self->prng, 1, 4) && alone;
+    self->scanning = prng_chance(&self->prng, 1, 4) && is_only_load(&self->world->plan);
     self->reverse = prng_chance(&self->prng, 1, 2);
     if (!self->scanning) {
         draw_keys(self, op, 3);
@@ -470,8 +473,7 @@ static void draw_read(struct sim_client *self, struct sim_op *op) {
 
 static void draw_commit(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_COMMIT;
-    bool alone = self->world->plan.txn_client_count == 0 && !self->world->plan.ids;
-    self->range = prng_chance(&self->prng, 1, 40) && alone;
+    self->range = prng_chance(&self->prng, 1, 40) && is_only_load(&self->world->plan);
     if (self->range) {
         all_keys(self, op);
         return;

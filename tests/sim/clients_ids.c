@@ -5,6 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "tests/sim/actor.h"
 #include "tests/sim/world.h"
 
 #include <string.h>
@@ -35,25 +36,7 @@ static struct slice key_of(const struct sim_ids *self, uint32_t pair, uint32_t r
     return slice_make(out, size);
 }
 
-static void put(struct buf *buf, struct slice bytes) {
-    buf_reset(buf);
-    const enum status st = buf_append(buf, bytes);
-    ASSERT(st == STATUS_OK);
-}
-
 // --- Requests ---
-
-static struct sim_node *draw_gateway(struct sim_ids *self) {
-    struct sim_world *world = self->world;
-    const uint32_t first = (uint32_t)prng_below(&self->prng, world->plan.node_count);
-    for (uint32_t i = 0; i < world->plan.node_count; i++) {
-        struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
-        if (node->up && !sim_node_is_paused(node) && node_core_is_current(node->core)) {
-            return node;
-        }
-    }
-    return NULL;
-}
 
 static void send(struct sim_ids *self, uint32_t which, struct sim_node *gateway) {
     struct sim_call *call = &self->calls[which].call;
@@ -79,17 +62,7 @@ static void encode_commit(struct sim_ids *self, uint32_t which) {
         const struct slice key = key_of(self, pair, which, shard, keys[at]);
         puts[at] = (struct command_mutation){COMMAND_PUT, key, SLICE_LITERAL("id")};
     }
-    struct codec_writer w;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
-    command_commit_encode(&w, &commit);
-    struct slice low = SLICE_EMPTY;
-    struct slice high = SLICE_EMPTY;
-    const enum status st = command_commit_span(buf_slice(&call->payload), &low, &high);
-    ASSERT(w.status == STATUS_OK && st == STATUS_OK);
-    put(&call->key, low);
-    put(&call->key_high, high);
-    call->call.kind = COMMAND_COMMIT;
+    sim_call_set_commit(call, &commit);
 }
 
 static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
@@ -103,7 +76,7 @@ static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
     self->settling = false;
     for (uint32_t i = 0; i < SIM_IDS_REQUESTS; i++) {
         encode_commit(self, i);
-        struct sim_node *other = draw_gateway(self);
+        struct sim_node *other = sim_draw_gateway(self->world, &self->prng);
         send(self, i, other != NULL ? other : gateway);
     }
 }
@@ -114,17 +87,13 @@ static void settle(struct sim_ids *self, struct sim_node *gateway) {
     const struct command_resolution item = {.txn = id_of(self, pair),
                                             .decision = COMMAND_DECIDE_SETTLE};
     uint8_t key[KEY_SIZE];
-    struct codec_writer w;
     self->settling = true;
     self->pairs[pair].settled_at = (uint32_t)prng_below(&self->prng, self->world->plan.shard_count);
-    put(&call->key, key_of(self, pair, 0, self->pairs[pair].settled_at, key));
-    buf_reset(&call->key_high);
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
+    struct codec_writer w = sim_call_set(call, COMMAND_RESOLVE,
+                                         key_of(self, pair, 0, self->pairs[pair].settled_at, key));
     command_resolve_begin(&w, 1);
     command_resolution_encode(&w, &item);
     ASSERT(w.status == STATUS_OK);
-    call->call.kind = COMMAND_RESOLVE;
     send(self, 0, gateway);
 }
 
@@ -166,7 +135,7 @@ static void call_done(struct sim_call *call, const struct session_result *result
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_ids *self = (struct sim_ids *)((char *)event - offsetof(struct sim_ids, step));
     if (world->clients_stop || self->count == SIM_IDS_MAX) { return; }
-    struct sim_node *gateway = draw_gateway(self);
+    struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     if (gateway == NULL) {
         sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
     } else if (self->count > 0 && !self->settling && prng_chance(&self->prng, 1, 2)) {
@@ -212,18 +181,14 @@ static struct found look(struct sim_ids *self, uint32_t pair, uint32_t request) 
     for (uint32_t shard = 0; shard < world->plan.shard_count; shard++) {
         uint8_t space[KEY_SIZE];
         const struct slice key = key_of(self, pair, request, shard, space);
-        const struct shard_descriptor *at =
-            shard_map_find(catalog_shard_map(node_core_catalog(world->nodes[0].core)), key);
-        ASSERT(at != NULL);
-        struct sim_node *node = sim_checks_holder(&world->checks, at->id);
-        ASSERT(node != NULL);
-        struct apply *apply = node_core_apply(node->core);
+        struct shard_id at;
+        struct apply *apply = sim_state_of(world, key, &at);
         struct mvcc_version version;
         const enum status st = mvcc_read(apply_reader(apply), key, HLC_MAX, &version);
         ASSERT(st == STATUS_OK || st == STATUS_NOT_FOUND);
         found.shards |= (uint32_t)(st == STATUS_OK) << shard;
         found.open =
-            found.open || lock_table_find(apply_locks(apply, at->id), id_of(self, pair)) != NULL;
+            found.open || lock_table_find(apply_locks(apply, at), id_of(self, pair)) != NULL;
     }
     return found;
 }

@@ -141,6 +141,7 @@ struct sim_plan {
     uint32_t talk_percent;       // of those that append to lists: interactive
     bool tokens;                 // their clients bring timestamps that are ahead of all clocks
     bool ids;                    // and one uses an id for two requests
+    bool counts;                 // and one counts ranges over shards
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

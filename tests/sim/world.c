@@ -183,6 +183,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     }
     sim_txn_init(&self->txns, self);
     sim_ids_init(&self->ids, self);
+    sim_counts_init(&self->counts, self);
 }
 
 // Messages under way are the only events that own memory; delivering to a node that is down frees
@@ -198,6 +199,7 @@ static void world_deinit(struct sim_world *self) {
     sim_storm_deinit(&self->storm);
     sim_txn_deinit(&self->txns);
     sim_ids_deinit(&self->ids);
+    sim_actor_deinit(&self->counts.actor);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
     sim_upgrade_deinit(&self->upgrade);
@@ -365,6 +367,7 @@ static void load(struct sim_world *self) {
     }
     sim_txn_start(&self->txns);
     sim_ids_start(&self->ids);
+    if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     (void)sim_world_until(self, self->plan.warm_ns, never);
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
     sim_faults_start(&self->faults);
@@ -509,6 +512,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     out->undecided = audit.undecided;
     sim_txn_audit(&self->txns);
     sim_ids_audit(&self->ids);
+    sim_counts_audit(&self->counts);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);
     }

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/actor.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "tests/sim/world.h"
+
+#include <string.h>
+
+#define AGAIN_NS UINT64_C(50000000)
+
+struct sim_node *sim_draw_gateway(struct sim_world *world, struct prng *prng) {
+    const uint32_t first = (uint32_t)prng_below(prng, world->plan.node_count);
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
+        if (node->up && !sim_node_is_paused(node) && node_core_is_current(node->core)) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+struct slice sim_load_key(const struct sim_world *world, uint32_t shard, char letter,
+                          uint16_t number, uint8_t out[SIM_KEY_SIZE]) {
+    uint32_t size = 0;
+    for (; size < SHARD_KEYSPACE_PREFIX_SIZE; size++) {
+        out[size] = (uint8_t)(world->keyspace >> (8 * (SHARD_KEYSPACE_PREFIX_SIZE - 1 - size)));
+    }
+    out[size++] = (uint8_t)('a' + shard);
+    out[size++] = (uint8_t)letter;
+    out[size++] = (uint8_t)(number >> 8);
+    out[size++] = (uint8_t)number;
+    return slice_make(out, size);
+}
+
+struct apply *sim_state_of(struct sim_world *world, struct slice key, struct shard_id *out_shard) {
+    const struct shard_descriptor *shard =
+        shard_map_find(catalog_shard_map(node_core_catalog(world->nodes[0].core)), key);
+    ASSERT(shard != NULL);
+    struct sim_node *node = sim_checks_holder(&world->checks, shard->id);
+    ASSERT(node != NULL);
+    *out_shard = shard->id;
+    return node_core_apply(node->core);
+}
+
+static void put(struct buf *buf, struct slice bytes) {
+    buf_reset(buf);
+    const enum status st = buf_append(buf, bytes);
+    ASSERT(st == STATUS_OK);
+}
+
+struct codec_writer sim_call_set(struct sim_call *call, enum command_kind kind, struct slice key) {
+    struct codec_writer w;
+    call->call.kind = kind;
+    put(&call->key, key);
+    buf_reset(&call->key_high);
+    buf_reset(&call->payload);
+    codec_writer_init(&w, &call->payload);
+    return w;
+}
+
+void sim_call_set_commit(struct sim_call *call, const struct command_commit *commit) {
+    struct codec_writer w = sim_call_set(call, COMMAND_COMMIT, SLICE_EMPTY);
+    struct slice low = SLICE_EMPTY;
+    struct slice high = SLICE_EMPTY;
+    command_commit_encode(&w, commit);
+    const enum status st = command_commit_span(buf_slice(&call->payload), &low, &high);
+    ASSERT(w.status == STATUS_OK && st == STATUS_OK);
+    put(&call->key, low);
+    put(&call->key_high, high);
+}
+
+struct txn_id sim_actor_id(struct sim_actor *self) {
+    uint64_t parts[2];
+    struct txn_id id;
+    parts[0] = prng_between(&self->prng, 1, UINT64_MAX);
+    parts[1] = prng_between(&self->prng, 1, UINT64_MAX);
+    memcpy(id.v, parts, sizeof(id.v));
+    return id;
+}
+
+// Half of the calls follow the last answer at once, while other nodes know nothing of it yet.
+static void on_done(struct sim_call *call, const struct session_result *result) {
+    struct sim_actor *self = (struct sim_actor *)call;
+    struct sim_world *world = call->world;
+    self->told(self, result);
+    const bool served = result != NULL && result->status == STATUS_OK;
+    uint64_t pause_ns = prng_between(&self->prng, 1, world->plan.think_ns_max + AGAIN_NS);
+    if (served && prng_chance(&self->prng, 1, 2)) { pause_ns = 1; }
+    sim_world_put(world, &self->step, world->now_ns + pause_ns);
+}
+
+static void on_step(struct sim_world *world, struct sim_event *event) {
+    struct sim_actor *self = (struct sim_actor *)((char *)event - offsetof(struct sim_actor, step));
+    if (world->clients_stop) { return; }
+    struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
+    if (gateway == NULL) {
+        sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
+    } else if (self->ask(self)) {
+        const uint64_t most = world->plan.deadline_ns_max;
+        self->call.budget_ns = prng_between(&self->prng, most / 4, most);
+        sim_call_begin(&self->call, gateway, 0);
+    }
+}
+
+void sim_actor_init(struct sim_actor *self, struct sim_world *world, const char *name,
+                    uint32_t index) {
+    sim_call_init(&self->call, world);
+    self->call.done = on_done;
+    self->step = (struct sim_event){.fire = on_step};
+    prng_init(&self->prng, hash64(slice_make(name, strlen(name)), world->plan.seed) + index);
+}
+
+void sim_actor_deinit(struct sim_actor *self) {
+    sim_world_cancel(self->call.world, &self->step);
+    sim_call_deinit(&self->call);
+}
+
+void sim_actor_start(struct sim_actor *self) {
+    sim_world_put(self->call.world, &self->step, self->call.world->now_ns + 1);
+}

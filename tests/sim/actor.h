@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// actor.h - a client of a load: it makes one call after the other, through any gateway.
+// Invariants: an actor draws from a random stream that its name selects, so a new kind of client
+//             changes no other client's choices.
+// Ownership:  the load owns its actors.
+// Thread:     confined to the world.
+// See:        tests/sim/README.md "Recipe: a new kind of client"
+#pragma once
+
+#include "tests/sim/clients.h"
+
+struct sim_actor {
+    struct sim_call call;  // first
+    struct prng prng;
+    struct sim_event step;
+    // Fills in the next call. False ends the actor.
+    bool (*ask)(struct sim_actor *self);
+    // Takes the answer: NULL when the gateway has crashed.
+    void (*told)(struct sim_actor *self, const struct session_result *result);
+};
+
+// Keeps `ask` and `told`, which the caller has set.
+void sim_actor_init(struct sim_actor *self, struct sim_world *world, const char *name,
+                    uint32_t index);
+void sim_actor_deinit(struct sim_actor *self);
+// Begins to call; ends when the world's clients stop.
+void sim_actor_start(struct sim_actor *self);
+// Draws a transaction id.
+struct txn_id sim_actor_id(struct sim_actor *self);
+// Begins a call of this kind, routed by the key; the writer takes its payload.
+struct codec_writer sim_call_set(struct sim_call *call, enum command_kind kind, struct slice key);
+void sim_call_set_commit(struct sim_call *call, const struct command_commit *commit);
+
+// Draws a node that takes calls; NULL when there is none.
+struct sim_node *sim_draw_gateway(struct sim_world *world, struct prng *prng);
+// Returns key `number` of the load with this letter in a shard.
+struct slice sim_load_key(const struct sim_world *world, uint32_t shard, char letter,
+                          uint16_t number, uint8_t out[SIM_KEY_SIZE]);
+// Returns the state of a whole replica of the key's shard, for audits.
+struct apply *sim_state_of(struct sim_world *world, struct slice key, struct shard_id *out_shard);
