@@ -52,7 +52,9 @@ class DistanceTest(unittest.TestCase):
             for node in others:
                 node.pause()
             self.assertIn("keeps_state=true", follower.log_text())
-            self.assertEqual(follower.data_service.Read(early, timeout=30, wait_for_ready=True).rows[0].value, b"kept")
+            # A node that has just started waits a while for news of the catalogue.
+            wait(lambda: follower.data_service.Read.future(early, timeout=30).exception() is None, what="a read")
+            self.assertEqual(follower.data_service.Read(early, timeout=30).rows[0].value, b"kept")
             follower.kill()
             for node in others:
                 node.resume()
