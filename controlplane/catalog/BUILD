@@ -12,6 +12,7 @@ lightcone_cc_library(
         "catalog_machine.c",
         "catalog_object.c",
         "catalog_shard.c",
+        "catalog_topic.c",
     ],
     hdrs = ["catalog.h"],
     visibility = ["//visibility:public"],

@@ -21,6 +21,7 @@ enum {
     CATALOG_KEYSPACE_NAME_SIZE_MAX = 63,
     CATALOG_NODES_MAX = 64,
     CATALOG_KEYSPACES_MAX = 1024,
+    CATALOG_TOPICS_MAX = 64,     // of a keyspace
     CATALOG_SHARDS_MAX = 16384,  // of all keyspaces
     CATALOG_KEYSPACE_SHARDS_MAX = 4096,
     CATALOG_SPLITS_SIZE_MAX = 1 << 20,  // bytes of all explicit splits of one command
@@ -56,7 +57,11 @@ struct catalog_keyspace {
     char name[CATALOG_NAME_SIZE_MAX];
     uint32_t replicas;
     uint64_t version;
+    uint32_t topic_count;
+    char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
 };
+// Returns the id of a topic of the outbox; 0 = there is none of this name.
+uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);
 
 struct catalog;
 
@@ -116,6 +121,7 @@ enum catalog_command_kind {
     CATALOG_CANCEL_SHARD,
     CATALOG_REPORT_SHARD,
     CATALOG_RAISE_VERSION,  // unknown to programs that speak version 1 alone
+    CATALOG_CREATE_TOPIC,   // from version 3 on
     CATALOG_COMMAND_KIND_COUNT
 };
 
@@ -160,6 +166,15 @@ struct catalog_raise_version {
     uint32_t node_count;  // founding members that have not registered yet included
     struct node_id nodes[CATALOG_RAISE_NODES_MAX];
 };
+struct catalog_create_topic {
+    uint32_t keyspace;
+    struct slice name;  // as that of a keyspace
+};
+void catalog_create_topic_encode(struct codec_writer *w, const struct catalog_create_topic *self);
+// Checks the name (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION).
+NODISCARD enum status catalog_create_topic_check(const struct catalog *catalog,
+                                                 const struct catalog_create_topic *self,
+                                                 struct err *err);
 void catalog_register_node_encode(struct codec_writer *w, const struct catalog_register_node *self);
 void catalog_create_keyspace_encode(struct codec_writer *w,
                                     const struct catalog_create_keyspace *self);

@@ -301,6 +301,10 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             id = decoded.raise_version.cluster_version;
             st = catalog_apply_raise(self, &decoded.raise_version, &err);
             break;
+        case CATALOG_CREATE_TOPIC:
+            id = decoded.create_topic.keyspace;
+            st = catalog__apply_create_topic(self, &decoded.create_topic, &err);
+            break;
         case CATALOG_COMMAND_KIND_COUNT:
             assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
         }

@@ -98,6 +98,9 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_RAISE_VERSION) {
         out->kind = CATALOG_RAISE_VERSION;
         catalog_raise_version_decode(&r, &out->raise_version);
+    } else if (kind == CATALOG_CREATE_TOPIC) {
+        out->kind = CATALOG_CREATE_TOPIC;
+        catalog__create_topic_decode(&r, &out->create_topic);
     } else {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);
@@ -192,14 +195,14 @@ enum status catalog_register_node_check(const struct catalog_register_node *self
                                  LONGITUDE_MICRODEGREES_MAX, err);
 }
 
-static enum status catalog_check_name(const struct catalog_create_keyspace *self, struct err *err) {
-    size_t length = strnlen(self->name, sizeof(self->name));
+enum status catalog__check_name(struct slice name, struct err *err) {
+    size_t length = name.size;
     if (length == 0 || length > CATALOG_KEYSPACE_NAME_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "name: %zu bytes, between 1 and %d allowed",
                        length, CATALOG_KEYSPACE_NAME_SIZE_MAX);
     }
     for (size_t i = 0; i < length; i++) {
-        char c = self->name[i];
+        char c = (char)name.data[i];
         bool allowed = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
         if (!allowed) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -235,7 +238,8 @@ static enum status catalog_check_splits(const struct catalog_create_keyspace *se
 
 enum status catalog_create_keyspace_check(const struct catalog_create_keyspace *self,
                                           struct err *err) {
-    enum status st = catalog_check_name(self, err);
+    enum status st =
+        catalog__check_name(slice_make(self->name, strnlen(self->name, sizeof(self->name))), err);
     if (st != STATUS_OK) { return st; }
     if (self->replicas > SHARD_REPLICAS_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: %u, at most %d", self->replicas,

@@ -65,12 +65,21 @@ struct catalog__command {
     struct catalog_cancel_shard cancel_shard;
     struct catalog_report_shard report_shard;
     struct catalog_raise_version raise_version;
+    struct catalog_create_topic create_topic;
     struct slice *splits;  // owned; views into the input
 };
 // INVALID_ARGUMENT with the reason; deinit is due in every case.
 NODISCARD enum status catalog__command_decode(struct slice encoded, struct catalog__command *out,
                                               struct err *err);
 void catalog__command_deinit(struct catalog__command *self);
+
+NODISCARD enum status catalog__check_name(struct slice name, struct err *err);
+
+// --- Topics (catalog_topic.c) -------------------------------------------------------------------
+void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);
+NODISCARD enum status catalog__apply_create_topic(struct catalog *self,
+                                                  const struct catalog_create_topic *command,
+                                                  struct err *err);
 
 // --- Commands about the members of a shard (catalog_shard.c) ------------------------------------
 // The reader's status tells whether the bytes were good.

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// Topics of the outbox are a part of their keyspace, so they are stored and spread with it.
+#include "controlplane/catalog/catalog_internal.h"
+
+#include <string.h>
+
+uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name) {
+    for (uint32_t i = 0; i < keyspace->topic_count; i++) {
+        if (slice_equal(slice_from_string(keyspace->topics[i]), name)) { return i + 1; }
+    }
+    return 0;
+}
+
+void catalog_create_topic_encode(struct codec_writer *w, const struct catalog_create_topic *self) {
+    codec_put_u8(w, CATALOG_CREATE_TOPIC);
+    codec_put_u32(w, self->keyspace);
+    codec_put_slice(w, self->name);
+}
+
+void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out) {
+    out->keyspace = codec_get_u32(r);
+    out->name = codec_get_slice(r, CATALOG_NAME_SIZE_MAX);
+}
+
+enum status catalog_create_topic_check(const struct catalog *catalog,
+                                       const struct catalog_create_topic *self, struct err *err) {
+    if (catalog->cluster_version < CLUSTER_VERSION_3) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "topics need version 3 of the cluster: run `lightcone cluster upgrade`");
+    }
+    return catalog__check_name(self->name, err);
+}
+
+enum status catalog__apply_create_topic(struct catalog *self,
+                                        const struct catalog_create_topic *command,
+                                        struct err *err) {
+    const enum status st = catalog_create_topic_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    const struct catalog_keyspace *held = catalog_keyspace_by_id(self, command->keyspace);
+    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    if (catalog_topic(held, command->name) != 0) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace \"%s\" has this topic already",
+                       held->name);
+    }
+    if (held->topic_count == CATALOG_TOPICS_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "topics: at most %d in a keyspace",
+                       CATALOG_TOPICS_MAX);
+    }
+    struct catalog_keyspace keyspace = *held;
+    memcpy(keyspace.topics[keyspace.topic_count++], command->name.data, command->name.size);
+    keyspace.version = ++self->version;
+    return catalog__put_keyspace(self, &keyspace);
+}
