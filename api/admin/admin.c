@@ -11,8 +11,9 @@
 
 #include <string.h>
 
-enum { ADMIN_RETRY_MS = 50 };
+enum { ADMIN_RETRY_MS = 50, ADMIN_ANSWER_PART = 10 };
 #define ADMIN_CATALOG_NS UINT64_C(10000000000)
+#define ADMIN_READ_NS    UINT64_C(10000000000)
 #define ADMIN_WAIT_NS    UINT64_C(5000000000)
 
 static const struct admin_method ADMIN_METHODS[] = {
@@ -32,6 +33,12 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__keyspace_create, false},
     {"/lightcone.v1.Admin/KeyspaceList", &lightcone__v1__keyspace_list_request__descriptor,
      admin__keyspace_list, false},
+    {"/lightcone.v1.Admin/TopicCreate", &lightcone__v1__topic_create_request__descriptor,
+     admin__topic_create, false},
+    {"/lightcone.v1.Admin/TopicList", &lightcone__v1__topic_list_request__descriptor,
+     admin__topic_list, false},
+    {"/lightcone.v1.Outbox/Show", &lightcone__v1__outbox_show_request__descriptor,
+     admin__outbox_show, false},
     {"/lightcone.v1.Admin/ShardList", &lightcone__v1__shard_list_request__descriptor,
      admin__shard_list, false},
     {"/lightcone.v1.Admin/ShardShow", &lightcone__v1__shard_show_request__descriptor,
@@ -99,6 +106,23 @@ void admin__propose(struct admin_call *call,
     session_start(node_core_session(admin__core(call)), &call->session);
 }
 
+void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
+                 void (*done)(struct session_call *, const struct session_result *)) {
+    // A part is kept for the answer: what is waited for may last longer than the client does.
+    const uint64_t now = loop_monotonic_ns();
+    const uint64_t given = rpc_call_deadline_ns(call->call);
+    const uint64_t deadline = given > now ? given - (given - now) / ADMIN_ANSWER_PART : now;
+    const uint64_t latest = now + ADMIN_READ_NS;
+    call->session = (struct session_call){
+        .kind = kind,
+        .key = key,
+        .payload = buf_slice(&call->payload),
+        .deadline_ns = deadline < latest ? deadline : latest,
+        .done = done,
+    };
+    gateway_start(node_core_gateway(admin__core(call)), &call->session);
+}
+
 void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
                  void (*finish)(struct admin_call *call)) {
     call->is_ready = is_ready;
@@ -152,6 +176,7 @@ static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
     call->method = binding->method;
     call->call = rpc;
     buf_init(&call->payload, 1 << 20);
+    buf_init(&call->answer, 4 << 20);
     call->request = protobuf_c_message_unpack(call->method->request, rpc_call_allocator(rpc),
                                               request.size, request.data);
     if (call->request == NULL) {
@@ -168,7 +193,9 @@ static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
 
 static void on_released(void *ctx, struct rpc_call *rpc) {
     (void)ctx;
-    buf_deinit(&((struct admin_call *)rpc_call_state(rpc))->payload);
+    struct admin_call *call = rpc_call_state(rpc);
+    buf_deinit(&call->payload);
+    buf_deinit(&call->answer);
 }
 
 static const struct rpc_handler ADMIN_HANDLER = {.start = on_start, .released = on_released};

@@ -3,14 +3,12 @@
 // finds the leader, waits and proves as reads do.
 
 #include "api/admin/admin_internal.h"
-#include "dataplane/loop/clock.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_versions.h"
 
 #include <string.h>
 
-enum { HISTORY_DEFAULT = 20, HISTORY_VALUE_DEFAULT = 256, HISTORY_ANSWER_PART = 10 };
-#define HISTORY_NS UINT64_C(10000000000)
+enum { HISTORY_DEFAULT = 20, HISTORY_VALUE_DEFAULT = 256 };
 
 static Lightcone__V1__VersionKind kind_of(uint8_t kind) {
     switch ((enum mvcc_kind)kind) {
@@ -120,50 +118,16 @@ static void told(struct session_call *session, const struct session_result *resu
     admin__reply(call, &response.base);
 }
 
-static const struct catalog_keyspace *keyspace_of(struct admin_call *call, const char *name,
-                                                  uint32_t id) {
-    const struct catalog *catalog = node_core_catalog(admin__core(call));
-    return name[0] == '\0' ? catalog_keyspace_by_id(catalog, id)
-                           : catalog_keyspace_by_name(catalog, slice_from_string(name));
-}
-
-static void start(struct admin_call *call, struct slice key) {
-    // A part is kept for the answer: what is waited for may last longer than the client does.
-    const uint64_t now = loop_monotonic_ns();
-    const uint64_t given = rpc_call_deadline_ns(call->call);
-    const uint64_t deadline = given > now ? given - (given - now) / HISTORY_ANSWER_PART : now;
-    const uint64_t latest = now + HISTORY_NS;
-    call->session = (struct session_call){
-        .kind = COMMAND_VERSIONS,
-        .key = key,
-        .payload = buf_slice(&call->payload),
-        .deadline_ns = deadline < latest ? deadline : latest,
-        .done = told,
-    };
-    gateway_start(node_core_gateway(admin__core(call)), &call->session);
-}
-
 void admin__key_history(struct admin_call *call) {
     const Lightcone__V1__KeyHistoryRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
-        keyspace_of(call, request->keyspace, request->keyspace_id);
-    if (keyspace == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "keyspace", "no such keyspace");
+        admin__keyspace_of(call, request->keyspace, request->keyspace_id);
+    struct slice key;
+    if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->key, "key", &key)) {
         return;
-    }
-    if (request->key.len > SHARD_USER_KEY_SIZE_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "key", "a key has at most 4096 bytes");
-        return;
-    }
-    uint8_t *key = admin__alloc(call, SHARD_KEY_SIZE_MAX);
-    for (uint32_t i = 0; i < SHARD_KEYSPACE_PREFIX_SIZE; i++) {
-        key[i] = (uint8_t)(keyspace->id >> (8 * (SHARD_KEYSPACE_PREFIX_SIZE - 1 - i)));
-    }
-    if (request->key.len > 0) {
-        memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, request->key.data, request->key.len);
     }
     const struct command_versions versions = {
-        .key = slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + request->key.len),
+        .key = key,
         .limit = request->limit == 0 ? HISTORY_DEFAULT : request->limit,
         .value_size_max =
             request->value_size_max == 0 ? HISTORY_VALUE_DEFAULT : request->value_size_max};
@@ -180,5 +144,5 @@ void admin__key_history(struct admin_call *call) {
         admin__fail(call, STATUS_RESOURCE_EXHAUSTED, NULL, "no memory for the request");
         return;
     }
-    start(call, versions.key);
+    admin__read(call, COMMAND_VERSIONS, key, told);
 }

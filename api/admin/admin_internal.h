@@ -18,6 +18,7 @@ struct admin_call {
     // Calls that wait for something.
     struct session_call session;
     struct buf payload;
+    struct buf answer;  // of a call that writes it in portions
     struct node_status_call status;
     uint64_t keyspace_id;
     struct catalog_place_shard place;
@@ -53,6 +54,9 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct session_call *, const struct session_result *));
+// Sends the read that call->payload holds to the shard of the key.
+void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
+                 void (*done)(struct session_call *, const struct session_result *));
 // finish(call) runs at the end of the turn in which is_ready(call) is true, or after ADMIN_WAIT_NS.
 void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
                  void (*finish)(struct admin_call *call));
@@ -82,6 +86,21 @@ uint32_t admin__spoken_version(struct admin_call *call, struct node_id node);
 // admin_keyspace.c
 void admin__keyspace_create(struct admin_call *call);
 void admin__keyspace_list(struct admin_call *call);
+// Finds a keyspace by name, or without one by id. NULL: the call has failed.
+const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const char *name,
+                                                  uint32_t id);
+// Puts the keyspace's prefix before a field of the request. False: the call has failed.
+bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinaryData key,
+                     const char *field, struct slice *out);
+// Takes the catalogue's answer to a command about a keyspace, and sets call->keyspace_id. NULL: the
+// call has failed.
+struct admin_call *admin__keyspace_changed(struct session_call *session,
+                                           const struct session_result *result);
+// admin_topic.c
+void admin__topic_create(struct admin_call *call);
+void admin__topic_list(struct admin_call *call);
+// admin_outbox.c
+void admin__outbox_show(struct admin_call *call);
 // admin_shard.c
 void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);

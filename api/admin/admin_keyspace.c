@@ -9,6 +9,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 
+#include <string.h>
+
 #define ADMIN_NODES_NS UINT64_C(3000000000)
 enum { ADMIN_BORDERS_SIZE_MAX = 16 << 20 };
 
@@ -34,7 +36,8 @@ static void reply_created(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static void created(struct session_call *session, const struct session_result *result) {
+struct admin_call *admin__keyspace_changed(struct session_call *session,
+                                           const struct session_result *result) {
     struct admin_call *call =
         (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
     struct catalog_result decoded = {0};
@@ -47,10 +50,15 @@ static void created(struct session_call *session, const struct session_result *r
                                       decoded.detail.size > 0 ? decoded.detail : result->detail};
         if (result->status == STATUS_INVALID_ARGUMENT) { error.field = "keyspace"; }
         rpc_fail(call->call, &error);
-        return;
+        return NULL;
     }
     call->keyspace_id = decoded.id;
-    admin__wait(call, is_known, reply_created);
+    return call;
+}
+
+static void created(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call = admin__keyspace_changed(session, result);
+    if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 
 // The catalogue goes to nodes in one message, with both borders of each shard.
@@ -158,4 +166,27 @@ void admin__keyspace_list(struct admin_call *call) {
         response.keyspaces[i] = admin__keyspace(call, catalog_keyspace_at(catalog, i));
     }
     admin__reply(call, &response.base);
+}
+
+const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const char *name,
+                                                  uint32_t id) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct catalog_keyspace *keyspace =
+        name[0] == '\0' ? catalog_keyspace_by_id(catalog, id)
+                        : catalog_keyspace_by_name(catalog, slice_from_string(name));
+    if (keyspace == NULL) { admin__fail(call, STATUS_NOT_FOUND, "keyspace", "no such keyspace"); }
+    return keyspace;
+}
+
+bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinaryData key,
+                     const char *field, struct slice *out) {
+    if (key.len > SHARD_USER_KEY_SIZE_MAX) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, field, "a key has at most 4096 bytes");
+        return false;
+    }
+    uint8_t *full = admin__alloc(call, SHARD_KEYSPACE_PREFIX_SIZE + key.len);
+    shard_keyspace_prefix(keyspace, full);
+    if (key.len > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.len); }
+    *out = slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + key.len);
+    return true;
 }

@@ -89,8 +89,9 @@ static void add_lock(struct locks *self, Lightcone__V1__LockMode mode, struct sl
 static void add_mutation(struct locks *self, const struct command_mutation *mutation) {
     const bool range = mutation->kind == COMMAND_DELETE_RANGE;
     add_lock(self,
-             mutation->kind == COMMAND_MERGE ? LIGHTCONE__V1__LOCK_MODE__LOCK_MODE_MERGE
-                                             : LIGHTCONE__V1__LOCK_MODE__LOCK_MODE_WRITE,
+             command_is_of_effect(mutation->kind) ? LIGHTCONE__V1__LOCK_MODE__LOCK_MODE_EFFECT
+             : mutation->kind == COMMAND_MERGE    ? LIGHTCONE__V1__LOCK_MODE__LOCK_MODE_MERGE
+                                                  : LIGHTCONE__V1__LOCK_MODE__LOCK_MODE_WRITE,
              mutation->key, range ? mutation->value : SLICE_EMPTY);
 }
 

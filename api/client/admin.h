@@ -33,6 +33,8 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     X(NodeSkew, node_skew)                        \
     X(KeyspaceCreate, keyspace_create)            \
     X(KeyspaceList, keyspace_list)                \
+    X(TopicCreate, topic_create)                  \
+    X(TopicList, topic_list)                      \
     X(ShardList, shard_list)                      \
     X(ShardShow, shard_show)                      \
     X(ShardPlace, shard_place)                    \
@@ -63,6 +65,12 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     }
 LC_ADMIN_METHODS(LC_ADMIN_DECLARE)
 #undef LC_ADMIN_DECLARE
+
+// Lists effects that wait in a topic.
+NODISCARD enum status lc_outbox_show(struct lc_client *self,
+                                     const Lightcone__V1__OutboxShowRequest *request,
+                                     Lightcone__V1__OutboxShowResponse **out_response,
+                                     struct err *err);
 
 // Without a client, for a node that is no member of a cluster yet: a connection of its own to one
 // address.

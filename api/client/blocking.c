@@ -234,6 +234,18 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
     return st;
 }
 
+enum status lc_outbox_show(struct lc_client *self, const Lightcone__V1__OutboxShowRequest *request,
+                           Lightcone__V1__OutboxShowResponse **out_response, struct err *err) {
+    const struct lc_admin_call call = {.method = "Outbox/Show",
+                                       .request = &request->base,
+                                       .response =
+                                           &lightcone__v1__outbox_show_response__descriptor};
+    ProtobufCMessage *response = NULL;
+    const enum status st = lc_admin(self, &call, &response, err);
+    if (st == STATUS_OK) { *out_response = (void *)response; }
+    return st;
+}
+
 enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
                             ProtobufCMessage **out_response, struct err *err) {
     rpc_core_init();

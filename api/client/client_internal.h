@@ -369,3 +369,7 @@ grpc_slice lc__flat(grpc_byte_buffer *buffer);
 grpc_byte_buffer *lc__byte_buffer(struct slice message);
 struct slice lc__slice(const grpc_slice *slice);
 gpr_timespec lc__timespec(uint64_t monotonic_ns);
+
+static inline bool lc__is_of_effect(const struct lc_mutation *mutation) {
+    return mutation->kind == LC_EMIT || mutation->kind == LC_CONSUME;
+}

@@ -139,18 +139,36 @@ static void lc_put_merge(struct proto_writer *w, const struct lc_mutation *mutat
     proto_put_uint(w, 7, merge->remove ? 1 : 0);
 }
 
+static void lc_put_effect(struct proto_writer *w, const struct lc_mutation *mutation) {
+    const struct lc_effect *effect = &mutation->effect;
+    proto_put_bytes(w, 1, effect->topic);
+    proto_put_bytes(w, 3, mutation->value);
+    if (mutation->kind != LC_EMIT) { return; }
+    for (uint32_t i = 0; i < effect->header_count; i++) {
+        const size_t mark = proto_open(w, 4, effect->headers[i].value.size);
+        proto_put_bytes(w, 1, effect->headers[i].name);
+        proto_put_bytes(w, 2, effect->headers[i].value);
+        proto_close(w, mark);
+    }
+    proto_put_fixed64(w, 5, effect->not_before);
+}
+
 void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mutation *mutation) {
     const size_t more = mutation->kind == LC_MERGE ? LC_MERGE_OVERHEAD : LC_WRITE_OVERHEAD;
     const size_t size = mutation->key.size + mutation->value.size + more;
     size_t outer = proto_open(w, field, size + LC_OPEN_OVERHEAD);
     size_t inner = proto_open(w, (uint32_t)mutation->kind, size);
-    proto_put_bytes(w, 1, mutation->key);
+    proto_put_bytes(w, lc__is_of_effect(mutation) ? 2 : 1, mutation->key);
     switch (mutation->kind) {
     case LC_PUT:
     case LC_DELETE_RANGE:
         proto_put_bytes(w, 2, mutation->value);
         break;
     case LC_DELETE:
+        break;
+    case LC_EMIT:
+    case LC_CONSUME:
+        lc_put_effect(w, mutation);
         break;
     case LC_MERGE:
         lc_put_merge(w, mutation);
@@ -167,9 +185,12 @@ static void lc_put_span(struct proto_writer *w, const struct lc_span *span) {
     proto_close(w, mark);
 }
 
-// The home of a transaction is the shard of its first mutation; of its first condition or read when
-// it has none. The home's leader coordinates best; any other node does as well.
+// The home of a transaction is the shard of its first write; of its first effect, condition or read
+// when it has none. The home's leader coordinates best; any other node does as well.
 static struct slice lc_commit_key(const struct lc_commit *commit) {
+    for (uint32_t i = 0; i < commit->mutation_count; i++) {
+        if (!lc__is_of_effect(&commit->mutations[i])) { return commit->mutations[i].key; }
+    }
     if (commit->mutation_count > 0) { return commit->mutations[0].key; }
     return commit->condition_count > 0 ? commit->conditions[0].key : commit->reads[0].start;
 }

@@ -191,13 +191,27 @@ struct lc_merge {
     int64_t max;
 };
 
-enum lc_mutation_kind { LC_PUT = 1, LC_DELETE, LC_DELETE_RANGE, LC_MERGE };
+struct lc_header {
+    struct slice name;
+    struct slice value;
+};
+
+// See Effect and EffectRef in lightcone.proto; lc_outbox_show (admin.h) lists effects.
+struct lc_effect {
+    struct slice topic;
+    const struct lc_header *headers;  // emit
+    uint32_t header_count;
+    uint64_t not_before;  // emit: a timestamp
+};
+
+enum lc_mutation_kind { LC_PUT = 1, LC_DELETE, LC_DELETE_RANGE, LC_MERGE, LC_EMIT, LC_CONSUME };
 struct lc_mutation {
     enum lc_mutation_kind kind;
     struct slice key;    // delete_range: the start
     struct slice value;  // put: the value; delete_range: the end (exclusive); merge: the element of
-                         // a set, the value of a register
+                         // a set, the value of a register; emit: the payload; consume: the position
     struct lc_merge merge;
+    struct lc_effect effect;
 };
 
 enum lc_condition_kind {

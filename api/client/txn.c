@@ -187,7 +187,11 @@ enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bool is_rang
 // The outcome lies with the first key written; with the start of a range that took it in.
 static enum status lc_txn_note_home(struct lc_txn *self, const struct lc_mutation *mutation) {
     const bool is_range = mutation->kind == LC_DELETE_RANGE;
-    if (!self->has_home) { return lc__txn_set_home(self, mutation->key, is_range); }
+    if (self->has_home && lc__is_of_effect(mutation)) { return STATUS_OK; }
+    if (!self->has_written) {
+        self->has_written = !lc__is_of_effect(mutation);
+        return lc__txn_set_home(self, mutation->key, is_range);
+    }
     struct slice home = buf_slice(&self->home);
     if (is_range && slice_compare(mutation->key, home) <= 0 &&
         slice_compare(home, mutation->value) < 0) {

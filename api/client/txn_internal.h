@@ -57,6 +57,7 @@ struct lc_txn {
     // The first key written, or tested: its shard keeps the outcome.
     struct buf home;
     bool has_home;
+    bool has_written;    // the home is that of a write, not of an effect
     bool home_is_range;  // it is the start of a delete_range
     // A put has taken the start away from that range: the first key written is the next one, which
     // may lie in the next shard. Asking there is in vain at worst; settling there would be wrong.

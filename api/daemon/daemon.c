@@ -38,6 +38,15 @@ struct daemon {
 
 // --- the loop's side
 
+static void add_topics(struct directory *directory, const struct catalog_keyspace *keyspace) {
+    struct directory_entry entries[CATALOG_TOPICS_MAX];
+    if (keyspace->topic_count == 0) { return; }
+    for (uint32_t i = 0; i < keyspace->topic_count; i++) {
+        entries[i] = (struct directory_entry){i + 1, slice_from_string(keyspace->topics[i])};
+    }
+    directory_set_topics(directory, keyspace->id, directory_create(entries, keyspace->topic_count));
+}
+
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
     uint32_t count = catalog_keyspace_count(catalog);
@@ -46,7 +55,11 @@ static void publish_directory(struct daemon *self) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
         entries[i] = (struct directory_entry){keyspace->id, slice_from_string(keyspace->name)};
     }
-    data_set_directory(self->data, directory_create(entries, count));
+    struct directory *directory = directory_create(entries, count);
+    for (uint32_t i = 0; i < count; i++) {
+        add_topics(directory, catalog_keyspace_at(catalog, i));
+    }
+    data_set_directory(self->data, directory);
     mem_free(entries);
 }
 
@@ -83,6 +96,7 @@ static void open_when_current(struct daemon *self) {
     publish_directory(self);
     rpc_health_set(self->server, "", true);
     rpc_health_set(self->server, "lightcone.v1.Data", true);
+    rpc_health_set(self->server, "lightcone.v1.Outbox", true);
 }
 
 static void on_turn(void *ctx) {

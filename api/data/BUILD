@@ -10,6 +10,7 @@ lightcone_cc_library(
         "data_internal.h",
         "decode.c",
         "decode_commit.c",
+        "decode_effect.c",
         "decode_key.c",
         "decode_scan.c",
         "decode_transact.c",

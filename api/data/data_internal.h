@@ -105,6 +105,11 @@ NODISCARD enum status data__decode_operations(struct data_scratch *scratch, uint
                                               struct slice message, bool mutations,
                                               struct data_refusal *refusal);
 
+// decode_effect.c. Of `count` mutations, the emits and consumes have their message as value. Gives
+// them their user key, and as value a position in scratch->merges.
+NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_t keyspace,
+                                           uint32_t count, struct data_refusal *refusal);
+
 // --- Transact ---
 
 // By field number of TransactRequest and, with some gaps, of TransactResponse.

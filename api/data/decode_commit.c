@@ -192,7 +192,13 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         char name[DATA_FIELD_SIZE];
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
-                            "the mutation is neither put, nor delete, nor delete_range, nor merge");
+                            "the mutation is none of put, delete, delete_range, merge, emit and "
+                            "consume");
+    }
+    if (command_is_of_effect(out->kind)) {
+        out->key = SLICE_EMPTY;
+        out->value = body;
+        return STATUS_OK;
     }
     if (out->kind == COMMAND_MERGE) {
         return data_merge_decode(scratch, body, position, out, refusal);
@@ -394,7 +400,7 @@ static void data_commit_prefix(struct data_scratch *scratch, uint32_t keyspace,
     for (uint32_t i = 0; i < fields->mutation_count; i++) {
         struct command_mutation *mutation = &scratch->mutations[i];
         mutation->key = data__full_key(scratch, keyspace, mutation->key);
-        if (mutation->kind == COMMAND_MERGE) {
+        if (mutation->kind == COMMAND_MERGE || command_is_of_effect(mutation->kind)) {
             mutation->value.data = scratch->merges.data + (size_t)mutation->value.data;
         }
         if (mutation->kind == COMMAND_DELETE_RANGE) {
@@ -448,6 +454,8 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", COMMAND_OPS_MAX,
                             "the commit has neither reads, nor conditions, nor mutations");
     }
+    st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
+    if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     struct command_commit commit = {.txn = out->txn,
                                     .snapshot = fields.snapshot,
@@ -491,6 +499,8 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     }
     if (st != STATUS_OK) { return st; }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
+    st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
+    if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     scratch->operation_count = mutations ? fields.mutation_count : fields.condition_count;
     return STATUS_OK;

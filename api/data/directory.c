@@ -15,6 +15,7 @@ struct directory {
     struct directory_entry *by_name;
     uint32_t *ids;  // ascending
     uint8_t *text;
+    struct directory **topics;  // as ids; NULL = none
 };
 
 static int directory_compare_names(const void *a, const void *b) {
@@ -39,6 +40,7 @@ struct directory *directory_create(const struct directory_entry *entries, uint32
     self->count = count;
     self->by_name = mem_alloc_array(count + 1, sizeof(*self->by_name));
     self->ids = mem_alloc_array(count + 1, sizeof(*self->ids));
+    self->topics = mem_alloc_array(count + 1, sizeof(*self->topics));
     self->text = mem_alloc(text_size + 1);
     uint8_t *at = self->text;
     for (uint32_t i = 0; i < count; i++) {
@@ -68,6 +70,10 @@ void directory_unref(struct directory *self) {
     uint_fast32_t before = atomic_fetch_sub_explicit(&self->refs, 1, memory_order_acq_rel);
     ASSERT(before > 0);
     if (before > 1) { return; }
+    for (uint32_t i = 0; i < self->count; i++) {
+        directory_unref(self->topics[i]);
+    }
+    mem_free(self->topics);
     mem_free(self->by_name);
     mem_free(self->ids);
     mem_free(self->text);
@@ -81,8 +87,24 @@ uint32_t directory_find(const struct directory *self, struct slice name) {
     return found == NULL ? 0 : found->id;
 }
 
+static const uint32_t *directory_id(const struct directory *self, uint32_t id) {
+    return bsearch(&id, self->ids, self->count, sizeof(*self->ids), directory_compare_ids);
+}
+
 bool directory_has(const struct directory *self, uint32_t id) {
-    return bsearch(&id, self->ids, self->count, sizeof(*self->ids), directory_compare_ids) != NULL;
+    return directory_id(self, id) != NULL;
+}
+
+void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics) {
+    const uint32_t *id = directory_id(self, keyspace);
+    ASSERT(id != NULL && self->topics[id - self->ids] == NULL);
+    self->topics[id - self->ids] = topics;
+}
+
+uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name) {
+    const uint32_t *id = directory_id(self, keyspace);
+    const struct directory *topics = id == NULL ? NULL : self->topics[id - self->ids];
+    return topics == NULL ? 0 : directory_find(topics, name);
 }
 
 void directory_holder_init(struct directory_holder *self) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory.h - an immutable snapshot of the keyspaces: name to id, for threads beside the loop.
-// Invariants: a directory never changes after directory_create; names are unique, ids too.
+// Invariants: a directory never changes once it is shared; names are unique, ids too.
 // Ownership:  counted; a holder swaps whole directories, readers hold the one they got.
 // Thread:     a directory: any. directory_holder_*: any, under a mutex held for a few instructions.
 // See:        api/data/README.md; tests/unit/api/data/directory_test.c
@@ -27,6 +27,10 @@ void directory_unref(struct directory *self);
 // 0 = no such keyspace.
 uint32_t directory_find(const struct directory *self, struct slice name);
 bool directory_has(const struct directory *self, uint32_t id);
+// Gives a keyspace its topics, before the directory is shared. Takes the caller's reference.
+void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics);
+// 0 = no such topic.
+uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name);
 
 // The current directory of a process.
 struct directory_holder {

@@ -87,7 +87,7 @@ static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
     return self->config.member_count;
 }
 
-// The versions of its keys: what else is kept of a shard is small beside them.
+// The versions and effects of its keys: what else is kept of a shard is small beside them.
 static uint64_t state_size(void *ctx, struct shard_id shard) {
     const struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
@@ -98,7 +98,8 @@ static uint64_t state_size(void *ctx, struct shard_id shard) {
     struct slice to = slice_make(high, sizeof(high));  // above all keys
     memset(high, 0xff, sizeof(high));
     if (at->end->size > 0) { to.size = mvcc_key_encode(bytes_slice(at->end), HLC_MAX, high); }
-    return engine_approximate_size(self->config.data, ENGINE_VERSION, from, to);
+    return engine_approximate_size(self->config.data, ENGINE_VERSION, from, to) +
+           engine_approximate_size(self->config.data, ENGINE_EFFECT, from, to);
 }
 
 static void create_table(struct node_core *self) {

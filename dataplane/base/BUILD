@@ -15,6 +15,7 @@ lightcone_cc_library(
         "mutant.c",
         "prng.c",
         "status.c",
+        "utf8.c",
     ],
     hdrs = [
         "assert.h",
@@ -29,6 +30,7 @@ lightcone_cc_library(
         "mutant.h",
         "prng.h",
         "status.h",
+        "utf8.h",
     ],
     visibility = ["//visibility:public"],
     deps = ["//deploy/bazel/sys:xxhash"],

@@ -89,6 +89,15 @@
     X(UNKNOWN_TOLD_ABORTED, 41, "an unknown outcome is told as if nothing had happened")       \
     X(SETTLES_PREPARED, 41, "what is prepared is settled as aborted")                          \
     X(LOCKS_NOT_LOADED, 43, "a replica that starts knows nothing of what is prepared")         \
+    X(NO_KEY_LOCK, 47, "two transactions that emit under one key are prepared together")       \
+    X(SEND_PREPARED, 45, "an effect is there before its transaction is decided")               \
+    X(MOVE_FORGETS, 46, "a snapshot lacks the effects")                                        \
+    X(NOT_HEAD, 47, "an effect is ready while an older one of its key waits")                  \
+    X(CONSUME_BLIND, 45, "a consume holds without its effect")                                 \
+    X(CONSUME_IN_TURN, 45, "a consume does not see the entries of its own turn")               \
+    X(CONSUME_UNLOCKED, 45, "two consumes of one effect are prepared together")                \
+    X(CONSUME_APART, 45, "an effect outlives the commit that consumed it")                     \
+    X(SHOW_IGNORES_LOCKS, 46, "a page of effects misses an acknowledged commit")               \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

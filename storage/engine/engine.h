@@ -25,7 +25,7 @@
 enum engine_family {
     ENGINE_LOCAL,    // applied index, transaction outcomes, identity: exact look-ups
     ENGINE_VERSION,  // MVCC versions: key ends with 8 bytes of inverted timestamp
-    ENGINE_LOCK,     // prepared writes
+    ENGINE_EFFECT,   // effects that wait in the outbox (txn/outbox)
     ENGINE_LOG,      // raft entries and hard states (log store only)
     ENGINE_FAMILY_COUNT
 };

@@ -96,7 +96,10 @@ static enum status take_head(struct snapshot_ingest *self, struct codec_reader *
     if (codec_get_u32(r) != self->number && !MUTANT(CHUNK_UNCHECKED)) { return STATUS_CORRUPT; }
     if (self->number > 0) { return r->status; }
     const struct slice meta = codec_get_slice(r, SNAPSHOT_META_SIZE_MAX);
-    if (codec_get_u8(r) != self->spans.count) { return STATUS_CORRUPT; }
+    const uint32_t spans = codec_get_u8(r);
+    const bool lacks_effects =
+        spans + 1 == self->spans.count && self->spans.items[spans].family == ENGINE_EFFECT;
+    if (spans != self->spans.count && !lacks_effects) { return STATUS_CORRUPT; }
     buf_reset(&self->meta);
     const enum status st = buf_append(&self->meta, meta);
     return st == STATUS_OK ? r->status : st;

@@ -269,7 +269,8 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
     const struct slice to =
         end.size > 0 ? slice_make(high, mvcc_key_encode(end, HLC_MAX, high)) : SLICE_EMPTY;
     const uint64_t versions =
-        sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to);
+        sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to) +
+        sim_engine_digest_range(self->node->data_engine, ENGINE_EFFECT, from, to);
     const bool drops = self->world->plan.kept_us != 0;
     const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node->data_engine, record->id);
     compare_digest(self, record, applied, versions + outcomes);

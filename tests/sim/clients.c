@@ -457,7 +457,7 @@ static void all_keys(const struct sim_client *self, struct sim_op *op) {
 
 // A scan or a range would meet the keys of other loads.
 static bool is_only_load(const struct sim_plan *plan) {
-    return plan->txn_client_count == 0 && !plan->ids && !plan->counts;
+    return plan->txn_client_count == 0 && !plan->ids && !plan->counts && !plan->effects;
 }
 
 static void draw_read(struct sim_client *self, struct sim_op *op) {

@@ -119,4 +119,13 @@ MUTANTS = (
     Mutant("STAGE_OVER_LATER_STATE", 61, 300, (), REPLICA + "replica_stage_test"),
     Mutant("PIN_BY_OWN_CLOCK", 30, 300, (), TXN + "gateway/gateway_range_test"),
     Mutant("PIN_UNSETTLED", 30, 300, (), TXN + "gateway/gateway_range_test"),
+    Mutant("NO_KEY_LOCK", 47, 300, (), APPLY + "apply_effect_test"),
+    Mutant("SEND_PREPARED", 45, 300, (), APPLY + "apply_effect_test"),
+    Mutant("MOVE_FORGETS", 46, 300, (), APPLY + "apply_effect_test"),
+    Mutant("NOT_HEAD", 47, 300, (), APPLY + "apply_effect_test"),
+    Mutant("CONSUME_BLIND", 45, 300, (), APPLY + "apply_effect_test"),
+    Mutant("CONSUME_IN_TURN", 45, 300, (), APPLY + "apply_effect_test"),
+    Mutant("CONSUME_UNLOCKED", 45, 300, (), APPLY + "apply_effect_test"),
+    Mutant("CONSUME_APART", 45, 300, (), APPLY + "apply_effect_test"),
+    Mutant("SHOW_IGNORES_LOCKS", 46, 300, (), ""),
 )

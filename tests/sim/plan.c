@@ -361,6 +361,7 @@ static void draw_actors(struct sim_plan *self) {
     const uint64_t remainder = self->seed % 32;
     if (self->old_version != 0 || self->kept_us != 0) { return; }
     self->counts = remainder == 10;
+    self->effects = remainder == 10 || remainder == 15 || remainder == 28;
 }
 
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
@@ -446,6 +447,7 @@ void sim_plan_print(const struct sim_plan *self) {
     if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
     if (self->ids) { (void)printf(" ids"); }
     if (self->counts) { (void)printf(" counts"); }
+    if (self->effects) { (void)printf(" effects"); }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }
     if (self->old_version != 0) {

@@ -142,6 +142,7 @@ struct sim_plan {
     bool tokens;                 // their clients bring timestamps that are ahead of all clocks
     bool ids;                    // and one uses an id for two requests
     bool counts;                 // and one counts ranges over shards
+    bool effects;                // and some emit and consume
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

@@ -183,6 +183,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     }
     sim_txn_init(&self->txns, self);
     sim_ids_init(&self->ids, self);
+    sim_effects_init(self);
     sim_counts_init(&self->counts, self);
 }
 
@@ -199,6 +200,7 @@ static void world_deinit(struct sim_world *self) {
     sim_storm_deinit(&self->storm);
     sim_txn_deinit(&self->txns);
     sim_ids_deinit(&self->ids);
+    sim_effects_deinit(self);
     sim_actor_deinit(&self->counts.actor);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -367,6 +369,7 @@ static void load(struct sim_world *self) {
     }
     sim_txn_start(&self->txns);
     sim_ids_start(&self->ids);
+    sim_effects_start(self);
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     (void)sim_world_until(self, self->plan.warm_ns, never);
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
@@ -446,13 +449,17 @@ static bool settle_majority(struct sim_world *self) {
     return within(self, longest, clients_idle, "a write and a read on every shard");
 }
 
+static bool is_at_rest(struct sim_world *self) {
+    return converged(self) && sim_effects_are_resolved(self);
+}
+
 static void settle(struct sim_world *self) {
     if (self->failed) { return; }
     self->clients_stop = true;
     if (!settle_majority(self)) { return; }
     self->broken = 0;
     sim_faults_heal(&self->faults);
-    if (!within(self, 20, converged, "all replicas equal")) { return; }
+    if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     sim_checks_equality(&self->checks);
 }
 
@@ -512,6 +519,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     out->undecided = audit.undecided;
     sim_txn_audit(&self->txns);
     sim_ids_audit(&self->ids);
+    sim_effects_audit(self);
     sim_counts_audit(&self->counts);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);

@@ -10,6 +10,7 @@
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/clients_counts.h"
+#include "tests/sim/clients_effects.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_txn.h"
 #include "tests/sim/faults.h"
@@ -45,6 +46,7 @@ struct sim_world {
     struct sim_client clients[SIM_CLIENTS_MAX + 1];  // the last one does the final check
     struct sim_txn_load txns;
     struct sim_ids ids;
+    struct sim_effects effects;
     struct sim_counts counts;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones

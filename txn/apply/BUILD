@@ -8,6 +8,7 @@ lightcone_cc_library(
         "apply_command.c",
         "apply_decided.c",
         "apply_digest.c",
+        "apply_effect.c",
         "apply_internal.h",
         "apply_merge.c",
         "apply_merged.c",
@@ -37,6 +38,7 @@ lightcone_cc_library(
         "//storage/snapshot",
         "//txn/command",
         "//txn/lock",
+        "//txn/outbox",
         "//txn/trace",
     ],
 )

@@ -13,7 +13,7 @@
 #include "dataplane/port/state_machine.h"
 #include "storage/engine/engine.h"
 #include "storage/mvcc/mvcc.h"
-#include "txn/command/command.h"
+#include "txn/command/command_outbox.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
 #include "txn/trace/trace.h"
@@ -88,3 +88,8 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max);
 // simulator). STATUS_CORRUPT, STATUS_IO.
 NODISCARD enum status apply_digest(struct apply *self, struct slice start, struct slice end,
                                    uint64_t *out_digest);
+
+// Writes a page of the effects that applied entries have left (outbox_page).
+NODISCARD enum status apply_outbox_page(struct apply *self, const struct command_outbox *request,
+                                        struct slice border, struct hlc_ts now,
+                                        struct codec_writer *w);

@@ -177,13 +177,19 @@ static void check_ranges(struct apply *self, struct command_commit_reader reader
     }
 }
 
-// Merges look at the value that they change. The reader's copy is walked.
-static void check_merges(struct apply *self, const struct apply_shard *shard,
-                         struct command_commit_reader reader, struct apply__verdict *verdict) {
+// Merges look at the value that they change, consumes at their effect. The reader's copy is walked.
+static void check_mutations(struct apply *self, const struct apply_shard *shard,
+                            struct command_commit_reader reader, struct apply__verdict *verdict) {
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
+        if (mutation.kind == COMMAND_CONSUME && !apply__has_effect(self, &mutation)) {
+            *verdict = (struct apply__verdict){.status = STATUS_CONDITION_FAILED,
+                                               .failed_condition = reader.condition_count + i,
+                                               .key = mutation.key};
+            return;
+        }
         if (mutation.kind != COMMAND_MERGE) { continue; }
         show_key(self, mutation.key, true);
         const enum apply__merge_verdict merge = apply__merge_check(self, shard, &mutation);
@@ -220,6 +226,8 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     case COMMAND_MERGE:
         apply__merge(self, mutation, ts, prepared);
         break;
+    case COMMAND_EMIT:
+    case COMMAND_CONSUME:
     case COMMAND_MUTATION_KIND_COUNT:
         ASSERT(false);
         return;
@@ -236,23 +244,8 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     }
 }
 
-struct command_commit_reader apply__mutations_of(struct slice commit) {
-    struct command_commit_reader reader;
-    enum status st = command_commit_open(&reader, commit);
-    struct command_span read;
-    struct command_condition condition;
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
-        st = command_commit_next_read(&reader, &read);
-    }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
-        st = command_commit_next_condition(&reader, &condition);
-    }
-    ASSERT(st == STATUS_OK);
-    return reader;
-}
-
 void apply__make_ready(struct apply *self, struct slice commit) {
-    struct command_commit_reader reader = apply__mutations_of(commit);
+    struct command_commit_reader reader = command_commit_mutations(commit);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
@@ -271,17 +264,21 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     check_reads(self, &reader, out);
     check_conditions(self, &reader, out);
     if (out->status == STATUS_OK) { check_ranges(self, reader, out); }
-    if (out->status == STATUS_OK) { check_merges(self, shard, reader, out); }
+    if (out->status == STATUS_OK) { check_mutations(self, shard, reader, out); }
 }
 
 void apply__mutate(struct apply *self, struct slice commit, struct hlc_ts ts,
                    struct hlc_ts prepared) {
-    struct command_commit_reader reader = apply__mutations_of(commit);
+    struct command_commit_reader reader = command_commit_mutations(commit);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
-        mutate(self, &mutation, ts, prepared);
+        if (command_is_of_effect(mutation.kind)) {
+            apply__change_effects(self, &mutation, reader.txn, ts);
+        } else {
+            mutate(self, &mutation, ts, prepared);
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The digest of one shard, over a view that was taken at one index: two cursors that are never
+// The digest of one shard, over a view that was taken at one index: cursors that are never
 // refreshed, made while nothing of the gathered batch is outstanding. Whatever is written later,
 // and however the walk is cut into slices, the digest is that of the index.
 //
@@ -23,8 +23,7 @@ enum {
 struct state_digest {
     struct apply_shard *shard;
     struct apply__spans spans;  // points into itself: not to be copied
-    struct engine_cursor *local;
-    struct engine_cursor *versions;  // NULL without a span of them
+    struct engine_cursor *cursors[APPLY_SPAN_COUNT];
     struct hlc_ts timestamp;
     uint32_t span;
     bool sought;  // the cursor stands in the span
@@ -45,9 +44,8 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     shard->digest = state;
     state->shard = shard;
     state->timestamp = shard->timestamp;
-    state->local = engine_cursor_create(self->engine, ENGINE_LOCAL);
-    if (state->spans.count > APPLY_SPAN_VERSIONS) {
-        state->versions = engine_cursor_create(self->engine, ENGINE_VERSION);
+    for (uint32_t i = 0; i < state->spans.count; i++) {
+        state->cursors[i] = engine_cursor_create(self->engine, state->spans.items[i].family);
     }
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
     return state;
@@ -91,7 +89,7 @@ static void forget_moment(struct engine_cursor *cursor) {
 static enum status walk(const struct apply *self, struct state_digest *state, uint32_t size_max,
                         uint64_t *size) {
     const struct snapshot_span *span = &state->spans.items[state->span];
-    struct engine_cursor *cursor = span->family == ENGINE_LOCAL ? state->local : state->versions;
+    struct engine_cursor *cursor = state->cursors[state->span];
     if (!state->sought) {
         engine_cursor_seek(cursor, span->start);
         state->sought = true;
@@ -131,8 +129,9 @@ static void port_digest_close(void *ctx, struct state_digest *state) {
     (void)ctx;
     ASSERT(state->shard->digest == state);
     state->shard->digest = NULL;
-    engine_cursor_destroy(state->local);
-    if (state->versions != NULL) { engine_cursor_destroy(state->versions); }
+    for (uint32_t i = 0; i < state->spans.count; i++) {
+        engine_cursor_destroy(state->cursors[i]);
+    }
     mem_free(state);
 }
 

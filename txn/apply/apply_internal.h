@@ -107,7 +107,13 @@ void apply__write_batch(struct apply *self);
 
 // --- Everything kept of one shard (apply_snapshot.c) ---
 
-enum { APPLY_SPAN_OUTCOMES, APPLY_SPAN_TXNS, APPLY_SPAN_VERSIONS, APPLY_SPAN_COUNT };
+enum {
+    APPLY_SPAN_OUTCOMES,
+    APPLY_SPAN_TXNS,
+    APPLY_SPAN_VERSIONS,
+    APPLY_SPAN_EFFECTS,
+    APPLY_SPAN_COUNT
+};
 
 // Without a range told, what is kept by transaction alone.
 struct apply__spans {
@@ -149,7 +155,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
                     struct apply_result *out);
 // Evaluates conditions, validates reads and counts what range deletes would delete, as the store
 // stands now: OK, ABORTED_RETRY (*out_key: the read that is stale, *out_ts: by which version),
-// CONDITION_FAILED (*out_failed; behind the conditions: a mutation whose bound does not hold),
+// CONDITION_FAILED (*out_failed; behind the conditions: a bound or a consume does not hold),
 // RESOURCE_EXHAUSTED, FAILED_PRECONDITION (*out_key: a merge met a value that it cannot change).
 struct apply__verdict {
     enum status status;
@@ -169,8 +175,13 @@ void apply__make_ready(struct apply *self, struct slice commit);
 void apply__mutate(struct apply *self, struct slice commit, struct hlc_ts ts,
                    struct hlc_ts prepared);
 
-// A verified commit, opened behind its reads and conditions.
-struct command_commit_reader apply__mutations_of(struct slice commit);
+// --- Effects (apply_effect.c) ---
+
+// Tells whether the effect that a consume names is there. Not in the middle of an entry.
+bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
+// Adds an emit or a consume of a transaction that commits at ts to the batch.
+void apply__change_effects(struct apply *self, const struct command_mutation *mutation,
+                           struct txn_id txn, struct hlc_ts ts);
 
 // --- Merges (apply_merge.c); the reader must show the key as it stands ---
 

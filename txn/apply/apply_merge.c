@@ -58,7 +58,7 @@ static bool pending_visit(void *ctx, const struct lock_holder *holder) {
     struct command_prepare_view prepare;
     const enum status st = command_prepare_decode(holder->prepare, &prepare);
     ASSERT(st == STATUS_OK);
-    struct command_commit_reader reader = apply__mutations_of(prepare.part);
+    struct command_commit_reader reader = command_commit_mutations(prepare.part);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         struct command_merge merge;

@@ -78,7 +78,7 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
     return recorded && record.state == COMMAND_TXN_COMMITTED;
 }
 
-// Whether it is the bound of a counter that does not hold.
+// Whether it is the bound of a counter, or a consume, that does not hold.
 static bool is_bound(const struct command_prepare_view *prepare,
                      const struct apply__verdict *verdict) {
     struct command_commit_reader reader;
@@ -122,6 +122,16 @@ static bool refused(struct apply *self, struct apply_shard *shard,
     return true;
 }
 
+// The bug: effects are there before their transaction is decided.
+static void emit_early(struct apply *self, struct slice part, struct hlc_ts ts) {
+    struct command_commit_reader reader = command_commit_mutations(part);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind == COMMAND_EMIT) {
+            apply__change_effects(self, &mutation, reader.txn, ts);
+        }
+    }
+}
+
 static void prepare_anew(struct apply *self, struct apply_shard *shard,
                          const struct command_prepare_view *prepare, const struct log_entry *entry,
                          struct command_txn_answer *out) {
@@ -132,6 +142,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
         apply__record_put(self, shard, prepare->txn, &record);
         return;
     }
+    if (MUTANT(SEND_PREPARED)) { emit_early(self, prepare->part, entry->timestamp); }
     record.state = COMMAND_TXN_PREPARED;
     record.prepared = entry->timestamp;
     record.prepare = entry->payload;

@@ -14,13 +14,14 @@
 //
 // That is the way beside the state: a sealed shard is hollow, but its store alone makes it whole.
 //
-// What a snapshot holds: outcomes, records of transactions, versions. The applied index is
+// What a snapshot holds: outcomes, records of transactions, versions, effects. The applied index is
 // ingest_end's to say; the largest timestamp, on which the age of outcomes depends, travels in the
 // meta.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/outbox/outbox.h"
 
 #include <assert.h>
 #include <string.h>
@@ -62,6 +63,7 @@ void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
     const struct slice low = slice_make(out->low, bound(bytes_slice(shard->range_start), out->low));
     const struct slice high = slice_make(out->high, high_size);
     out->items[APPLY_SPAN_VERSIONS] = (struct snapshot_span){ENGINE_VERSION, low, high};
+    out->items[APPLY_SPAN_EFFECTS] = (struct snapshot_span){ENGINE_EFFECT, low, high};
     out->count = APPLY_SPAN_COUNT;
 }
 
@@ -121,6 +123,13 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     ASSERT(!shard->hollow);
     uint8_t meta[1 + sizeof(uint64_t)] = {META_FORMAT};
     codec_store_u64(meta + 1, shard->timestamp.v);
+    // Programs of before version 3 know no span of effects, and none is emitted while one runs.
+    const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
+                                           &spans.items[APPLY_SPAN_EFFECTS], 1};
+    if (spans.count == APPLY_SPAN_COUNT &&
+        (!snapshot_range_has_records(&effects) || MUTANT(MOVE_FORGETS))) {
+        spans.count--;
+    }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
     return snapshot_export_open(&range, slice_make(meta, sizeof(meta)));
 }
@@ -196,6 +205,8 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
         if (key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
         if (apply__record_decode(value, &record) != STATUS_OK) { return STATUS_CORRUPT; }
         return check_txn(key, &record, latest);
+    case APPLY_SPAN_EFFECTS:
+        return outbox_record_check(key, value, latest);
     default:
         ASSERT(span == APPLY_SPAN_VERSIONS);
         return check_version(key, value, latest);

@@ -47,16 +47,24 @@ enum command_mutation_kind {
     COMMAND_DELETE,
     COMMAND_DELETE_RANGE,
     COMMAND_MERGE,
+    COMMAND_EMIT,
+    COMMAND_CONSUME,
     COMMAND_MUTATION_KIND_COUNT
 };
+
+// Emits and consumes change the effects under a key, not its value.
+static inline bool command_is_of_effect(enum command_mutation_kind kind) {
+    return kind == COMMAND_EMIT || kind == COMMAND_CONSUME;
+}
 
 struct command_mutation {
     enum command_mutation_kind kind;
     struct slice key;
     // put: the value; delete_range: the end key (exclusive, not empty); merge: an encoded
-    // command_merge.
+    // command_merge; emit, consume: see command_effect.h.
     struct slice value;
 };
+bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b);
 
 enum command_condition_kind {
     COMMAND_EXISTS = 1,
@@ -96,8 +104,8 @@ struct command_commit {
 // Checks every limit and names the field and the limit in err: zero id, empty / oversized /
 // reserved keys, oversized values, counts, total size, range start >= end, a range that leaves its
 // keyspace. Mutations must be disjoint: the same key twice, and a key or range inside a
-// delete_range of the same commit, are refused. INVALID_ARGUMENT; RESOURCE_EXHAUSTED without
-// memory.
+// delete_range of the same commit, are refused, and so is an effect that is consumed twice.
+// INVALID_ARGUMENT; RESOURCE_EXHAUSTED without memory.
 NODISCARD enum status command_commit_check(const struct command_commit *self, struct err *err);
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self);
 
@@ -122,6 +130,10 @@ NODISCARD enum status command_commit_next_condition(struct command_commit_reader
                                                     struct command_condition *out);
 NODISCARD enum status command_commit_next_mutation(struct command_commit_reader *self,
                                                    struct command_mutation *out);
+// Opens a verified commit behind its reads and conditions.
+struct command_commit_reader command_commit_mutations(struct slice encoded);
+// Takes the next mutation of such a reader; false behind the last.
+bool command_commit_each(struct command_commit_reader *self, struct command_mutation *out);
 // Walks everything: STATUS_OK, or STATUS_CORRUPT when opening or taking any operation would be.
 NODISCARD enum status command_commit_verify(struct slice encoded);
 // Smallest and largest key that the commit touches (delete_range: its end counts), for routing.
@@ -142,7 +154,7 @@ struct command_outcome {
                          // one that cannot grow; CANCELLED = settled as aborted
     struct hlc_ts timestamp;    // commit timestamp; of the evaluation when a condition failed
     uint32_t failed_condition;  // index of the first condition that does not hold; behind the
-                                // conditions: that of the mutation whose bound does not
+                                // conditions: that of the bound or consume that does not
     uint64_t request_hash;      // a repeat with another body is refused: command_commit_name; of
                                 // the encoded commit, when that had one operation or the entry was
                                 // of cluster version 1

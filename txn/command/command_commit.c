@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
 
@@ -71,6 +72,17 @@ static enum status read_check(const struct command_span *self, uint32_t position
     return command__range_check(self->start, self->end, field_read, position, err);
 }
 
+static bool operation_decodes(const struct command_mutation *self) {
+    struct command_merge merge;
+    struct command_emit emit;
+    struct command_consume consume;
+    if (self->kind == COMMAND_MERGE) {
+        return command_merge_decode(self->value, &merge) == STATUS_OK;
+    }
+    if (self->kind == COMMAND_EMIT) { return command_emit_decode(self->value, &emit) == STATUS_OK; }
+    return command_consume_decode(self->value, &consume) == STATUS_OK;
+}
+
 static enum status mutation_check(const struct command_mutation *self, uint32_t position,
                                   struct err *err) {
     if (self->kind < COMMAND_PUT || self->kind >= COMMAND_MUTATION_KIND_COUNT) {
@@ -82,9 +94,7 @@ static enum status mutation_check(const struct command_mutation *self, uint32_t 
     }
     const enum status st = command_key_check(self->key, field_mutation, position, err);
     if (st != STATUS_OK) { return st; }
-    if (self->kind == COMMAND_MERGE) {
-        struct command_merge merge;
-        if (command_merge_decode(self->value, &merge) == STATUS_OK) { return STATUS_OK; }
+    if (self->kind >= COMMAND_MERGE && !operation_decodes(self)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: its operation does not decode",
                        position);
     }
@@ -107,12 +117,20 @@ static size_t mutation_size(const struct command_mutation *self) {
     return 1 + slice_size(self->key) + rest;
 }
 
+// Sorts writes first, by key; then emits and consumes, equal ones side by side.
 static int compare_mutations(const void *left, const void *right) {
     const struct command_mutation *a = *(const struct command_mutation *const *)left;
     const struct command_mutation *b = *(const struct command_mutation *const *)right;
-    const int order = slice_compare(a->key, b->key);
+    const bool of_effect = command_is_of_effect(a->kind) || command_is_of_effect(b->kind);
+    int order = of_effect ? (int)a->kind - (int)b->kind : 0;
+    if (order == 0) { order = slice_compare(a->key, b->key); }
+    if (order == 0 && of_effect) { order = slice_compare(a->value, b->value); }
     // Equal keys keep the order of the request, so that the message names the later one.
     return order != 0 ? order : (a > b) - (a < b);
+}
+
+bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b) {
+    return a->kind == b->kind && slice_equal(a->key, b->key) && slice_equal(a->value, b->value);
 }
 
 // In key order each mutation must lie beyond the one before it, and beyond the end of every range
@@ -123,6 +141,12 @@ static enum status sorted_check(const struct command_commit *self,
     uint32_t range_position = 0;
     for (uint32_t i = 0; i < self->mutation_count; i++) {
         const uint32_t position = (uint32_t)(sorted[i] - self->mutations);
+        if (command_is_of_effect(sorted[i]->kind)) {
+            if (i == 0 || !command_mutation_equal(sorted[i], sorted[i - 1])) { continue; }
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "mutation %u: same effect as mutation %u; a commit may consume it once",
+                           position, (uint32_t)(sorted[i - 1] - self->mutations));
+        }
         if (i > 0 && slice_equal(sorted[i]->key, sorted[i - 1]->key)) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
                            "mutation %u: same key as mutation %u; a commit may change a key once",
@@ -349,6 +373,28 @@ enum status command_commit_next_mutation(struct command_commit_reader *self,
     return st;
 }
 
+struct command_commit_reader command_commit_mutations(struct slice encoded) {
+    struct command_commit_reader reader;
+    enum status st = command_commit_open(&reader, encoded);
+    struct command_span read;
+    struct command_condition condition;
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
+        st = command_commit_next_read(&reader, &read);
+    }
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
+        st = command_commit_next_condition(&reader, &condition);
+    }
+    ASSERT(st == STATUS_OK);
+    return reader;
+}
+
+bool command_commit_each(struct command_commit_reader *self, struct command_mutation *out) {
+    if (self->mutations_left == 0) { return false; }
+    const enum status st = command_commit_next_mutation(self, out);
+    ASSERT(st == STATUS_OK);
+    return true;
+}
+
 enum status command_commit_verify(struct slice encoded) {
     struct command_commit_reader reader;
     enum status st = command_commit_open(&reader, encoded);
@@ -390,6 +436,10 @@ uint64_t command_commit_name(struct slice encoded) {
     for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
         struct command_mutation mutation = {0};
         st = command_commit_next_mutation(&reader, &mutation);
+        if (mutation.kind == COMMAND_EMIT) {  // its ordinal tells the order
+            mutation.value.data += COMMAND_ORDINAL_SIZE;
+            mutation.value.size -= COMMAND_ORDINAL_SIZE;
+        }
         sum += operation_hash((uint64_t)mutation.kind, mutation.key, mutation.value);
     }
     ASSERT(st == STATUS_OK);

@@ -27,6 +27,7 @@ enum command_kind {
     // Payload: command_scan. A shard answers with a varint and the end of a page, a gateway with
     // the varint alone: the number of rows.
     COMMAND_COUNT_ROWS,
+    COMMAND_OUTBOX,  // payload: command_outbox; answered by a page of effects
     COMMAND_KIND_COUNT
 };
 
@@ -37,6 +38,7 @@ enum command_subject {
     COMMAND_OF_KEYS,
     COMMAND_OF_RANGE,  // the payload is a command_scan, which also says where it is routed
     COMMAND_OF_HISTORY,
+    COMMAND_OF_EFFECTS,
 };
 
 // Which shards a call needs.
@@ -71,6 +73,8 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){.subject = COMMAND_OF_OUTCOME};
     case COMMAND_VERSIONS:
         return (struct command_traits){.subject = COMMAND_OF_HISTORY};
+    case COMMAND_OUTBOX:
+        return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_3};
     case COMMAND_CATALOG:
     case COMMAND_PREPARE:
     case COMMAND_PREPARE_ALONE:

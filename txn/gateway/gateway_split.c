@@ -165,11 +165,12 @@ static enum status walk_mutation(struct walk *walk, const struct command_mutatio
     return st;
 }
 
-// The home is the first part that the counting walk makes of mutations, else of conditions, else of
-// reads; it is put first afterwards.
+// The home is the first part that the counting walk makes of writes, else of emits and consumes,
+// else of conditions, else of reads; it is put first afterwards.
 struct homes {
     struct shard_id read;
     struct shard_id condition;
+    struct shard_id effect;
     struct shard_id mutation;
 };
 
@@ -202,7 +203,9 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
         struct command_mutation mutation = {0};
         st = command_commit_next_mutation(&reader, &mutation);
         const struct shard_descriptor *first = shard_map_find(walk->map, mutation.key);
-        if (st == STATUS_OK && i == 0 && first != NULL) { homes->mutation = first->id; }
+        struct shard_id *home =
+            command_is_of_effect(mutation.kind) ? &homes->effect : &homes->mutation;
+        if (st == STATUS_OK && home->v == 0 && first != NULL) { *home = first->id; }
         if (st == STATUS_OK) { st = walk_mutation(walk, &mutation); }
     }
     return st;
@@ -212,6 +215,7 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
 
 static void home_first(struct gateway_split *self, const struct homes *homes) {
     const struct shard_id home = homes->mutation.v != 0    ? homes->mutation
+                                 : homes->effect.v != 0    ? homes->effect
                                  : homes->condition.v != 0 ? homes->condition
                                                            : homes->read;
     for (uint32_t i = 0; i < self->part_count; i++) {

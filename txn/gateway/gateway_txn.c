@@ -377,23 +377,23 @@ struct gateway_txn *gateway__txn_of_call(const struct gateway *self,
 
 // --- Answers ---
 
-// The place of the merge on a key, which a request changes once, behind the request's conditions.
-static uint32_t merge_place(const struct gateway_txn *txn, struct slice key) {
-    struct command_commit_reader reader;
-    struct command_span read;
-    struct command_condition condition;
-    struct command_mutation mutation = {0};
-    if (txn->call == NULL) { return GATEWAY_NO_PLACE; }
-    enum status st = command_commit_open(&reader, txn->call->payload);
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
-        st = command_commit_next_read(&reader, &read);
+// Finds the merge or consume that a participant names by its place in the part. Returns its place
+// in the request; both count behind the conditions.
+static uint32_t request_place(const struct gateway_txn *txn, uint32_t member, uint32_t place) {
+    struct command_prepare_view prepare;
+    if (txn->call == NULL ||
+        command_prepare_decode(txn->members[member].prepare, &prepare) != STATUS_OK) {
+        return GATEWAY_NO_PLACE;
     }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
-        st = command_commit_next_condition(&reader, &condition);
+    struct command_mutation failed = {0};
+    struct command_mutation mutation;
+    struct command_commit_reader reader = command_commit_mutations(prepare.part);
+    for (uint32_t at = reader.condition_count; command_commit_each(&reader, &mutation); at++) {
+        if (at == place) { failed = mutation; }
     }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
-        st = command_commit_next_mutation(&reader, &mutation);
-        if (slice_equal(mutation.key, key)) { return reader.condition_count + i; }
+    reader = command_commit_mutations(txn->call->payload);
+    for (uint32_t at = reader.condition_count; command_commit_each(&reader, &mutation); at++) {
+        if (command_mutation_equal(&mutation, &failed)) { return at; }
     }
     return GATEWAY_NO_PLACE;
 }
@@ -408,7 +408,8 @@ static void note_answer(struct gateway_txn *txn, uint32_t i, enum coordinator_ph
     // Without memory the client is told no key.
     (void)!buf_append(&txn->why_key, answer->key);
     const bool is_bound = answer->reason == COMMAND_REASON_TYPE && answer->failed_condition > 0;
-    txn->why_place = is_bound ? merge_place(txn, answer->key) : GATEWAY_NO_PLACE;
+    txn->why_place =
+        is_bound ? request_place(txn, i, answer->failed_condition - 1) : GATEWAY_NO_PLACE;
 }
 
 static void take_answer(struct gateway_txn *txn, uint32_t i, enum coordinator_send sent,

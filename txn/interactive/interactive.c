@@ -5,6 +5,7 @@
 //   delete_range       takes in all that lies in it, and unites with ranges that it meets
 //   merge of k         a first one stands; another of its type joins it; on anything else of k it
 //                      is refused, because a commit changes a key once
+//   emit, consume      join a list of their own, which the commit has behind the writes
 //
 // Pointers are what is moved to make room: ten thousand writes in the worst order move 400 MB in
 // all, which is less than the commit costs. Rejected: a tree, for that.
@@ -13,6 +14,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "txn/command/command_effect.h"
 #include "txn/command/command_merge.h"
 #include "txn/interactive/interactive_internal.h"
 
@@ -32,6 +34,10 @@ void interactive_deinit(struct interactive *self) {
     for (uint32_t i = 0; i < self->read_count; i++) {
         mem_free(self->reads[i]);
     }
+    for (uint32_t i = 0; i < self->effect_count; i++) {
+        mem_free(self->effects[i]);
+    }
+    mem_free((void *)self->effects);
     mem_free((void *)self->entries);
     mem_free((void *)self->reads);
     mem_free(self->mutations);
@@ -40,7 +46,7 @@ void interactive_deinit(struct interactive *self) {
 }
 
 uint32_t interactive_mutations(const struct interactive *self) {
-    return self->entry_count;
+    return self->entry_count + self->effect_count;
 }
 
 uint32_t interactive_reads(const struct interactive *self) {
@@ -66,7 +72,7 @@ enum status interactive__grow(void **list, uint32_t *capacity, uint32_t count) {
 
 enum status interactive__admit(const struct interactive *self, size_t bytes,
                                struct interactive_refusal *out) {
-    if (self->entry_count + self->read_count >= COMMAND_OPS_MAX) {
+    if (interactive_mutations(self) + self->read_count >= COMMAND_OPS_MAX) {
         MARK("interactive.too_many");
         out->limit = COMMAND_OPS_MAX;
         return err_set(&out->err, STATUS_INVALID_ARGUMENT,
@@ -139,13 +145,28 @@ const struct interactive_entry *interactive__entry_of(const struct interactive *
     return at < self->entry_count ? self->entries[at] : NULL;
 }
 
+// Returns NULL without memory.
+static struct interactive_entry *entry_copy(const struct command_mutation *mutation) {
+    struct interactive_entry *entry = mem_try_alloc(sizeof(*entry) + entry_size(mutation));
+    if (entry == NULL) { return NULL; }
+    memcpy(entry->bytes, mutation->key.data, mutation->key.size);
+    if (mutation->value.size > 0) {
+        memcpy(entry->bytes + mutation->key.size, mutation->value.data, mutation->value.size);
+    }
+    entry->mutation = (struct command_mutation){
+        .kind = mutation->kind,
+        .key = slice_make(entry->bytes, mutation->key.size),
+        .value = slice_make(entry->bytes + mutation->key.size, mutation->value.size)};
+    return entry;
+}
+
 // Keeps a copy of the mutation, whose place and disjointness are the caller's care.
 static enum status insert(struct interactive *self, const struct command_mutation *mutation,
                           uint64_t order, struct interactive_refusal *out) {
     const size_t size = entry_size(mutation);
     const enum status st = interactive__admit(self, size, out);
     if (st != STATUS_OK) { return st; }
-    struct interactive_entry *entry = mem_try_alloc(sizeof(*entry) + size);
+    struct interactive_entry *entry = entry_copy(mutation);
     void *list = (void *)self->entries;
     if (entry == NULL ||
         interactive__grow(&list, &self->entry_capacity, self->entry_count) != STATUS_OK) {
@@ -154,15 +175,7 @@ static enum status insert(struct interactive *self, const struct command_mutatio
     }
     self->entries = list;
     const uint32_t at = interactive__at(self, mutation->key);
-    memcpy(entry->bytes, mutation->key.data, mutation->key.size);
-    if (mutation->value.size > 0) {
-        memcpy(entry->bytes + mutation->key.size, mutation->value.data, mutation->value.size);
-    }
     entry->order = order;
-    entry->mutation = (struct command_mutation){
-        .kind = mutation->kind,
-        .key = slice_make(entry->bytes, mutation->key.size),
-        .value = slice_make(entry->bytes + mutation->key.size, mutation->value.size)};
     memmove((void *)&self->entries[at + 1], (void *)&self->entries[at],
             (self->entry_count - at) * sizeof(self->entries[0]));
     self->entries[at] = entry;
@@ -361,6 +374,25 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     return st == STATUS_OK ? write_joined(self, mutation->key, &joined, out) : st;
 }
 
+static enum status write_effect(struct interactive *self, const struct command_mutation *mutation,
+                                struct interactive_refusal *out) {
+    const enum status st = interactive__admit(self, entry_size(mutation), out);
+    if (st != STATUS_OK) { return st; }
+    void *list = (void *)self->effects;
+    if (interactive__grow(&list, &self->effect_capacity, self->effect_count) != STATUS_OK) {
+        return interactive__no_memory(out);
+    }
+    self->effects = list;
+    struct interactive_entry *entry = entry_copy(mutation);
+    if (entry == NULL) { return interactive__no_memory(out); }
+    if (mutation->kind == COMMAND_EMIT) {
+        command_emit_renumber(entry->bytes + mutation->key.size, self->emit_count++);
+    }
+    self->effects[self->effect_count++] = entry;
+    self->bytes += entry_size(mutation);
+    return STATUS_OK;
+}
+
 enum status interactive_write(struct interactive *self, const struct command_mutation *mutation,
                               struct interactive_refusal *out) {
     ASSERT(mutation->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
@@ -372,6 +404,9 @@ enum status interactive_write(struct interactive *self, const struct command_mut
         return write_range(self, mutation, out);
     case COMMAND_MERGE:
         return write_merge(self, mutation, out);
+    case COMMAND_EMIT:
+    case COMMAND_CONSUME:
+        return write_effect(self, mutation, out);
     case COMMAND_MUTATION_KIND_COUNT:
         break;
     }
@@ -391,7 +426,7 @@ static int compare_orders(const void *left, const void *right) {
 static bool place_mutations(struct interactive *self) {
     const struct interactive_entry **sorted = (const struct interactive_entry **)mem_try_alloc(
         (self->entry_count + 1) * sizeof(sorted[0]));
-    self->mutations = mem_try_alloc((self->entry_count + 1) * sizeof(self->mutations[0]));
+    self->mutations = mem_try_alloc((interactive_mutations(self) + 1) * sizeof(self->mutations[0]));
     const bool ok = sorted != NULL && self->mutations != NULL;
     if (ok && self->entry_count > 0) {
         memcpy((void *)sorted, (const void *)self->entries, self->entry_count * sizeof(sorted[0]));
@@ -399,6 +434,9 @@ static bool place_mutations(struct interactive *self) {
     }
     for (uint32_t i = 0; ok && i < self->entry_count; i++) {
         self->mutations[i] = sorted[i]->mutation;
+    }
+    for (uint32_t i = 0; ok && i < self->effect_count; i++) {
+        self->mutations[self->entry_count + i] = self->effects[i]->mutation;
     }
     mem_free((void *)sorted);
     return ok;
@@ -415,7 +453,7 @@ enum status interactive_commit(struct interactive *self, struct command_commit *
     }
     *out = (struct command_commit){.read_count = self->read_count,
                                    .reads = self->spans,
-                                   .mutation_count = self->entry_count,
+                                   .mutation_count = interactive_mutations(self),
                                    .mutations = self->mutations};
     return STATUS_OK;
 }
@@ -435,6 +473,9 @@ static void check_entries(const struct interactive *self, size_t *bytes) {
 void interactive_check(const struct interactive *self) {
     size_t bytes = 0;
     check_entries(self, &bytes);
+    for (uint32_t i = 0; i < self->effect_count; i++) {
+        bytes += entry_size(&self->effects[i]->mutation);
+    }
     for (uint32_t i = 0; i < self->read_count; i++) {
         const struct command_span *span = &self->reads[i]->span;
         bytes += span->start.size + span->end.size;
@@ -444,5 +485,5 @@ void interactive_check(const struct interactive *self) {
         ASSERT_IF(span->end.size > 0, slice_compare(span->end, next) <= 0);
     }
     ASSERT(bytes == self->bytes);
-    ASSERT(self->entry_count + self->read_count <= COMMAND_OPS_MAX);
+    ASSERT(interactive_mutations(self) + self->read_count <= COMMAND_OPS_MAX);
 }

@@ -23,6 +23,10 @@ struct interactive {
     struct interactive_entry **entries;  // by key
     uint32_t entry_count;
     uint32_t entry_capacity;
+    struct interactive_entry **effects;  // emits and consumes, as they came
+    uint32_t effect_count;
+    uint32_t effect_capacity;
+    uint16_t emit_count;
     struct interactive_read **reads;  // by start
     uint32_t read_count;
     uint32_t read_capacity;

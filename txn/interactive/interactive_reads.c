@@ -25,6 +25,8 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
     case COMMAND_MERGE:
         *out_value = entry->mutation.value;
         return INTERACTIVE_MERGED;
+    case COMMAND_EMIT:
+    case COMMAND_CONSUME:
     case COMMAND_MUTATION_KIND_COUNT:
         break;
     }

@@ -23,7 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum lock_mode { LOCK_READ, LOCK_WRITE, LOCK_MERGE };
+enum lock_mode { LOCK_READ, LOCK_WRITE, LOCK_MERGE, LOCK_EFFECT };
 
 struct lock_entry {
     struct lock_holder holder;  // first: the public face is the entry
@@ -56,6 +56,7 @@ struct lock_table {
 };
 
 static bool modes_conflict(enum lock_mode a, enum lock_mode b) {
+    if (a == LOCK_EFFECT || b == LOCK_EFFECT) { return a == b; }
     return a != b || a == LOCK_WRITE;
 }
 
@@ -81,6 +82,10 @@ static enum lock_mode mode_of(const struct command_mutation *mutation) {
     case COMMAND_DELETE:
     case COMMAND_DELETE_RANGE:
         return LOCK_WRITE;
+    case COMMAND_EMIT:
+        return MUTANT(NO_KEY_LOCK) ? LOCK_READ : LOCK_EFFECT;
+    case COMMAND_CONSUME:
+        return MUTANT(CONSUME_UNLOCKED) ? LOCK_READ : LOCK_EFFECT;
     case COMMAND_MUTATION_KIND_COUNT:
         break;
     }
@@ -260,6 +265,14 @@ bool lock_table_blocks_scan(const struct lock_table *self, struct slice start, s
     if (self->by_id == NULL) { return false; }
     const struct lock_item asked = {.start = start, .end = end, .mode = LOCK_READ};
     struct search s = {.asked = &asked, .unbounded = end.size == 0, .up_to = r, .out = out};
+    search(self, &s);
+    return s.found;
+}
+
+bool lock_table_blocks_effects(const struct lock_table *self, struct slice start, struct slice end,
+                               struct hlc_ts r, struct lock_conflict *out) {
+    const struct lock_item asked = {.start = start, .end = end, .mode = LOCK_EFFECT};
+    struct search s = {.asked = &asked, .up_to = r, .out = out};
     search(self, &s);
     return s.found;
 }

@@ -12,6 +12,7 @@ lightcone_cc_library(
         "session_internal.h",
         "session_latch.c",
         "session_lease.c",
+        "session_outbox.c",
         "session_park.c",
         "session_propose.c",
         "session_read.c",

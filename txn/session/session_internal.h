@@ -299,3 +299,10 @@ void session__exec_done(struct session_exec *exec, const struct command_response
 
 NODISCARD enum status session__on_request(struct session *self, struct node_id from,
                                           struct slice body);
+
+// session_outbox.c: the rows of COMMAND_OUTBOX, and the locks that they wait for.
+NODISCARD enum status session__effect_rows(struct session_exec *self,
+                                           const struct shard_descriptor *descriptor,
+                                           const char **out_detail);
+bool session__effects_blocked(struct session_exec *self, const struct lock_table *locks,
+                              struct hlc_ts limit, struct lock_conflict *out);

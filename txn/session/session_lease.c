@@ -96,20 +96,11 @@ bool session__exec_hold(struct session_exec *self, struct replica *replica,
 static const struct session_hold *foreign_hold(struct session_exec *self, struct txn_id txn,
                                                struct slice commit) {
     struct session *session = self->session;
-    struct command_commit_reader reader;
-    enum status st = command_commit_open(&reader, commit);
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
-        struct command_span span;
-        st = command_commit_next_read(&reader, &span);
-    }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
-        struct command_condition condition;
-        st = command_commit_next_condition(&reader, &condition);
-    }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
-        struct command_mutation mutation;
-        st = command_commit_next_mutation(&reader, &mutation);
-        if (st != STATUS_OK || mutation.kind == COMMAND_DELETE_RANGE) { continue; }
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind == COMMAND_DELETE_RANGE || command_is_of_effect(mutation.kind)) {
+            continue;
+        }
         const struct session_hold *hold =
             session_holds_find(&session->holds, mutation.key, session__now(session));
         if (hold != NULL && !txn_id_equal(hold->txn, txn)) { return hold; }

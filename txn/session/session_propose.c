@@ -149,28 +149,18 @@ static void on_proposed(struct replica_proposal *proposal,
 
 // --- Proposing ---
 
-// Resolving gives back room and locks; a commit that only deletes makes room, in time.
+// Resolving gives back room and locks; a commit that only deletes or consumes makes room, in time.
 static bool makes_room(const struct session_exec *self) {
     if (self->kind == COMMAND_RESOLVE) { return true; }
     if (self->kind != COMMAND_COMMIT) { return false; }
-    struct command_commit_reader reader;
-    enum status st = command_commit_open(&reader, self->payload);
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
-        struct command_span span;
-        st = command_commit_next_read(&reader, &span);
+    struct command_commit_reader reader = command_commit_mutations(self->payload);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
+            mutation.kind != COMMAND_CONSUME) {
+            return false;
+        }
     }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
-        struct command_condition condition;
-        st = command_commit_next_condition(&reader, &condition);
-    }
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
-        struct command_mutation mutation = {0};
-        st = command_commit_next_mutation(&reader, &mutation);
-        const bool deletes =
-            mutation.kind == COMMAND_DELETE || mutation.kind == COMMAND_DELETE_RANGE;
-        if (st == STATUS_OK && !deletes) { return false; }
-    }
-    return st == STATUS_OK && reader.mutation_count > 0;
+    return reader.mutation_count > 0;
 }
 
 static bool propose(struct session_exec *self, struct replica *replica,

@@ -128,6 +128,9 @@ static enum status read_execute(struct session_exec *self,
     case COMMAND_OF_HISTORY:
         st = session__version_rows(self, descriptor, out_detail);
         break;
+    case COMMAND_OF_EFFECTS:
+        st = session__effect_rows(self, descriptor, out_detail);
+        break;
     case COMMAND_OF_OUTCOME:
         st = txn_status_rows(self);
         break;

@@ -265,6 +265,8 @@ bool session__read_blocked(struct session_exec *self, const struct shard_descrip
         return range_blocked(self, descriptor, locks, limit, out);
     case COMMAND_OF_HISTORY:
         return session__versions_blocked(self, locks, limit, out);
+    case COMMAND_OF_EFFECTS:
+        return session__effects_blocked(self, locks, limit, out);
     case COMMAND_OF_OUTCOME:
     case COMMAND_NO_READ:
         break;

@@ -176,7 +176,7 @@ static void test_engine_remove_range_is_half_open_and_of_one_family(void **state
     const char *const keys[] = {"a", "b", "b\x01", "c", "d"};
     for (size_t i = 0; i < 5; i++) {
         put(f, ENGINE_LOG, keys[i], "x");
-        put(f, ENGINE_LOCK, keys[i], "x");
+        put(f, ENGINE_EFFECT, keys[i], "x");
     }
     write_batch(f);
     engine_remove_range(f->batch, ENGINE_LOG, SLICE_LITERAL("b"), SLICE_LITERAL("d"));
@@ -188,16 +188,16 @@ static void test_engine_remove_range_is_half_open_and_of_one_family(void **state
     assert_value(f, ENGINE_LOG, "c", "again");
     assert_value(f, ENGINE_LOG, "d", "x");
     for (size_t i = 0; i < 5; i++) {
-        assert_value(f, ENGINE_LOCK, keys[i], "x");
+        assert_value(f, ENGINE_EFFECT, keys[i], "x");
     }
 }
 
 static void test_engine_cursor_seeks_both_ways(void **state) {
     struct fixture *f = *state;
-    put(f, ENGINE_LOCK, "b", "1");
-    put(f, ENGINE_LOCK, "d", "2");
+    put(f, ENGINE_EFFECT, "b", "1");
+    put(f, ENGINE_EFFECT, "d", "2");
     write_batch(f);
-    struct engine_cursor *c = engine_cursor_create(f->engine, ENGINE_LOCK);
+    struct engine_cursor *c = engine_cursor_create(f->engine, ENGINE_EFFECT);
     assert_false(engine_cursor_valid(c));
     engine_cursor_seek(c, SLICE_LITERAL("b"));
     assert_slice(engine_cursor_key(c), "b");
@@ -221,13 +221,13 @@ static void test_engine_cursor_seeks_both_ways(void **state) {
 // A cursor goes on showing what it showed, through writes and a flush, until it is refreshed.
 static void test_engine_cursor_is_a_snapshot(void **state) {
     struct fixture *f = *state;
-    put(f, ENGINE_LOCK, "a", "1");
-    put(f, ENGINE_LOCK, "b", "1");
+    put(f, ENGINE_EFFECT, "a", "1");
+    put(f, ENGINE_EFFECT, "b", "1");
     write_batch(f);
-    struct engine_cursor *c = engine_cursor_create(f->engine, ENGINE_LOCK);
+    struct engine_cursor *c = engine_cursor_create(f->engine, ENGINE_EFFECT);
     engine_cursor_seek(c, SLICE_LITERAL("a"));
-    put(f, ENGINE_LOCK, "a", "2");
-    engine_remove(f->batch, ENGINE_LOCK, SLICE_LITERAL("b"));
+    put(f, ENGINE_EFFECT, "a", "2");
+    engine_remove(f->batch, ENGINE_EFFECT, SLICE_LITERAL("b"));
     write_batch(f);
     assert_int_equal(engine_flush(f->engine), STATUS_OK);
     engine_cursor_next(c);

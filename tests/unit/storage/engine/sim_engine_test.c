@@ -189,7 +189,7 @@ static void test_sim_engine_rot_survives_a_crash(void **state) {
     put(&f, 0, true);
     put(&f, 1, false);
     assert_true(sim_engine_corrupt_random(f.engine, ENGINE_LOG, &f.prng));
-    assert_false(sim_engine_corrupt_random(f.engine, ENGINE_LOCK, &f.prng));
+    assert_false(sim_engine_corrupt_random(f.engine, ENGINE_EFFECT, &f.prng));
     const bool first = get(&f, 0) == STATUS_CORRUPT;
     (void)sim_engine_crash(f.engine, &f.prng);
     if (first) { assert_int_equal(get(&f, 0), STATUS_CORRUPT); }

@@ -53,7 +53,7 @@ static void apply(struct node *node, uint64_t shard, uint64_t index) {
     uint8_t value[PAYLOAD_SIZE];
     memset(value, (int)(index % 251), sizeof(value));
     engine_batch_clear(node->batch);
-    engine_put(node->batch, ENGINE_LOCK, shard_key(shard, index, key),
+    engine_put(node->batch, ENGINE_EFFECT, shard_key(shard, index, key),
                slice_make(value, sizeof(value)));
     engine_put(node->batch, ENGINE_LOCAL, shard_key(shard, 0, key),
                slice_make(&index, sizeof(index)));
@@ -231,7 +231,7 @@ static void check_log(struct node *node, uint64_t shard, uint64_t acked) {
 static void check_data(struct node *node, uint64_t shard) {
     char key[64];
     assert_true(node->applied[shard] <= node->last[shard]);
-    struct engine_cursor *c = engine_cursor_create(node->data, ENGINE_LOCK);
+    struct engine_cursor *c = engine_cursor_create(node->data, ENGINE_EFFECT);
     engine_cursor_seek(c, shard_key(shard, 1, key));
     for (uint64_t index = 1; index <= node->applied[shard]; index++) {
         assert_true(engine_cursor_valid(c));

@@ -61,7 +61,7 @@ static int setup(void **state) {
         put(f->from, ENGINE_VERSION, key, value);
     }
     put(f->from, ENGINE_VERSION, "k", "behind");
-    put(f->from, ENGINE_LOCK, "g", "of another family");
+    put(f->from, ENGINE_EFFECT, "g", "of another family");
     put(f->to, ENGINE_LOCAL, "a", "own");
     *state = f;
     return 0;

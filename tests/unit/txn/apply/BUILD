@@ -39,3 +39,12 @@ lightcone_cc_library(
     "apply_txn_replay_test",
     "apply_txn_test",
 ]]
+
+lightcone_cc_test(
+    name = "apply_effect_test",
+    srcs = ["apply_effect_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//txn/outbox",
+    ],
+)

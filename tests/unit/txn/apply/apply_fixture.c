@@ -38,11 +38,29 @@ static struct slice full_key(const char *text, uint8_t out[KEY_SIZE_MAX]) {
     return slice_make(out, size + 4);
 }
 
+static struct slice effect_value(struct buf *scratch, const struct op *op, uint16_t *emits,
+                                 uint8_t out[KEY_SIZE_MAX]) {
+    struct codec_writer w;
+    buf_reset(scratch);
+    codec_writer_init(&w, scratch);
+    if (op->kind == COMMAND_EMIT) {
+        command_emit_encode(&w, &(struct command_emit){.ordinal = (*emits)++,
+                                                       .topic = (uint32_t)(op->value[0] - '0'),
+                                                       .not_before = {op->ts},
+                                                       .payload = slice_from_string(op->value)});
+    } else {
+        command_consume_encode(&w, &(struct command_consume){1, {{op->ts}, 0}});
+    }
+    ASSERT(scratch->size <= KEY_SIZE_MAX);
+    return slice_make(memcpy(out, scratch->data, scratch->size), scratch->size);
+}
+
 struct slice fixture_commit(struct fixture *self, struct txn_id id, const struct op *ops) {
     struct command_condition conditions[OPS_MAX];
     struct command_mutation mutations[OPS_MAX];
     uint8_t keys[OPS_MAX][2][KEY_SIZE_MAX];
     struct command_commit commit = {.txn = id, .conditions = conditions, .mutations = mutations};
+    uint16_t emits = 0;
     for (uint32_t i = 0; ops[i].type != OP_END; i++) {
         ASSERT(i < OPS_MAX);
         const struct slice key = full_key(ops[i].key, keys[i][0]);
@@ -52,6 +70,9 @@ struct slice fixture_commit(struct fixture *self, struct txn_id id, const struct
                 (enum command_condition_kind)ops[i].kind, key, value, (struct hlc_ts){ops[i].ts}};
         } else {
             if (ops[i].kind == COMMAND_DELETE_RANGE) { value = full_key(ops[i].value, keys[i][1]); }
+            if (ops[i].kind >= COMMAND_EMIT) {
+                value = effect_value(&self->payload, &ops[i], &emits, keys[i][1]);
+            }
             mutations[commit.mutation_count++] =
                 (struct command_mutation){(enum command_mutation_kind)ops[i].kind, key, value};
         }

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outbox.Show: pages of one shard after the other, written into the answer until that is full.
+// `resume` is a position and a user key.
+#include "api/admin/admin_internal.h"
+#include "api/proto/wire.h"
+#include "dataplane/loop/clock.h"
+#include "txn/command/command_outbox.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { EFFECTS_DEFAULT = 1000, ANSWER_FULL_SIZE = 3 << 20, EFFECT_OVERHEAD = 80 };
+// No further page is begun after this time, so that a long range ends within usual deadlines.
+#define GATHER_NS UINT64_C(1000000000)
+
+struct show {
+    struct command_outbox next;  // its limit is what the answer still takes
+    struct proto_writer w;
+    uint64_t until_ns;
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+};
+
+static struct slice user_key(struct slice key) {
+    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
+}
+
+static void put_id(struct proto_writer *w, const struct command_outbox_row *row) {
+    char text[2 * sizeof(row->txn.v) + sizeof("-65535")];
+    char *at = text;
+    for (size_t i = 0; i < sizeof(row->txn.v); i++) {
+        *at++ = "0123456789abcdef"[row->txn.v[i] >> 4];
+        *at++ = "0123456789abcdef"[row->txn.v[i] & 15];
+    }
+    (void)snprintf(at, sizeof("-65535"), "-%u", row->position.ordinal);
+    proto_put_bytes(w, 3, slice_from_string(text));
+}
+
+static void put_effect(struct proto_writer *w, const char *topic,
+                       const struct command_outbox_row *row) {
+    const struct command_emit *emit = &row->emit;
+    const size_t size = row->key.size + emit->payload.size;
+    const size_t waiting = proto_open(w, 1, size + EFFECT_OVERHEAD);
+    const size_t effect = proto_open(w, 1, size);
+    proto_put_bytes(w, 1, slice_from_string(topic));
+    proto_put_bytes(w, 2, user_key(row->key));
+    proto_put_bytes(w, 3, emit->payload);
+    for (uint32_t i = 0; i < emit->header_count; i++) {
+        const size_t header = proto_open(w, 4, emit->headers[i].value.size);
+        proto_put_bytes_always(w, 1, emit->headers[i].name);
+        proto_put_bytes_always(w, 2, emit->headers[i].value);
+        proto_close(w, header);
+    }
+    proto_put_fixed64(w, 5, emit->not_before.v);
+    proto_close(w, effect);
+    char position[COMMAND_POSITION_TEXT_SIZE];
+    proto_put_bytes(w, 2, slice_from_string(command_position_format(row->position, position)));
+    put_id(w, row);
+    proto_put_fixed64(w, 4, row->position.commit.v);
+    proto_close(w, waiting);
+}
+
+static void reply(struct admin_call *call) {
+    struct show *self = call->progress;
+    if (self->next.from.key.size > 0) {
+        uint8_t resume[COMMAND_POSITION_SIZE + SHARD_USER_KEY_SIZE_MAX];
+        const struct slice key = user_key(self->next.from.key);
+        command_position_store(self->next.from.after, resume);
+        memcpy(resume + COMMAND_POSITION_SIZE, key.data, key.size);
+        proto_put_bytes(&self->w, 2, slice_make(resume, COMMAND_POSITION_SIZE + key.size));
+    }
+    if (self->w.status != STATUS_OK) {
+        admin__fail(call, self->w.status, NULL, "no memory for the answer");
+        return;
+    }
+    rpc_reply(call->call, buf_slice(&call->answer));
+}
+
+static bool is_full(const struct show *self) {
+    return self->next.limit == 0 || self->w.buf->size >= ANSWER_FULL_SIZE;
+}
+
+static enum status take_page(struct admin_call *call, struct slice page) {
+    const Lightcone__V1__OutboxShowRequest *request = (const void *)call->request;
+    struct show *self = call->progress;
+    struct command_outbox_place next = {0};
+    struct command_outbox_row row;
+    struct codec_reader r;
+    codec_reader_init(&r, page);
+    while (!is_full(self) && command_outbox_next(&r, &row)) {
+        put_effect(&self->w, request->topic, &row);
+        self->next.limit--;
+        next = (struct command_outbox_place){row.key,
+                                             request->ready ? COMMAND_POSITION_LAST : row.position};
+    }
+    if (!is_full(self) && command_outbox_end_decode(&r, &next) != STATUS_OK) {
+        return STATUS_CORRUPT;
+    }
+    if (next.key.size > 0) { memcpy(self->key, next.key.data, next.key.size); }
+    self->next.from =
+        (struct command_outbox_place){slice_make(self->key, next.key.size), next.after};
+    return STATUS_OK;
+}
+
+// Each page takes a turn of its own: other calls are served in between.
+static void told(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call =
+        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+    const struct show *self = call->progress;
+    if (result->status != STATUS_OK) {
+        rpc_fail(call->call,
+                 &(struct rpc_error){.status = result->status, .message = result->detail});
+    } else if (take_page(call, result->payload) != STATUS_OK) {
+        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+    } else if (self->next.from.key.size == 0 || is_full(self) ||
+               loop_monotonic_ns() > self->until_ns ||
+               loop_post(node_loop(call->admin->node), &call->task) != STATUS_OK) {
+        reply(call);
+    }
+}
+
+static void ask(struct loop_task *task) {
+    struct admin_call *call =
+        (struct admin_call *)((char *)task - offsetof(struct admin_call, task));
+    const struct show *self = call->progress;
+    struct err err;
+    struct codec_writer w;
+    buf_reset(&call->payload);
+    codec_writer_init(&w, &call->payload);
+    command_outbox_encode(&w, &self->next);
+    if (command_outbox_check(&self->next, &err) != STATUS_OK) {
+        admin__fail(call, err.status, NULL, err.message);
+    } else if (w.status != STATUS_OK) {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+    } else {
+        admin__read(call, COMMAND_OUTBOX, self->next.from.key, told);
+    }
+}
+
+// False: the call has failed.
+static bool take_range(struct admin_call *call, uint32_t keyspace, struct show *self) {
+    const Lightcone__V1__OutboxShowRequest *request = (const void *)call->request;
+    const ProtobufCBinaryData resume = request->resume;
+    ProtobufCBinaryData start = request->start;
+    if (resume.len >= COMMAND_POSITION_SIZE) {
+        self->next.from.after = command_position_load(resume.data);
+        start = (ProtobufCBinaryData){resume.len - COMMAND_POSITION_SIZE,
+                                      resume.data + COMMAND_POSITION_SIZE};
+    } else if (resume.len > 0) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume", "no answer has this value");
+        return false;
+    }
+    if (!admin__full_key(call, keyspace, start, "start", &self->next.from.key)) { return false; }
+    self->next.end = command_keyspace_end(self->next.from.key, self->end);
+    return request->end.len == 0 ||
+           admin__full_key(call, keyspace, request->end, "end", &self->next.end);
+}
+
+void admin__outbox_show(struct admin_call *call) {
+    const Lightcone__V1__OutboxShowRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_of(call, request->keyspace, request->keyspace_id);
+    if (keyspace == NULL) { return; }
+    struct show *self = admin__alloc(call, sizeof(*self));
+    self->next =
+        (struct command_outbox){.topic = catalog_topic(keyspace, slice_from_string(request->topic)),
+                                .limit = request->limit == 0 ? EFFECTS_DEFAULT : request->limit,
+                                .ready = request->ready};
+    if (self->next.topic == 0) {
+        admin__fail(call, STATUS_NOT_FOUND, "topic", "no such topic");
+        return;
+    }
+    if (!take_range(call, keyspace->id, self)) { return; }
+    self->until_ns = loop_monotonic_ns() + GATHER_NS;
+    proto_writer_init(&self->w, &call->answer);
+    call->progress = self;
+    call->task.run = ask;
+    ask(&call->task);
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// Topics are created as keyspaces are: the answer waits until every node that can be heard knows.
+#include "api/admin/admin_internal.h"
+
+static Lightcone__V1__Topic *topic_of(struct admin_call *call, const char *keyspace,
+                                      const char *name) {
+    Lightcone__V1__Topic *topic = admin__alloc(call, sizeof(*topic));
+    lightcone__v1__topic__init(topic);
+    topic->keyspace = admin__text(call, keyspace);
+    topic->name = admin__text(call, name);
+    return topic;
+}
+
+// Returns the version at which this node's catalogue has the topic; 0 = it has not heard of it.
+static uint64_t version_here(struct admin_call *call) {
+    const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), (uint32_t)call->keyspace_id);
+    const bool known =
+        keyspace != NULL && catalog_topic(keyspace, slice_from_string(request->name)) != 0;
+    return known ? keyspace->version : 0;
+}
+
+static bool is_known(struct admin_call *call) {
+    const uint64_t version = version_here(call);
+    return version != 0 && node_core_all_hold(admin__core(call), version);
+}
+
+static void reply_created(struct admin_call *call) {
+    const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
+    if (version_here(call) == 0) {
+        admin__fail(call, STATUS_UNAVAILABLE, "name",
+                    "created, but this node has not heard of it from the catalogue yet");
+        return;
+    }
+    Lightcone__V1__TopicCreateResponse response = LIGHTCONE__V1__TOPIC_CREATE_RESPONSE__INIT;
+    response.topic = topic_of(call, request->keyspace, request->name);
+    admin__reply(call, &response.base);
+}
+
+static void created(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call = admin__keyspace_changed(session, result);
+    if (call != NULL) { admin__wait(call, is_known, reply_created); }
+}
+
+void admin__topic_create(struct admin_call *call) {
+    const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    if (keyspace == NULL) { return; }
+    const struct catalog_create_topic command = {keyspace->id, slice_from_string(request->name)};
+    struct err err;
+    const enum status st =
+        catalog_create_topic_check(node_core_catalog(admin__core(call)), &command, &err);
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, err.message);
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_create_topic_encode(&w, &command);
+    if (w.status != STATUS_OK) {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+        return;
+    }
+    admin__propose(call, created);
+}
+
+void admin__topic_list(struct admin_call *call) {
+    const Lightcone__V1__TopicListRequest *request = (const void *)call->request;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const bool all = request->keyspace[0] == '\0';
+    const struct catalog_keyspace *named =
+        all ? NULL : admin__keyspace_of(call, request->keyspace, 0);
+    if (!all && named == NULL) { return; }
+    const uint32_t count = all ? catalog_keyspace_count(catalog) : 1;
+    Lightcone__V1__TopicListResponse response = LIGHTCONE__V1__TOPIC_LIST_RESPONSE__INIT;
+    response.topics = admin__alloc(call, sizeof(*response.topics) * CATALOG_TOPICS_MAX * count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct catalog_keyspace *keyspace = all ? catalog_keyspace_at(catalog, i) : named;
+        for (uint32_t k = 0; k < keyspace->topic_count; k++) {
+            response.topics[response.n_topics++] =
+                topic_of(call, keyspace->name, keyspace->topics[k]);
+        }
+    }
+    admin__reply(call, &response.base);
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+// Effects of one shard: when they are there, in which order, and which commit may consume one.
+#include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/outbox/outbox.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static const struct shard_id ONE = {1};
+static struct fixture f;
+static struct buf message;
+static uint32_t pages;
+
+static void open_one(struct fixture *self) {
+    fixture_open(self, sim_engine_create(&(struct sim_engine_options){0}));
+    apply_set_range(self->apply, ONE, SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\0\0\2"));
+    self->next_id = 1000;
+}
+
+static int setup(void **state) {
+    (void)state;
+    open_one(&f);
+    buf_init(&message, 1 << 20);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fixture_close(&f);
+    engine_close(f.engine);
+    buf_deinit(&message);
+    return 0;
+}
+
+static struct codec_writer writer(void) {
+    struct codec_writer w;
+    buf_reset(&message);
+    codec_writer_init(&w, &message);
+    return w;
+}
+
+// Returns the payloads of all pages, each followed by a blank. The clock stands at 100.
+static const char *paged(struct fixture *of, uint32_t topic, bool ready, uint32_t limit) {
+    static char text[256];
+    uint8_t key[SHARD_KEY_SIZE_MAX] = {0, 0, 0, 1};
+    struct command_outbox request = {
+        topic, {.key = {key, 4}}, SLICE_LITERAL("\0\0\0\2"), limit, ready};
+    text[0] = 0;
+    for (pages = 1;; pages++) {
+        struct codec_writer w = writer();
+        struct codec_reader r;
+        assert_int_equal(
+            apply_outbox_page(of->apply, &request, SLICE_EMPTY, (struct hlc_ts){100}, &w),
+            STATUS_OK);
+        codec_reader_init(&r, buf_slice(&message));
+        for (struct command_outbox_row row; command_outbox_next(&r, &row);) {
+            (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), "%.*s ",
+                           (int)row.emit.payload.size, row.emit.payload.data);
+        }
+        assert_int_equal(command_outbox_end_decode(&r, &request.from), STATUS_OK);
+        if (request.from.key.size == 0) { return text; }
+        request.from.key.data = memcpy(key, request.from.key.data, request.from.key.size);
+    }
+}
+
+static const char *waiting(void) {
+    return paged(&f, 1, false, 100);
+}
+
+static struct command_txn_answer send(void) {
+    struct command_txn_answer answer;
+    struct codec_reader r;
+    codec_reader_init(&r, fixture_apply(&f, 1, buf_slice(&message)).payload);
+    assert_int_equal(command_txn_answer_decode(&r, &answer), STATUS_OK);
+    return answer;
+}
+
+static struct command_txn_answer prepare(uint64_t id, const struct op *ops) {
+    const struct slice anchors[] = {SLICE_LITERAL("\0\0\0\1a"), SLICE_LITERAL("\0\0\0\1z")};
+    struct codec_writer w = writer();
+    command_prepare_encode(
+        &w, &(struct command_prepare){.txn = fixture_id(id),
+                                      .attempt = {1, 7},
+                                      .begin = {1000},
+                                      .participant_count = 2,
+                                      .participants = anchors,
+                                      .part = fixture_commit(&f, fixture_id(id), ops)});
+    return send();
+}
+
+// Commits at a timestamp; aborts without one.
+static void resolve(uint64_t id, struct hlc_ts commit) {
+    struct codec_writer w = writer();
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(
+        &w, &(struct command_resolution){.txn = fixture_id(id),
+                                         .attempt = {1, 7},
+                                         .begin = {1000},
+                                         .decision = commit.v != 0 ? COMMAND_DECIDE_COMMIT
+                                                                   : COMMAND_DECIDE_ABORT,
+                                         .commit = commit});
+    assert_int_equal(send().state, commit.v != 0 ? COMMAND_TXN_COMMITTED : COMMAND_TXN_ABORTED);
+}
+
+static void test_effect_is_there_once_if_its_transaction_commits(void **state) {
+    (void)state;
+    (void)fixture_run(&f, 1, OPS(EXISTS("a"), EMIT("a", "1refused", 0)));
+    (void)prepare(1, OPS(EMIT("a", "1aborted", 0)));
+    const struct hlc_ts at = prepare(2, OPS(EMIT("b", "1kept", 0))).timestamp;
+    assert_string_equal(waiting(), "");
+    resolve(1, HLC_ZERO);
+    resolve(2, at);
+    (void)fixture_run(&f, 1, OPS(DELETE_RANGE("a", "z")));
+    assert_string_equal(waiting(), "1kept ");
+    assert_int_equal(fixture_run(&f, 1, OPS(CONSUME("b", at.v))).status, STATUS_OK);
+    resolve(2, at);
+    assert_string_equal(waiting(), "");
+}
+
+static void test_effect_locks_conflict_with_each_other_alone(void **state) {
+    (void)state;
+    const uint64_t at = fixture_run(&f, 1, OPS(EMIT("b", "1", 0))).timestamp.v;
+    assert_int_equal(prepare(1, OPS(EMIT("a", "1", 0), CONSUME("b", at))).state,
+                     COMMAND_TXN_PREPARED);
+    assert_int_equal(prepare(2, OPS(EMIT("a", "1", 0))).reason, COMMAND_REASON_LOCKED);
+    assert_int_equal(prepare(3, OPS(CONSUME("b", at))).reason, COMMAND_REASON_LOCKED);
+    assert_int_equal(prepare(4, OPS(ABSENT("a"), DELETE_RANGE("a", "z"))).state,
+                     COMMAND_TXN_PREPARED);
+    assert_int_equal(prepare(5, OPS(EMIT("c", "1", 0))).state, COMMAND_TXN_PREPARED);
+}
+
+static void test_effect_is_consumed_by_one_commit_of_a_turn(void **state) {
+    (void)state;
+    const uint64_t at = fixture_run(&f, 1, OPS(EMIT("a", "1old", 0))).timestamp.v;
+    assert_int_equal(
+        fixture_run(&f, 1, OPS(PUT("a", "first"), CONSUME("a", at), EMIT("a", "1new", 0))).status,
+        STATUS_OK);
+    const struct command_outcome second =
+        fixture_run(&f, 1, OPS(ABSENT("x"), PUT("a", "second"), CONSUME("a", at)));
+    assert_int_equal(second.status, STATUS_CONDITION_FAILED);
+    assert_int_equal(second.failed_condition, 2);
+    assert_int_equal(prepare(1, OPS(CONSUME("a", at))).state, COMMAND_TXN_ABORTED);
+    assert_string_equal(fixture_get(&f, "a"), "first");
+    assert_string_equal(waiting(), "1new ");
+}
+
+static void test_effect_pages_keep_order_and_topics_apart(void **state) {
+    (void)state;
+    (void)fixture_run(&f, 1, OPS(EMIT("c", "2e", 100), EMIT("a", "2a", 0), EMIT("ab", "2c", 101)));
+    for (uint32_t i = 0; i < 9; i++) {
+        (void)fixture_run(&f, 1, OPS(EMIT("a", "1", 0), EMIT("a", "3", 0), EMIT("b", "1", 0)));
+    }
+    (void)fixture_run(&f, 1, OPS(EMIT("ab", "2d", 0), EMIT("a", "2b", 0), EMIT("a", "2B", 0)));
+    for (uint32_t limit = 1; limit < 8; limit++) {
+        assert_string_equal(paged(&f, 2, false, limit), "2a 2b 2B 2c 2d 2e ");
+        assert_string_equal(paged(&f, 2, true, limit), "2a 2e ");
+    }
+}
+
+static void test_effect_page_ends_among_the_keys_of_other_topics(void **state) {
+    (void)state;
+    for (uint32_t i = 1; i <= 2 * OUTBOX_PAGE_KEYS_MAX; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%05u", i);
+        (void)fixture_run(
+            &f, 1, OPS(EMIT(key, "1", 0), EMIT(key, i % OUTBOX_PAGE_KEYS_MAX == 0 ? "2" : "1", 0)));
+    }
+    assert_string_equal(paged(&f, 2, false, 100), "2 2 ");
+    assert_int_equal(pages, 3);
+}
+
+static uint64_t digest(const struct fixture *of) {
+    uint64_t sum = 0;
+    assert_int_equal(fixture_digest_shard(of, ONE, &sum), STATUS_OK);
+    return sum;
+}
+
+static void copy_to(struct fixture *to) {
+    struct state_export *out = f.machine->export_open(f.machine->ctx, ONE);
+    to->machine->ingest_begin(to->machine->ctx, ONE);
+    for (bool last = false; !last;) {
+        buf_reset(&message);
+        assert_int_equal(f.machine->export_next(f.machine->ctx, out, 300, &message, &last),
+                         STATUS_OK);
+        assert_int_equal(to->machine->ingest(to->machine->ctx, ONE, buf_slice(&message)),
+                         STATUS_OK);
+    }
+    f.machine->export_close(f.machine->ctx, out);
+    to->machine->ingest_end(to->machine->ctx, ONE, f.index[0], SLICE_LITERAL("base"));
+    assert_int_equal(digest(to), digest(&f));
+}
+
+// The second snapshot has no span of effects.
+static void test_effect_comes_and_goes_with_snapshots(void **state) {
+    (void)state;
+    struct fixture to;
+    open_one(&to);
+    const uint64_t at = fixture_run(&f, 1, OPS(EMIT("a", "1a", 0))).timestamp.v;
+    copy_to(&to);
+    assert_string_equal(paged(&to, 1, false, 9), "1a ");
+    (void)fixture_run(&f, 1, OPS(CONSUME("a", at)));
+    copy_to(&to);
+    assert_string_equal(paged(&to, 1, false, 9), "");
+    fixture_close(&to);
+    engine_close(to.engine);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_effect_is_there_once_if_its_transaction_commits, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_effect_locks_conflict_with_each_other_alone, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_effect_is_consumed_by_one_commit_of_a_turn, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_effect_pages_keep_order_and_topics_apart, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_effect_page_ends_among_the_keys_of_other_topics, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_effect_comes_and_goes_with_snapshots, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// The request begins with a snapshot as every read does. It is always the present: effects have no
+// versions.
+#include "txn/command/command_outbox.h"
+
+#include "txn/command/command_internal.h"
+
+#include <string.h>
+
+static void put_place(struct codec_writer *w, struct command_outbox_place place) {
+    codec_put_slice(w, place.key);
+    command_position_encode(w, place.after);
+}
+
+static struct command_outbox_place get_place(struct codec_reader *r) {
+    const struct slice key = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
+    return (struct command_outbox_place){key, command_position_decode(r)};
+}
+
+enum status command_outbox_check(const struct command_outbox *self, struct err *err) {
+    if (self->limit == 0 || self->limit > COMMAND_OUTBOX_EFFECTS_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "limit is %u, it is 1 to %d", self->limit,
+                       COMMAND_OUTBOX_EFFECTS_MAX);
+    }
+    return command__range_check(self->from.key, self->end, "range", 0, err);
+}
+
+void command_outbox_encode(struct codec_writer *w, const struct command_outbox *self) {
+    command__snapshot_encode(w, &(struct command_snapshot){.consistency = COMMAND_STRONG});
+    codec_put_u32(w, self->topic);
+    put_place(w, self->from);
+    codec_put_slice(w, self->end);
+    codec_put_u32(w, self->limit);
+    codec_put_u8(w, self->ready);
+}
+
+enum status command_outbox_decode(struct slice encoded, struct command_outbox *out) {
+    struct codec_reader r;
+    struct command_snapshot snapshot = {0};
+    codec_reader_init(&r, encoded);
+    command__snapshot_decode(&r, &snapshot);
+    out->topic = codec_get_u32(&r);
+    out->from = get_place(&r);
+    out->end = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+    out->limit = codec_get_u32(&r);
+    out->ready = command__get_bool(&r);
+    if (snapshot.consistency != COMMAND_STRONG || snapshot.at.v != 0 ||
+        command_outbox_check(out, NULL) != STATUS_OK) {
+        codec_fail(&r);
+    }
+    return codec_finish(&r);
+}
+
+enum status command_outbox_record_decode(struct slice record, struct command_outbox_row *out) {
+    const size_t id_size = sizeof(out->txn.v);
+    if (record.size < id_size) { return STATUS_CORRUPT; }
+    memcpy(out->txn.v, record.data, id_size);
+    return command_emit_decode(slice_make(record.data + id_size, record.size - id_size),
+                               &out->emit);
+}
+
+void command_outbox_row_encode(struct codec_writer *w, struct slice key,
+                               struct command_position position, struct slice record) {
+    codec_put_u8(w, 1);
+    put_place(w, (struct command_outbox_place){key, position});
+    codec_put_slice(w, record);
+}
+
+void command_outbox_end_encode(struct codec_writer *w, struct command_outbox_place next) {
+    codec_put_u8(w, 0);
+    put_place(w, next);
+}
+
+bool command_outbox_next(struct codec_reader *r, struct command_outbox_row *out) {
+    if (!command__get_bool(r)) { return false; }
+    out->key = command__get_key(r);
+    out->position = command_position_decode(r);
+    const struct slice record = codec_get_slice(r, COMMAND_OUTBOX_PAGE_SIZE);
+    if (command_outbox_record_decode(record, out) != STATUS_OK) { codec_fail(r); }
+    return r->status == STATUS_OK;
+}
+
+enum status command_outbox_end_decode(struct codec_reader *r,
+                                      struct command_outbox_place *out_next) {
+    *out_next = get_place(r);
+    if (out_next->key.size > 0 && out_next->key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
+        codec_fail(r);
+    }
+    return codec_finish(r);
+}

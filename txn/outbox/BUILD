@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "outbox",
+    srcs = [
+        "outbox_page.c",
+        "outbox_record.c",
+    ],
+    hdrs = ["outbox.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//storage/engine",
+        "//storage/mvcc",
+        "//txn/command",
+    ],
+)
