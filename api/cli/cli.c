@@ -21,7 +21,8 @@ struct split_line {
     char *globals[CLI_GLOBAL_WORDS_MAX];
     int global_count;
     const char *noun;
-    const char *verb;  // NULL when the noun stands alone
+    const char *verb;               // NULL when the noun stands alone
+    char both[COMMANDS_VERB_SIZE];  // a verb of two words
     char **rest;
     int rest_count;
 };
@@ -70,6 +71,14 @@ static enum status split(struct split_line *line, int argc, char **argv, struct 
         if (!commands_stands_alone(line->noun)) {
             ok = skip_globals(line, argc, argv, &at);
             line->verb = ok && at < argc ? argv[at++] : NULL;
+        }
+        if (commands_is_group(line->noun, line->verb)) {
+            ok = skip_globals(line, argc, argv, &at);
+            const char *second = ok && at < argc ? argv[at++] : NULL;
+            if (second != NULL) {
+                (void)snprintf(line->both, sizeof(line->both), "%s %s", line->verb, second);
+            }
+            line->verb = second != NULL ? line->both : NULL;
         }
     }
     line->rest = argv + at;
@@ -319,7 +328,7 @@ void cli_json_bool(json_t *object, const char *name, bool v) {
 
 void cli_json_bytes(json_t *object, const char *name, struct slice bytes) {
     const char *data = bytes.size > 0 ? (const char *)bytes.data : "";
-    if (text_is_utf8(bytes)) {
+    if (utf8_is_valid(bytes)) {
         (void)json_object_set_new(object, name, json_stringn(data, bytes.size));
         return;
     }

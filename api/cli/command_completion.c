@@ -20,18 +20,37 @@ static void add_nouns(struct buf *out) {
     text_add_string(out, "'\n");
 }
 
+static void add_words(struct buf *out, const char *noun, const char *group) {
+    char word[COMMANDS_VERB_SIZE];
+    const char *blank = "";
+    for (size_t i = 0; commands_all[i] != NULL; i++) {
+        if (!commands_next_word(i, noun, group, word)) { continue; }
+        text_addf(out, "%s%s", blank, word);
+        blank = " ";
+    }
+}
+
+// Lets a group of commands take the place of its noun.
+static void add_groups(struct buf *out) {
+    char group[COMMANDS_VERB_SIZE];
+    for (size_t i = 0; commands_all[i] != NULL; i++) {
+        const char *noun = commands_all[i]->noun;
+        if (!commands_next_word(i, noun, NULL, group) || !commands_is_group(noun, group)) {
+            continue;
+        }
+        text_addf(out, "        '%s %s') noun+=\" $verb\" verb='' verbs='", noun, group);
+        add_words(out, noun, group);
+        text_add_string(out, "' ;;\n");
+    }
+}
+
 // NOUN) verbs='...' for nouns that have verbs.
 static void add_verbs(struct buf *out) {
     for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
         const char *noun = commands_nouns[i].name;
         if (commands_stands_alone(noun)) { continue; }
         text_addf(out, "    %s) verbs='", noun);
-        bool first = true;
-        for (size_t k = 0; commands_all[k] != NULL; k++) {
-            if (strcmp(commands_all[k]->noun, noun) != 0) { continue; }
-            text_addf(out, "%s%s", first ? "" : " ", commands_all[k]->verb);
-            first = false;
-        }
+        add_words(out, noun, NULL);
         text_add_string(out, "' ;;\n");
     }
 }
@@ -95,6 +114,9 @@ static void add_script(struct buf *out) {
                          "        *) if [[ -z $noun ]]; then noun=${COMP_WORDS[i]}\n"
                          "           elif [[ -z $verb ]]; then verb=${COMP_WORDS[i]}; fi ;;\n"
                          "        esac\n"
+                         "        case \"$noun $verb\" in\n");
+    add_groups(out);
+    text_add_string(out, "        esac\n"
                          "    done\n"
                          "    case $noun in\n");
     add_verbs(out);

@@ -11,6 +11,13 @@ static enum cli_exit run_help(struct cli *cli) {
         help_overview(cli, cli->out);
         return CLI_OK;
     }
+    char both[COMMANDS_VERB_SIZE];
+    if (cli->args.operand_count == 3) {
+        (void)snprintf(both, sizeof(both), "%s %s", verb, args_operand(&cli->args, 2));
+        verb = both;
+    } else if (commands_is_group(noun, verb)) {
+        verb = NULL;
+    }
     const struct cli_command *command = commands_find(noun, verb);
     if (command != NULL) {
         help_command(cli, command);
@@ -31,7 +38,7 @@ const struct cli_command commands_help = {
     .examples = "  lightcone help\n"
                 "  lightcone help kv\n"
                 "  lightcone help kv scan\n",
-    .operand_max = 2,
+    .operand_max = 3,
     .run = run_help,
 };
 

@@ -98,8 +98,9 @@ static enum cli_exit tell_unknown(struct shell *self, const struct lc_result *re
 static enum cli_exit tell(struct shell *self, const struct lc_result *result, bool committed) {
     char timestamp[TEXT_SIZE];
     if (result->status != STATUS_OK) {
-        return result->outcome == LC_UNKNOWN ? tell_unknown(self, result)
-                                             : session_fail(self->cli, result, NULL);
+        return result->outcome == LC_UNKNOWN
+                   ? tell_unknown(self, result)
+                   : session_fail(self->cli, result, statement_hint(result));
     }
     if (committed && result->timestamp != 0) {
         cli_note(self->cli, "committed at %s", text_format_timestamp(result->timestamp, timestamp));
@@ -275,6 +276,8 @@ static enum cli_exit run_statement(struct shell *self, const struct statement *s
     case STATEMENT_DELETE:
     case STATEMENT_DELETE_RANGE:
     case STATEMENT_INCR:
+    case STATEMENT_EMIT:
+    case STATEMENT_CONSUME:
     case STATEMENT_SCAN:
     case STATEMENT_ASSERT:
     case STATEMENT_ASSERT_ABSENT:
@@ -334,14 +337,16 @@ static void complete(void *ctx, struct line_editor *editor, struct slice line,
         for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
             line_editor_candidate(editor, commands_nouns[i].name);
         }
-    } else if (before.word_count == (helps ? 2U : 1U)) {
-        const char *noun = (const char *)before.words[helps ? 1 : 0].data;
+    } else if (before.word_count <= (helps ? 3U : 2U)) {
+        const uint32_t at = helps ? 1 : 0;
+        const char *noun = (const char *)before.words[at].data;
+        const char *group =
+            before.word_count > at + 1 ? (const char *)before.words[at + 1].data : NULL;
+        char next[COMMANDS_VERB_SIZE];
         for (size_t i = 0; commands_all[i] != NULL; i++) {
-            if (commands_all[i]->verb != NULL && strcmp(commands_all[i]->noun, noun) == 0) {
-                line_editor_candidate(editor, commands_all[i]->verb);
-            }
+            if (commands_next_word(i, noun, group, next)) { line_editor_candidate(editor, next); }
         }
-        if (strcmp(noun, "use") == 0) { complete_keyspaces(self, editor); }
+        if (strcmp(noun, "use") == 0 && group == NULL) { complete_keyspaces(self, editor); }
     }
     statement_free(&before);
 }

@@ -139,7 +139,7 @@ static enum cli_exit fail(struct txn_run *self, const struct lc_result *result) 
     if (result->status == STATUS_CONDITION_FAILED && self->refusal.status != STATUS_OK) {
         return cli_fail_err(cli, &self->refusal, "nothing was changed");
     }
-    if (result->outcome != LC_UNKNOWN) { return session_fail(cli, result, NULL); }
+    if (result->outcome != LC_UNKNOWN) { return session_fail(cli, result, statement_hint(result)); }
     char txn[2 * LC_TXN_ID_SIZE + 1];
     char hint[TXN_RUN_HINT_SIZE];
     struct buf key;
@@ -192,7 +192,7 @@ static enum status add_step(struct txn_run *self, struct slice line, uint64_t nu
     } else if (st == STATUS_OK && !statement_is_data(step->statement.kind)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT,
                      "\"%.40s\" is none of get, scan, put, incr, delete, delete-range, assert, "
-                     "assert-absent",
+                     "assert-absent, emit, consume",
                      (const char *)step->statement.words[0].data);
     }
     return st;
@@ -264,6 +264,7 @@ const struct cli_command commands_txn_run = {
     .details =
         "One statement of the shell a line: get KEY..., scan [START [END]] [limit N], put KEY\n"
         "VALUE, incr KEY [N], delete KEY..., delete-range START END, assert KEY VALUE,\n"
+        "emit TOPIC KEY PAYLOAD [HEADER=VALUE...], consume TOPIC KEY POSITION,\n"
         "assert-absent KEY. Words with blanks stand in quotes, escapes are those of `kv get`, #\n"
         "begins a comment. All steps see one snapshot and what was written before them. When\n"
         "the transaction meets another one it is run again, until --timeout. What was read is\n"

@@ -2,6 +2,7 @@
 // The order is the order of the help.
 #include "api/cli/commands.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
@@ -43,6 +44,7 @@ const struct commands_noun commands_nouns[] = {
     {"shard", "key ranges, their replicas and leaders"},
     {"kv", "keys and values"},
     {"txn", "transactions"},
+    {"outbox", "effects that commits ask for"},
     {"history", "the versions of a key"},
     {"shell", "statements and commands, one after the other"},
     {"trace", "how a transaction went over the nodes"},
@@ -78,4 +80,29 @@ bool commands_has_noun(const char *noun) {
 
 bool commands_stands_alone(const char *noun) {
     return commands_find(noun, NULL) != NULL;
+}
+
+static struct slice word_behind(const struct cli_command *command, const char *noun,
+                                const char *group) {
+    const char *verb = command->verb;
+    if (verb == NULL || strcmp(command->noun, noun) != 0) { return SLICE_EMPTY; }
+    const struct slice first = slice_make(verb, strcspn(verb, " "));
+    if (group == NULL) { return first; }
+    const bool within = verb[first.size] == ' ' && slice_equal(first, slice_from_string(group));
+    return within ? slice_from_string(verb + first.size + 1) : SLICE_EMPTY;
+}
+
+bool commands_is_group(const char *noun, const char *word) {
+    for (size_t i = 0; word != NULL && commands_all[i] != NULL; i++) {
+        if (word_behind(commands_all[i], noun, word).size > 0) { return true; }
+    }
+    return false;
+}
+
+bool commands_next_word(size_t i, const char *noun, const char *group,
+                        char out[COMMANDS_VERB_SIZE]) {
+    const struct slice word = word_behind(commands_all[i], noun, group);
+    if (word.size == 0) { return false; }
+    (void)snprintf(out, COMMANDS_VERB_SIZE, "%.*s", (int)word.size, (const char *)word.data);
+    return i == 0 || !slice_equal(word, word_behind(commands_all[i - 1], noun, group));
 }

@@ -34,6 +34,13 @@ extern const struct commands_noun commands_nouns[];
 // NULL when there is none. noun and verb may be NULL.
 const struct cli_command *commands_find(const char *noun, const char *verb);
 bool commands_has_noun(const char *noun);
+// A verb may be two words, "topics list": the first names a group of commands.
+enum { COMMANDS_VERB_SIZE = 96 };
+bool commands_is_group(const char *noun, const char *word);
+// Puts the word of commands_all[i] that follows noun and group (NULL = the noun) into out. False
+// when it has none, or the command before has the same.
+bool commands_next_word(size_t i, const char *noun, const char *group,
+                        char out[COMMANDS_VERB_SIZE]);
 // Whether the noun is a whole command, without verbs.
 bool commands_stands_alone(const char *noun);
 
@@ -76,6 +83,9 @@ bool commands_stands_alone(const char *noun);
     X(txn_list)              \
     X(txn_why)               \
     X(txn_status)            \
+    X(outbox_topics_create)  \
+    X(outbox_topics_list)    \
+    X(outbox_show)           \
     X(history)               \
     X(trace)                 \
     X(shell)                 \

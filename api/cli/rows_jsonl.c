@@ -98,7 +98,7 @@ static int add_dumped(const char *text, size_t size, void *ctx) {
 }
 
 static void write_member(struct buf *out, const char *name, struct slice bytes) {
-    bool is_text = text_is_utf8(bytes);
+    bool is_text = utf8_is_valid(bytes);
     struct buf encoded;
     buf_init(&encoded, TEXT_BUF_MAX);
     if (!is_text) { text_base64(&encoded, bytes); }

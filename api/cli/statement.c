@@ -18,6 +18,8 @@ const struct statement_help statement_helps[] = {
     {"delete", "KEY...", "delete keys"},
     {"delete-range", "START END", "delete the keys from START up to, not including, END"},
     {"incr", "KEY [N]", "add to a counter (1, or N, which may be negative)"},
+    {"emit", "TOPIC KEY PAYLOAD [HEADER=VALUE...]", "ask for an effect, with headers"},
+    {"consume", "TOPIC KEY POSITION", "remove an effect; the commit fails unless it is there"},
     {"scan", "[START [END]] [limit N]", "print rows in key order"},
     {"assert", "KEY VALUE", "stop here unless the key has this value"},
     {"assert-absent", "KEY", "stop here if the key has a value"},
@@ -43,6 +45,8 @@ static const struct form forms[] = {
     {"delete", STATEMENT_DELETE, 1, STATEMENT_WORDS_MAX},
     {"delete-range", STATEMENT_DELETE_RANGE, 2, 2},
     {"incr", STATEMENT_INCR, 1, 2},
+    {"emit", STATEMENT_EMIT, 3, STATEMENT_WORDS_MAX},
+    {"consume", STATEMENT_CONSUME, 3, 3},
     {"scan", STATEMENT_SCAN, 0, 4},
     {"assert", STATEMENT_ASSERT, 2, 2},
     {"assert-absent", STATEMENT_ASSERT_ABSENT, 1, 1},
@@ -192,6 +196,18 @@ static enum status take_limit(struct statement *self, struct err *err) {
     return STATUS_OK;
 }
 
+enum { FIRST_HEADER = 4 };
+
+static enum status check_headers(const struct statement *self, struct err *err) {
+    for (uint32_t i = FIRST_HEADER; i < self->word_count; i++) {
+        if (strchr(word(self, i), '=') != NULL) { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "\"%.80s\" is no header NAME=VALUE; a payload with blanks needs quotes",
+                       word(self, i));
+    }
+    return STATUS_OK;
+}
+
 static enum status check(struct statement *self, const struct form *form, struct err *err) {
     const uint32_t operands = self->word_count - 1;
     if (operands < form->operand_min || operands > form->operand_max) {
@@ -205,6 +221,7 @@ static enum status check(struct statement *self, const struct form *form, struct
                        wanted, operands);
     }
     if (form->kind == STATEMENT_INCR) { return take_amount(self, err); }
+    if (form->kind == STATEMENT_EMIT) { return check_headers(self, err); }
     if (form->kind == STATEMENT_SCAN) { return take_limit(self, err); }
     return STATUS_OK;
 }
@@ -232,7 +249,7 @@ bool statement_is_data(enum statement_kind kind) {
 }
 
 bool statement_writes(enum statement_kind kind) {
-    return kind >= STATEMENT_PUT && kind <= STATEMENT_INCR;
+    return kind >= STATEMENT_PUT && kind <= STATEMENT_CONSUME;
 }
 
 // --- Running
@@ -325,6 +342,21 @@ static enum status run_delete(const struct statement *self, struct lc_txn *txn) 
     return st;
 }
 
+static enum status run_effect(const struct statement *self, struct lc_txn *txn) {
+    struct lc_header headers[STATEMENT_WORDS_MAX];
+    struct lc_mutation mutation = {.kind = self->kind == STATEMENT_EMIT ? LC_EMIT : LC_CONSUME,
+                                   .key = self->words[2],
+                                   .value = self->words[3],
+                                   .effect = {.topic = self->words[1], .headers = headers}};
+    for (uint32_t i = FIRST_HEADER; i < self->word_count; i++) {
+        const struct slice both = self->words[i];
+        const size_t size = strcspn(word(self, i), "=");
+        headers[mutation.effect.header_count++] = (struct lc_header){
+            slice_make(both.data, size), slice_make(both.data + size + 1, both.size - size - 1)};
+    }
+    return lc_txn_write(txn, &mutation, 1);
+}
+
 static enum status run_write(const struct statement *self, struct lc_txn *txn, struct err *err) {
     enum status st = STATUS_OK;
     if (self->kind == STATEMENT_PUT) {
@@ -333,6 +365,8 @@ static enum status run_write(const struct statement *self, struct lc_txn *txn, s
         st = run_delete(self, txn);
     } else if (self->kind == STATEMENT_DELETE_RANGE) {
         st = lc_txn_delete_range(txn, self->words[1], self->words[2]);
+    } else if (self->kind == STATEMENT_EMIT || self->kind == STATEMENT_CONSUME) {
+        st = run_effect(self, txn);
     } else {
         st = lc_txn_add(txn, self->words[1], self->amount);
     }
@@ -345,4 +379,9 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
     if (self->kind == STATEMENT_GET) { return run_get(self, txn, sink, err); }
     if (self->kind == STATEMENT_SCAN) { return run_scan(self, txn, sink, err); }
     return statement_writes(self->kind) ? run_write(self, txn, err) : run_assert(self, txn, err);
+}
+
+const char *statement_hint(const struct lc_result *result) {
+    if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
+    return "nothing was changed: an effect to consume is not there, or a counter would overflow";
 }

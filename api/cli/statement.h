@@ -20,6 +20,8 @@ enum statement_kind {
     STATEMENT_DELETE,
     STATEMENT_DELETE_RANGE,
     STATEMENT_INCR,
+    STATEMENT_EMIT,
+    STATEMENT_CONSUME,
     STATEMENT_SCAN,
     STATEMENT_ASSERT,
     STATEMENT_ASSERT_ABSENT,
@@ -63,6 +65,9 @@ struct statement_sink {
 // are the transaction's, which is over then; err has the sentence.
 NODISCARD enum status statement_run(const struct statement *self, struct lc_txn *txn,
                                     const struct statement_sink *sink, struct err *err);
+
+// Returns what to tell of a commit of statements that failed; NULL = nothing.
+const char *statement_hint(const struct lc_result *result);
 
 // Name, operands and meaning of each, for help and completion; terminated by a NULL name.
 struct statement_help {

@@ -105,7 +105,7 @@ static void add_cut(struct buf *line, const char *cell, size_t width) {
         return;
     }
     for (size_t i = 0; i + 1 < width; i++) {
-        size_t size = text_character(rest);
+        size_t size = utf8_character(rest);
         ASSERT(size > 0);
         text_add(line, slice_make(rest.data, size));
         rest = slice_make(rest.data + size, rest.size - size);

@@ -40,34 +40,6 @@ void text_addf(struct buf *out, const char *format, ...) {
 
 // --- Characters
 
-static bool continues(struct slice in, size_t from, size_t count) {
-    if (in.size < from + count) { return false; }
-    for (size_t i = 0; i < count; i++) {
-        if ((in.data[from + i] & 0xc0) != 0x80) { return false; }
-    }
-    return true;
-}
-
-// RFC 3629: no overlong forms, no surrogates, nothing above U+10FFFF.
-size_t text_character(struct slice in) {
-    if (in.size == 0) { return 0; }
-    const uint8_t first = in.data[0];
-    const uint8_t second = in.size > 1 ? in.data[1] : 0;
-    if (first < 0x80) { return 1; }
-    if (first >= 0xc2 && first <= 0xdf) { return continues(in, 1, 1) ? 2 : 0; }
-    if (first >= 0xe0 && first <= 0xef) {
-        bool overlong = first == 0xe0 && second < 0xa0;
-        bool surrogate = first == 0xed && second > 0x9f;
-        return !overlong && !surrogate && continues(in, 1, 2) ? 3 : 0;
-    }
-    if (first >= 0xf0 && first <= 0xf4) {
-        bool overlong = first == 0xf0 && second < 0x90;
-        bool beyond = first == 0xf4 && second > 0x8f;
-        return !overlong && !beyond && continues(in, 1, 3) ? 4 : 0;
-    }
-    return 0;
-}
-
 static uint32_t code_point(struct slice in, size_t size) {
     static const uint8_t first_bits[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
     uint32_t v = in.data[0] & first_bits[size];
@@ -85,19 +57,10 @@ static bool is_printable(uint32_t character) {
     return !control && !turns;
 }
 
-bool text_is_utf8(struct slice in) {
-    while (in.size > 0) {
-        size_t size = text_character(in);
-        if (size == 0) { return false; }
-        in = slice_make(in.data + size, in.size - size);
-    }
-    return true;
-}
-
 size_t text_columns(struct slice in) {
     size_t columns = 0;
     while (in.size > 0) {
-        size_t size = text_character(in);
+        size_t size = utf8_character(in);
         size = size == 0 ? 1 : size;
         in = slice_make(in.data + size, in.size - size);
         columns++;
@@ -141,7 +104,7 @@ static void escape_character(struct buf *out, struct slice character, enum text_
 
 void text_escape(struct buf *out, struct slice in, enum text_mode mode) {
     while (in.size > 0) {
-        size_t size = text_character(in);
+        size_t size = utf8_character(in);
         if (size == 0) {
             escape_byte(out, in.data[0]);
             size = 1;

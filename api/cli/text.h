@@ -9,6 +9,7 @@
 
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
+#include "dataplane/base/utf8.h"
 
 enum {
     TEXT_SIZE = 64,  // of the arrays that the text_format_* functions fill
@@ -32,9 +33,6 @@ void text_escape(struct buf *out, struct slice in, enum text_mode mode);
 // Reads that form. INVALID_ARGUMENT for an unknown or cut-off escape.
 NODISCARD enum status text_unescape(struct buf *out, const char *text, struct err *err);
 
-bool text_is_utf8(struct slice in);
-// Bytes of the first character of valid UTF-8; 0 when `in` does not begin with one.
-size_t text_character(struct slice in);
 // LIMIT: counts characters; wide and combining ones are not told apart, their columns misalign.
 size_t text_columns(struct slice in);
 

@@ -69,7 +69,7 @@ void txn_show_key(const struct txn_show_names *names, ProtobufCBinaryData key, s
 
 void txn_show_lock(const struct txn_show_names *names, const Lightcone__V1__LockedSpan *lock,
                    struct buf *out) {
-    static const char *const modes[] = {"?", "read", "merge", "write"};
+    static const char *const modes[] = {"?", "read", "merge", "write", "effect"};
     const size_t mode = (size_t)lock->mode;
     text_addf(out, "%s ", mode < sizeof(modes) / sizeof(modes[0]) ? modes[mode] : "?");
     txn_show_key(names, lock->start, out);
@@ -154,7 +154,7 @@ json_t *txn_show_waiter_json(const Lightcone__V1__TxnWaiter *waiter) {
 
 static json_t *lock_json(const struct txn_show_names *names,
                          const Lightcone__V1__LockedSpan *lock) {
-    static const char *const modes[] = {"unknown", "read", "merge", "write"};
+    static const char *const modes[] = {"unknown", "read", "merge", "write", "effect"};
     const size_t mode = (size_t)lock->mode;
     json_t *object = json_object();
     cli_json_string(object, "mode", mode < sizeof(modes) / sizeof(modes[0]) ? modes[mode] : "?");

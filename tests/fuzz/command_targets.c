@@ -5,6 +5,7 @@
 #include "txn/command/command.h"
 #include "txn/command/command_hold.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_outbox.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 
@@ -172,6 +173,16 @@ static void walk_rows(struct slice in) {
     while (command_version_row_decode(&r, &version, &end, &more) == STATUS_OK && !end) {}
 }
 
+static void walk_effects(struct slice in) {
+    struct command_outbox request;
+    struct codec_reader r = reader(in);
+    (void)!command_outbox_decode(in, &request);
+    for (struct command_outbox_row row; command_outbox_next(&r, &row);) {
+        ASSERT(command_emit_headers_size(&row.emit) <= COMMAND_HEADERS_SIZE_MAX);
+    }
+    (void)!command_outbox_end_decode(&r, &request.from);
+}
+
 static void run_read(struct slice in) {
     struct command_read_reader read;
     struct command_scan scan;
@@ -197,6 +208,7 @@ static void run_read(struct slice in) {
     }
     buf_deinit(&buf);
     walk_rows(in);
+    walk_effects(in);
 }
 
 static void seed_read(const struct fuzz_seeds *seeds) {
@@ -210,6 +222,13 @@ static void seed_read(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     command_versions_encode(
         &w, &(struct command_versions){.key = KEY(key_a), .limit = 10, .value_size_max = 100});
+    fuzz_seed_buf(seeds, &buf);
+    const struct command_outbox outbox = {1, {.key = KEY(key_a)}, KEY(key_c), 10, true};
+    command_outbox_encode(&w, &outbox);
+    fuzz_seed_buf(seeds, &buf);
+    command_outbox_row_encode(&w, KEY(key_a), outbox.from.after,
+                              SLICE_LITERAL("a transaction id\0\0\1\0\0\0\0\1p\1n\1v"));
+    command_outbox_end_encode(&w, outbox.from);
     fuzz_seed_buf(seeds, &buf);
     const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}};
     command_read_row_encode(&w, &row);

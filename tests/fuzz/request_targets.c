@@ -16,7 +16,9 @@ static struct data *data_of_fuzz(void) {
     ASSERT(pthread_mutex_init(&data.mu, NULL) == 0);
     directory_holder_init(&data.directory);
     const struct directory_entry entry = {KEYSPACE, SLICE_LITERAL("t")};
-    directory_holder_take(&data.directory, directory_create(&entry, 1));
+    struct directory *directory = directory_create(&entry, 1);
+    directory_set_topics(directory, KEYSPACE, directory_create(&entry, 1));
+    directory_holder_take(&data.directory, directory);
     return &data;
 }
 
@@ -54,6 +56,9 @@ static void decode_scan(struct data_scratch *scratch, struct slice in) {
     if (data__decode_scan(scratch, in, &scan, &refusal) == STATUS_OK) {
         ASSERT(command_scan_check(&scan.scan, &err) == STATUS_OK);
     }
+    struct data_prepared count;
+    data__refusal_init(&refusal);
+    (void)!data__decode_count(scratch, in, &count, &refusal);
 }
 
 static void run_data(struct slice in) {
@@ -99,6 +104,21 @@ static void seed_data(const struct fuzz_seeds *seeds) {
     commit.txn_id = (ProtobufCBinaryData){sizeof(id), id};
     commit.n_mutations = 1;
     commit.mutations = mutations;
+    seed_message(seeds, &commit.base);
+    Lightcone__V1__Effect effect = LIGHTCONE__V1__EFFECT__INIT;
+    Lightcone__V1__Effect__HeadersEntry header = LIGHTCONE__V1__EFFECT__HEADERS_ENTRY__INIT;
+    Lightcone__V1__Effect__HeadersEntry *headers[] = {&header, &header};
+    Lightcone__V1__EffectRef named = LIGHTCONE__V1__EFFECT_REF__INIT;
+    named.topic = effect.topic = header.key = header.value = (char *)"t";
+    named.key = effect.key = effect.payload = keys[0];
+    named.position = (char *)"6636a0c2b5e410000000";
+    effect.n_headers = 2;
+    effect.headers = headers;
+    mutation.kind_case = LIGHTCONE__V1__MUTATION__KIND_EMIT;
+    mutation.emit = &effect;
+    seed_message(seeds, &commit.base);
+    mutation.kind_case = LIGHTCONE__V1__MUTATION__KIND_CONSUME;
+    mutation.consume = &named;
     seed_message(seeds, &commit.base);
     Lightcone__V1__ScanRequest scan = LIGHTCONE__V1__SCAN_REQUEST__INIT;
     scan.keyspace = (char *)"t";

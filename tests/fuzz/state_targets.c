@@ -101,6 +101,10 @@ static void seed_apply(const struct fuzz_seeds *seeds) {
     put_piece(&buf, fixture_commit(&fixture, fixture_id(2), OPS(EXISTS("a"), DELETE("a"))));
     put_piece(&buf, fixture_commit(&fixture, fixture_id(3), OPS(DELETE_RANGE("a", "c"))));
     fuzz_seed_buf(seeds, &buf);
+    put_piece(&buf, fixture_commit(&fixture, fixture_id(1), OPS(EMIT("a", "1", 0))));
+    put_piece(&buf,
+              fixture_commit(&fixture, fixture_id(2), OPS(CONSUME("a", fixture.clock.v + 1))));
+    fuzz_seed_buf(seeds, &buf);
     put_prepare(&fixture, &buf, 4);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
@@ -144,7 +148,7 @@ static void seed_snapshot(const struct fuzz_seeds *seeds) {
     open_fixture(&fixture);
     buf_init(&buf, BUF_MAX);
     buf_init(&chunk, BUF_MAX);
-    (void)fixture_run(&fixture, 1, OPS(PUT("a", "1"), PUT("b", "2")));
+    (void)fixture_run(&fixture, 1, OPS(PUT("a", "1"), PUT("b", "2"), EMIT("a", "1", 0)));
     const struct state_machine *machine = fixture.machine;
     machine->end(machine->ctx);
     struct state_export *view = machine->export_open(machine->ctx, (struct shard_id){1});
@@ -218,6 +222,12 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
     catalog_create_keyspace_encode(&w, &even);
     put_command(&buf, &command);
     catalog_create_keyspace_encode(&w, &split);
+    put_command(&buf, &command);
+    catalog_raise_version_encode(
+        &w, &(struct catalog_raise_version){
+                CLUSTER_VERSION_3, 8, {{1}, {2}, {3}, {4}, {5}, {6}, {7}, {8}}});
+    put_command(&buf, &command);
+    catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
     put_command(&buf, &command);
     catalog_place_shard_encode(&w, &(struct catalog_place_shard){.shard = shard,
                                                                  .config_epoch = 1,

@@ -150,6 +150,25 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(len(after[1].splitlines()), 4999)
             self.assertEqual(version(node), release)
 
+    def test_no_emit_is_dropped_before_the_upgrade(self):
+        script = "put a 1\nemit mail a hello\n"
+        for folder in FORMER.values():
+            with begin([NEW, NEW, str(folder / "lightconed")]) as cluster:
+                cluster.found().create("some", 2)
+                new, _, old = cluster.nodes
+                create = ("outbox", "topics", "create", "some", "mail")
+                self.assertIn("cluster upgrade", cli(*create, address=new.rpc, check=False).stderr)
+                request = clusters.put_request("some", b"a", b"1")
+                request.mutations.add(emit=pb.Effect(topic="mail", key=b"a"))
+                for node, text in ((old, "neither put"), (new, "no such topic")):
+                    self.assertIn(text, node.data_service.Commit.future(request, timeout=10).details())
+                self.assertIsNone(get(new, "some", b"a"))
+                restart(cluster, old, NEW)
+                cli("cluster", "upgrade", address=new.rpc)
+                cli(*create, address=new.rpc)
+                cli("txn", "run", "some", "-", address=old.rpc, stdin=script)
+                self.assertIn("hello", cli("outbox", "show", "some", "mail", address=old.rpc).stdout)
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
             with begin(programs) as cluster:

@@ -54,7 +54,7 @@ static void test_text_unescape_reverses_escape(void **state) {
         buf_init(&back, TEXT_BUF_MAX);
         text_escape(&shown, slice_make(bytes, size), TEXT_LINE);
         text_add(&shown, slice_make("", 1));
-        assert_true(text_is_utf8(buf_slice(&shown)));
+        assert_true(utf8_is_valid(buf_slice(&shown)));
         assert_int_equal(text_unescape(&back, (const char *)shown.data, NULL), STATUS_OK);
         assert_true(slice_equal(buf_slice(&back), slice_make(bytes, size)));
         buf_deinit(&shown);
@@ -96,15 +96,15 @@ static void test_text_timestamps_may_be_unix_times(void **state) {
 // Goal: UTF-8 is judged as RFC 3629 says: no overlong forms, no surrogates, nothing too large.
 static void test_text_is_utf8_knows_the_edges(void **state) {
     (void)state;
-    assert_true(text_is_utf8(SLICE_EMPTY));
-    assert_true(text_is_utf8(SLICE_LITERAL("\xf4\x8f\xbf\xbf")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\xf4\x90\x80\x80")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\xc0\x80")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\xe0\x9f\xbf")));
-    assert_true(text_is_utf8(SLICE_LITERAL("\xe0\xa0\x80")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\xf0\x8f\xbf\xbf")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\xe2\x82")));
-    assert_false(text_is_utf8(SLICE_LITERAL("\x80")));
+    assert_true(utf8_is_valid(SLICE_EMPTY));
+    assert_true(utf8_is_valid(SLICE_LITERAL("\xf4\x8f\xbf\xbf")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\xf4\x90\x80\x80")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\xc0\x80")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\xe0\x9f\xbf")));
+    assert_true(utf8_is_valid(SLICE_LITERAL("\xe0\xa0\x80")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\xf0\x8f\xbf\xbf")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\xe2\x82")));
+    assert_false(utf8_is_valid(SLICE_LITERAL("\x80")));
 }
 
 static void assert_base64(struct slice in, const char *want) {

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks for one effect more than it shows, to tell whether the list is cut short.
+#include "api/cli/commands.h"
+#include "api/cli/range.h"
+#include "api/cli/text.h"
+
+enum { PAGE_EFFECTS = 1000 };
+
+struct shown {
+    struct table table;
+    json_t *effects;  // NULL = a table is wanted
+    uint64_t left;
+    bool more;
+};
+
+static struct slice slice_of(ProtobufCBinaryData bytes) {
+    return slice_make(bytes.data, bytes.len);
+}
+
+static json_t *effect_json(const Lightcone__V1__WaitingEffect *waiting) {
+    const Lightcone__V1__Effect *effect = waiting->effect;
+    json_t *object = json_object();
+    json_t *headers = json_object();
+    for (size_t i = 0; i < effect->n_headers; i++) {
+        cli_json_string(headers, effect->headers[i]->key, effect->headers[i]->value);
+    }
+    cli_json_bytes(object, "key", slice_of(effect->key));
+    cli_json_string(object, "position", waiting->position);
+    cli_json_string(object, "id", waiting->id);
+    cli_json_timestamp(object, "timestamp", waiting->timestamp);
+    if (effect->not_before != 0) { cli_json_timestamp(object, "not_before", effect->not_before); }
+    (void)json_object_set_new(object, "headers", headers);
+    cli_json_bytes(object, "payload", slice_of(effect->payload));
+    return object;
+}
+
+static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting) {
+    self->more = self->left == 0;
+    if (self->more) { return; }
+    self->left--;
+    if (self->effects != NULL) {
+        (void)json_array_append_new(self->effects, effect_json(waiting));
+        return;
+    }
+    const uint64_t not_before = waiting->effect->not_before;
+    const uint64_t due = not_before > waiting->timestamp ? not_before : waiting->timestamp;
+    char text[TEXT_SIZE];
+    table_cell_bytes(&self->table, slice_of(waiting->effect->key));
+    table_cell(&self->table, "%s", waiting->position);
+    table_cell(&self->table, "%s", text_format_timestamp(due, text));
+    table_cell_bytes(&self->table, slice_of(waiting->effect->payload));
+}
+
+static enum cli_exit gather(struct cli *cli, const struct range *range, struct shown *shown) {
+    struct session session;
+    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
+    Lightcone__V1__OutboxShowResponse *page = NULL;
+    struct err err = {0};
+    enum status st = STATUS_OK;
+    request.keyspace = (char *)(uintptr_t)args_operand(&cli->args, 0);
+    request.topic = (char *)(uintptr_t)args_operand(&cli->args, 1);
+    request.start = (ProtobufCBinaryData){range->start.size, range->start.data};
+    request.end = (ProtobufCBinaryData){range->end.size, range->end.data};
+    request.ready = args_flag(&cli->args, "ready");
+    do {
+        Lightcone__V1__OutboxShowResponse *before = page;
+        request.limit = shown->left < PAGE_EFFECTS ? (uint32_t)shown->left + 1 : PAGE_EFFECTS;
+        st = lc_outbox_show(session.client, &request, &page, &err);
+        if (st != STATUS_OK) { break; }
+        lightcone__v1__outbox_show_response__free_unpacked(before, NULL);
+        request.resume = page->resume;
+        for (size_t i = 0; i < page->n_effects; i++) {
+            add(shown, page->effects[i]);
+        }
+    } while (request.resume.len > 0 && !shown->more);
+    lightcone__v1__outbox_show_response__free_unpacked(page, NULL);
+    session_close(&session);
+    if (st == STATUS_OK) { return CLI_OK; }
+    return cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone outbox topics list" : NULL);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    static const struct table_column columns[] = {{.title = "KEY", .elastic = true},
+                                                  {.title = "POSITION"},
+                                                  {.title = "DUE"},
+                                                  {.title = "PAYLOAD", .elastic = true}};
+    struct range range;
+    enum cli_exit exit = range_init(cli, &range);
+    if (exit != CLI_OK) { return exit; }
+    struct shown shown = {.effects = cli->format == CLI_JSON ? json_array() : NULL,
+                          .left = args_number(&cli->args, "limit")};
+    table_init(&shown.table, columns, 4);
+    exit = gather(cli, &range, &shown);
+    if (exit == CLI_OK && shown.effects != NULL) {
+        cli_print_json(cli, json_pack("{s:O,s:b}", "effects", shown.effects, "more", shown.more));
+    } else if (exit == CLI_OK) {
+        table_print(&shown.table, cli->out, cli_style(cli));
+        if (shown.more) { cli_note(cli, "more effects wait; --limit or --start shows them"); }
+    }
+    json_decref(shown.effects);
+    table_deinit(&shown.table);
+    range_deinit(&range);
+    return exit;
+}
+
+static const struct args_option options[] = {
+    {.name = "ready", .kind = ARGS_FLAG, .help = "of each key its first effect, if that is due"},
+    {.name = "limit",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "how many effects are shown",
+     .fallback = "100",
+     .number_min = 1,
+     .number_max = 100000},
+    RANGE_OPTIONS,
+};
+
+const struct cli_command commands_outbox_show = {
+    .noun = "outbox",
+    .verb = "show",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "the effects that wait in a topic",
+    .details = "By key, and those of a key in the order of their commits. An effect stays until a\n"
+               "transaction consumes it by its position; of all that try, one commits. JSON also\n"
+               "has ids and headers.",
+    .examples = "  lightcone outbox show shop mail --ready\n"
+                "  echo 'consume mail order/7 6636a0c2b5e410000000' | lightcone txn run shop -\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,213 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Topics, emits and consumes on real processes. LIGHTCONE_OUTBOX_ROUNDS sets how often nodes and workers are struck."""
+import concurrent.futures
+import json
+import os
+import pathlib
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+import unittest
+
+import grpc
+
+from cluster import Cluster, cli, get, wait
+from stubs import pb, rpc
+
+WORKER = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/work_queue.py"
+
+
+def emit(key, payload=b"", topic="mail", **more):
+    return pb.Mutation(emit=pb.Effect(topic=topic, key=key, payload=payload, **more))
+
+
+def consume(waiting):
+    return pb.Mutation(consume=pb.EffectRef(topic="mail", key=waiting.effect.key, position=waiting.position))
+
+
+def put(key, value=b"v"):
+    return pb.Mutation(put=pb.Put(key=key, value=value))
+
+
+class OutboxTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster()).found()
+
+    def setUp(self):
+        self.name = self._testMethodName[:63]
+        self.cluster.create(self.name, shards=3, splits=[b"h", b"p"])
+        self.cli("outbox", "topics", "create", self.name, "mail")
+
+    def node(self):
+        return random.choice(self.cluster.nodes)
+
+    def cli(self, *words, **more):
+        return cli(*words, address=self.node().rpc, **more)
+
+    def commit(self, *mutations, timeout=30, **more):
+        request = pb.CommitRequest(keyspace=self.name, mutations=mutations, **more)
+        return self.node().data_service.Commit(request, timeout=timeout)
+
+    def show(self, topic="mail", **more):
+        request, effects = pb.OutboxShowRequest(keyspace=self.name, topic=topic, **more), []
+        while True:
+            page = rpc.OutboxStub(self.node().channel).Show(request, timeout=30, wait_for_ready=True)
+            effects += page.effects
+            request.resume = page.resume
+            if not page.resume:
+                return effects
+
+    def payloads(self, **more):
+        return b"".join(waiting.effect.payload for waiting in self.show(**more))
+
+    def test_effects_come_by_key_and_position(self):
+        later = (time.time_ns() // 1000 + 3600 * 10**6) * 4096
+        first = emit(b"a", b"1", headers={"to": "zoë", "empty": ""})
+        done = self.commit(emit(b"z", b"5"), first, put(b"a"), emit(b"h", b"3", not_before=later))
+        self.commit(emit(b"h", b"4"), emit(b"a", b"2"))
+        self.commit(emit(b"a", b"never"), conditions=[pb.Condition(key=b"z", exists=True)])
+        self.assertEqual(self.show()[0], pb.WaitingEffect(
+            effect=first.emit, position=f"{done.timestamp:016x}0001", id=f"{done.txn_id.hex()}-1", timestamp=done.timestamp))
+        for limit in range(4):
+            self.assertEqual(self.payloads(limit=limit), b"12345")
+            self.assertEqual(self.payloads(limit=limit, ready=True), b"15")
+            self.assertEqual(self.payloads(limit=limit, start=b"b", end=b"z"), b"34")
+
+    def test_a_repeat_in_another_order_emits_nothing(self):
+        headers = [(f"h{number}", "v") for number in range(20)]
+        for other in (b"b", b"z"):
+            txn_id = os.urandom(16)
+            first = self.commit(emit(b"a", b"1", headers=dict(headers)), emit(other, b"2"), txn_id=txn_id)
+            again = self.commit(emit(other, b"2"), emit(b"a", b"1", headers=dict(headers[::-1])), txn_id=txn_id)
+            self.assertEqual(again.timestamp, first.timestamp)
+        self.assertEqual(self.payloads(), b"1122")
+
+    def test_a_failed_consume_is_named_wherever_the_keys_lie(self):
+        self.commit(emit(b"z", b"1"), emit(b"z", b"2"))
+        gone, there = self.show()
+        self.assertEqual(self.commit(consume(gone)).result, pb.COMMIT_RESULT_COMMITTED)
+        for key in (b"z", b"a"):
+            done = self.commit(consume(there), put(key), emit(b"z"), consume(gone), conditions=[pb.Condition(key=key, absent=True)])
+            told = self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=done.txn_id, key=key), timeout=30)
+            for answer in (done, told):
+                self.assertEqual((answer.result, answer.failed_condition), (pb.COMMIT_RESULT_CONDITION_FAILED, 4))
+        self.assertEqual(self.show(), [there])
+
+    def test_a_transaction_numbers_the_emits_of_all_its_writes(self):
+        writes = [emit(b"z", b"1"), put(b"a"), emit(b"z", b"1"), pb.Mutation(delete=pb.Delete(key=b"z")), emit(b"z", b"2")]
+        for end in ({"rollback": pb.TransactRollback()}, {"commit": pb.TransactCommit()}):
+            requests = [{"begin": pb.TransactBegin(keyspace=self.name)}, *({"write": {"mutations": [one]}} for one in writes), end]
+            list(self.node().data_service.Transact((pb.TransactRequest(**request) for request in requests), timeout=30))
+        self.assertEqual([(it.effect.payload, it.id[-2:]) for it in self.show()], [(b"1", "-0"), (b"1", "-1"), (b"2", "-2")])
+
+    def test_the_largest_effects_reach_a_stock_client(self):
+        effects = [emit(bytes([97 + number]) + bytes(4095), os.urandom(256 << 10), headers={"h": "x" * 8191}) for number in range(26)]
+        for effect in effects:
+            self.commit(effect)
+        shown = self.show()
+        self.assertTrue([waiting.effect for waiting in shown] == [effect.emit for effect in effects])
+        with grpc.insecure_channel(self.node().rpc) as stock:
+            self.assertTrue(rpc.OutboxStub(stock).Show(pb.OutboxShowRequest(keyspace=self.name, topic="mail"), timeout=30).resume)
+        self.commit(*map(consume, shown))
+        self.assertEqual(self.show(), [])
+
+    def test_refusals_name_their_cause(self):
+        some = consume(pb.WaitingEffect(effect={"key": b"a"}, position="1" * 20))
+        for text, *mutations in (
+                ("no such topic", emit(b"a", topic="post")), ("no such topic", emit(b"a", topic="")), ("key", emit(b"")),
+                ("at most 262144", emit(b"a", bytes(262145))), ("at most 8192", emit(b"a", headers={"h": "x" * 8192})),
+                ("128", emit(b"a", headers={str(number): "" for number in range(129)})), ("NUL", emit(b"a", headers={"h": "\0"})),
+                ("times 4096", emit(b"a", not_before=time.time_ns())), ("consume it once", some, some),
+                ("20 hex digits", consume(pb.WaitingEffect(effect={"key": b"a"}, position="g" * 20)))):
+            with self.assertRaisesRegex(grpc.RpcError, text):
+                self.commit(put(b"a"), *mutations)
+        self.assertIsNone(get(self.node(), self.name, b"a"))
+        for text, more in (("no such topic", {"topic": "post"}), ("1 to 10000", {"limit": 10001}), ("no answer", {"resume": b"x"}),
+                           ("4096", {"resume": bytes(5000)}), ("before its end", {"start": b"b", "end": b"a"})):
+            with self.assertRaisesRegex(grpc.RpcError, text):
+                self.show(**more)
+        for number in range(63):
+            self.node().admin.TopicCreate(pb.TopicCreateRequest(keyspace=self.name, name=f"{number:063}"), timeout=30)
+        for text, name in (("already", "mail"), ("only a-z", "Mail"), ("between 1 and 63", "x" * 64), ("at most 64", "more")):
+            self.assertIn(text, self.cli("outbox", "topics", "create", self.name, name, check=False).stderr)
+
+    def test_the_command_is_a_work_queue(self):
+        self.assertEqual(self.cli("outbox", "topics", "list", self.name).stdout.split(), ["KEYSPACE", "TOPIC", self.name, "mail"])
+        self.cli("txn", "run", self.name, "-", stdin="emit mail z 'thank you' to=a=b\nput a paid\nemit mail z second\n")
+        shown = json.loads(self.cli("outbox", "show", self.name, "mail", "--limit", "1", "--format", "json").stdout)
+        effect, = shown["effects"]
+        self.assertEqual((effect["payload"], effect["headers"], shown["more"]), ("thank you", {"to": "a=b"}, True))
+        script = f"consume mail z {effect['position']}\nincr count\n"
+        self.cli("txn", "run", self.name, "-", stdin=script)
+        again = self.cli("txn", "run", self.name, "-", stdin=script, check=False)
+        self.assertEqual((again.returncode, get(self.node(), self.name, b"count")), (1, b"1"))
+        self.assertIn("effect to consume is not there", again.stderr)
+        self.assertRegex(self.cli("outbox", "show", self.name, "mail").stdout, r"PAYLOAD\nz +[0-9a-f]{20} .* second\n$")
+        self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
+        complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"
+        self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list\n")
+
+    def start_worker(self):
+        addresses = ",".join(node.rpc for node in random.sample(self.cluster.nodes, 3))
+        worker = subprocess.Popen([sys.executable, WORKER, addresses, self.name, "mail"], stderr=subprocess.DEVNULL,
+                                  env={**os.environ, "PYTHONPATH": os.path.dirname(pb.__file__)})
+        self.addCleanup(worker.wait)
+        self.addCleanup(worker.kill)
+        return worker
+
+    def produce(self, key, stop):
+        count = 0
+        while not stop.wait(0.02):
+            txn_id, end = os.urandom(16), time.monotonic() + 60
+            while True:
+                try:
+                    self.commit(put(b"ordered/" + key), emit(key, b"%d " % count), txn_id=txn_id, timeout=1)
+                    break
+                except (grpc.RpcError, ValueError):  # ValueError: the channel went with its node
+                    self.assertLess(time.monotonic(), end)
+                    time.sleep(0.02)
+            count += 1
+        return count
+
+    def test_work_is_done_once_while_nodes_and_workers_die(self):
+        keys, stop = [b"a", b"i", b"x", b"y"], threading.Event()
+        workers = [self.start_worker() for _ in range(3)]
+
+        def progress(node):
+            def total():
+                return int(get(node, self.name, b"total", timeout=30) or 0)
+            goal = total() + 40
+            wait(lambda: total() > goal, 60, "more work")
+
+        with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool:
+            producers = [pool.submit(self.produce, key, stop) for key in keys]
+            try:
+                for turn in range(int(os.environ.get("LIGHTCONE_OUTBOX_ROUNDS", 4))):
+                    victim, other = self.cluster.nodes[turn % 3], self.cluster.nodes[turn % 3 - 1]
+                    strike, heal = (victim.pause, victim.resume) if turn % 4 == 3 else (victim.kill, victim.start)
+                    progress(other)
+                    workers.pop(0).kill()
+                    workers[0].send_signal(signal.SIGSTOP)
+                    strike()
+                    workers.append(self.start_worker())
+                    progress(other)
+                    workers[0].send_signal(signal.SIGCONT)
+                    heal()
+                    self.cluster.wait_until_whole()
+            finally:
+                stop.set()
+        counts = [producer.result() for producer in producers]
+        wait(lambda: not self.show(), 120, "an empty topic")
+        self.assertEqual(int(get(other, self.name, b"total")), sum(counts))
+        for key, count in zip(keys, counts):
+            self.assertEqual([int(word) for word in get(other, self.name, b"done/" + key).split()], list(range(count)))
+        print(f"{sum(counts)} effects", file=sys.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
