@@ -32,6 +32,7 @@ static enum load_kind load_choose(struct load *load) {
     const char *operation = load->config.operation;
     if (strcmp(operation, "put") == 0) { return LOAD_PUT; }
     if (strcmp(operation, "get") == 0) { return LOAD_GET; }
+    if (strcmp(operation, "emit") == 0) { return LOAD_EMIT; }
     if (strcmp(operation, "put2") == 0) { return LOAD_PUT2; }
     if (strcmp(operation, "pair") == 0) { return LOAD_PAIR; }
     if (strcmp(operation, "put10") == 0) { return LOAD_PUT10; }
@@ -168,7 +169,7 @@ static void load_run(struct load *load) {
 static const char load_usage[] =
     "usage: load --address HOST:PORT[,HOST:PORT...] [options]\n"
     "  --target lightcone|echo|etcd     what listens there (lightcone)\n"
-    "  --op put|get|mixed|put2|pair|put10|get10   (put)\n"
+    "  --op put|get|mixed|put2|pair|put10|get10|emit   (put)\n"
     "  --mode batch|unary               how liblightcone sends (batch)\n"
     "  --outstanding N                  operations in flight (64)\n"
     "  --keys N  --value-size N         (100000, 128)\n"
@@ -264,12 +265,15 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
         {"region", required_argument, NULL, OPTION_REGION},
         {NULL, 0, NULL, 0}};
     static const char *const targets[] = {"lightcone", "echo", "etcd", NULL};
-    static const char *const operations[] = {"put",  "get",   "mixed", "put2",
-                                             "pair", "put10", "get10", NULL};
+    static const char *const operations[] = {"put",   "get",   "mixed", "put2", "pair",
+                                             "put10", "get10", "emit",  NULL};
     static const char *const modes[] = {"batch", "unary", NULL};
     int option = 0;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (!load_option(config, option, optarg)) { return false; }
+    }
+    if (strcmp(config->operation, "emit") == 0 && strcmp(config->target, "lightcone") != 0) {
+        return false;
     }
     return optind == argc && config->address_count > 0 && load_is_one_of(config->target, targets) &&
            load_is_one_of(config->operation, operations) && load_is_one_of(config->mode, modes);

@@ -22,6 +22,7 @@ enum load_kind {
     LOAD_GET,
     LOAD_PUT2,  // two keys of two shards, in one commit
     LOAD_PAIR,  // the same keys by two commits at once, neither of which waits for the other
+    LOAD_EMIT,  // a put, and an effect under its key in the topic "bench"
     LOAD_PUT10,
     LOAD_GET10,
     LOAD_KIND_COUNT
@@ -29,7 +30,7 @@ enum load_kind {
 
 struct load_config {
     const char *target;     // "lightcone", "echo", "etcd"
-    const char *operation;  // "put", "get", "mixed", "put2", "pair", "put10", "get10"
+    const char *operation;  // "put", "get", "mixed", "put2", "pair", "put10", "get10", "emit"
     const char *mode;       // "batch", "unary"; of lightcone
     const char *keyspace;
     const char *addresses[LOAD_ADDRESSES_MAX];

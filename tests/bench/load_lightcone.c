@@ -9,6 +9,7 @@
 #include <string.h>
 
 struct load_slot {
+    bool emits;
     struct load *load;
     uint32_t number;
     uint32_t rows_expected;
@@ -62,6 +63,10 @@ static void load_commit(const struct load_state *state, struct load_slot *slot,
     for (uint32_t i = 0; i < count; i++) {
         mutations[i] = (struct lc_mutation){.kind = LC_PUT, .key = keys[i], .value = value};
     }
+    if (slot->emits) {
+        mutations[count++] = (struct lc_mutation){LC_EMIT, keys[0], value,
+                                                  .effect = {.topic = SLICE_LITERAL("bench")}};
+    }
     const struct lc_commit commit = {
         .keyspace = state->keyspace, .mutations = mutations, .mutation_count = count};
     const enum status st = lc_commit(state->client, &commit, &call);
@@ -76,6 +81,7 @@ static void load_lightcone_start(struct load *load, uint32_t number) {
         atomic_fetch_sub(&load->running, 1);
         return;
     }
+    slot->emits = operation.kind == LOAD_EMIT;
     const bool reads = operation.kind == LOAD_GET || operation.kind == LOAD_GET10;
     const uint32_t calls = operation.kind == LOAD_PAIR ? operation.key_count : 1;
     slot->rows_expected = reads ? operation.key_count : 0;

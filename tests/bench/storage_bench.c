@@ -233,7 +233,7 @@ static void bench_cursors(struct data_bench *b) {
     for (uint32_t i = 0; i < count * 5; i++) {
         char key[32];
         const enum status st =
-            engine_get(b->engine, ENGINE_LOCK, row_key(prng_below(&b->prng, ROWS), key), &value);
+            engine_get(b->engine, ENGINE_EFFECT, row_key(prng_below(&b->prng, ROWS), key), &value);
         if (st != STATUS_NOT_FOUND) { FATAL("get failed"); }
     }
     printf("engine get of an absent lock: %.2f us\n", (now_us() - get) / count / 5);
