@@ -6,7 +6,7 @@ enum { CLEAR_KEYS_MAX = 1000 };
 
 void engine_clear(struct engine *engine, struct engine_batch *batch, enum engine_family family,
                   struct slice start, struct slice end) {
-    struct engine_cursor *cursor = engine_cursor_create(engine, family);
+    struct engine_cursor *cursor = engine_cursor_create_below(engine, family, end);
     engine_cursor_seek(cursor, start);
     uint32_t keys = 0;
     while (engine_cursor_valid(cursor) && keys < CLEAR_KEYS_MAX &&

@@ -80,6 +80,7 @@ struct engine_batch_ops {
 
 struct engine_cursor_ops {
     void (*refresh)(struct engine_cursor *self);
+    void (*bound)(struct engine_cursor *self, struct slice end);  // may be NULL
     void (*seek)(struct engine_cursor *self, struct slice key);
     void (*seek_for_prev)(struct engine_cursor *self, struct slice key);
     void (*next)(struct engine_cursor *self);
@@ -181,6 +182,15 @@ static inline void engine_batch_destroy(struct engine_batch *b) {
 // A cursor over one family in key order. It shows the store as of its creation or last refresh.
 static inline struct engine_cursor *engine_cursor_create(struct engine *e, enum engine_family f) {
     return e->ops->cursor_create(e, f);
+}
+// The same for a caller that wants no key from `end` on. The cursor may end there: it need not step
+// over removed records beyond.
+static inline struct engine_cursor *engine_cursor_create_below(struct engine *e,
+                                                               enum engine_family f,
+                                                               struct slice end) {
+    struct engine_cursor *c = engine_cursor_create(e, f);
+    if (c->ops->bound != NULL) { c->ops->bound(c, end); }
+    return c;
 }
 // A cursor that stays among the keys with the prefix of the last key sought (see
 // ENGINE_VERSION_SUFFIX_SIZE) and is invalid beyond them. It skips files by their bloom filters,

@@ -35,6 +35,7 @@ struct rocksdb_cursor {
     rocksdb_readoptions_t *merged_options;  // below
     char bound_low;
     char bound_high;
+    struct bytes *end;  // in the place of bound_high; may be NULL
     rocksdb_iterator_t *plain;
     rocksdb_iterator_t *merged;  // NULL while the store has no range deletions
     uint64_t sequence;           // of the store, read just before the iterators were made
@@ -82,6 +83,16 @@ static void ops_refresh(struct engine_cursor *base) {
         self->flushes == atomic_load_explicit(&self->engine->flushes, memory_order_relaxed)) {
         return;
     }
+    renew(self);
+}
+
+static void ops_bound(struct engine_cursor *base, struct slice end) {
+    struct rocksdb_cursor *self = self_of(base);
+    ASSERT(self->end == NULL);
+    self->end = bytes_copy(rocksdb_scratch__key(&self->scratch, self->family, end));
+    const char *key = (const char *)self->end->data;
+    rocksdb_readoptions_set_iterate_upper_bound(self->options, key, self->end->size);
+    rocksdb_readoptions_set_iterate_upper_bound(self->merged_options, key, self->end->size);
     renew(self);
 }
 
@@ -241,6 +252,7 @@ static void ops_destroy(struct engine_cursor *base) {
     drop_iterators(self);
     rocksdb_readoptions_destroy(self->options);
     rocksdb_readoptions_destroy(self->merged_options);
+    bytes_unref(self->end);
     rocksdb_scratch__deinit(&self->scratch);
     mem_free(self);
 }
@@ -259,6 +271,7 @@ static rocksdb_readoptions_t *make_options(const struct rocksdb_cursor *self, bo
 static struct engine_cursor *create(struct engine *base, enum engine_family family, bool point) {
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
+        .bound = ops_bound,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,

@@ -161,6 +161,10 @@ static void set_log_options(rocksdb_options_t *options) {
 static void set_data_options(rocksdb_options_t *options) {
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);
     rocksdb_options_set_memtable_whole_key_filtering(options, 0);
+    // Compacts a file with a long run of removals, as consumed effects leave: cursors step over
+    // each.
+    enum { RUN = 1 << 16 };
+    rocksdb_options_add_compact_on_deletion_collector_factory(options, 2 * RUN, RUN);
 }
 
 static void set_common_options(const struct rocksdb_engine *self, rocksdb_options_t *options) {

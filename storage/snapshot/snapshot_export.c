@@ -61,7 +61,8 @@ struct state_export *snapshot_export_open(const struct snapshot_range *range, st
     struct state_export *self = mem_alloc(sizeof(*self));
     snapshot__spans_init(&self->spans, range);
     for (uint32_t i = 0; i < self->spans.count; i++) {
-        self->cursors[i] = engine_cursor_create(range->engine, self->spans.items[i].family);
+        self->cursors[i] =
+            engine_cursor_create_below(range->engine, range->spans[i].family, range->spans[i].end);
         engine_cursor_seek(self->cursors[i], bytes_slice(self->spans.items[i].start));
     }
     self->kind = range->kind;

@@ -22,7 +22,7 @@ static bool stands_before(const struct engine_cursor *cursor, struct slice end) 
 
 // What cannot be read counts as a record.
 static bool has_records(struct engine *engine, const struct snapshot_span *span) {
-    struct engine_cursor *cursor = engine_cursor_create(engine, span->family);
+    struct engine_cursor *cursor = engine_cursor_create_below(engine, span->family, span->end);
     engine_cursor_seek(cursor, span->start);
     const bool any = stands_before(cursor, span->end) || engine_cursor_status(cursor) != STATUS_OK;
     engine_cursor_destroy(cursor);

@@ -37,7 +37,8 @@ static void enter(struct snapshot__stock *self, uint32_t span, struct slice from
     self->own = NULL;
     self->span = span;
     if (span == self->spans->count) { return; }
-    self->own = engine_cursor_create(self->engine, self->spans->items[span].family);
+    self->own = engine_cursor_create_below(self->engine, self->spans->items[span].family,
+                                           bytes_slice(self->spans->items[span].end));
     seek(self, from.size > 0 ? from : bytes_slice(self->spans->items[span].start));
 }
 

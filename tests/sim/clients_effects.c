@@ -147,6 +147,7 @@ static void told(struct sim_actor *actor, const struct session_result *result) {
     const enum status st = result == NULL ? STATUS_UNKNOWN_OUTCOME : result->status;
     const struct sim_effect *wanted = self->effect;
     self->effect = NULL;
+    if (st == STATUS_CORRUPT) { sim_fail(actor->call.world, "effects: a page cannot be read"); }
     if (actor->call.call.kind == COMMAND_OUTBOX && st == STATUS_OK) {
         take_page(self, result->payload, wanted);
     }
@@ -222,8 +223,8 @@ static void judge_waiting(struct sim_world *world, struct sim_line line) {
     struct codec_reader r;
     buf_init(&page, COMMAND_PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &page);
-    const enum status st = apply_outbox_page(sim_state_of(world, request.from.key, &id), &request,
-                                             SLICE_EMPTY, HLC_MAX, &w);
+    struct apply *state = sim_state_of(world, request.from.key, &id);
+    const enum status st = apply_outbox_page(state, id, &request, HLC_MAX, &w);
     ASSERT(st == STATUS_OK);
     codec_reader_init(&r, buf_slice(&page));
     for (struct command_outbox_row row; command_outbox_next(&r, &row);) {

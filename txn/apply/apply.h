@@ -89,7 +89,8 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max);
 NODISCARD enum status apply_digest(struct apply *self, struct slice start, struct slice end,
                                    uint64_t *out_digest);
 
-// Writes a page of the effects that applied entries have left (outbox_page).
-NODISCARD enum status apply_outbox_page(struct apply *self, const struct command_outbox *request,
-                                        struct slice border, struct hlc_ts now,
+// Writes a page of the effects that applied entries have left (outbox_page). UNAVAILABLE while the
+// shard has no state or no range.
+NODISCARD enum status apply_outbox_page(struct apply *self, struct shard_id id,
+                                        const struct command_outbox *request, struct hlc_ts now,
                                         struct codec_writer *w);

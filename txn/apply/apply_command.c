@@ -267,15 +267,15 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     if (out->status == STATUS_OK) { check_mutations(self, shard, reader, out); }
 }
 
-void apply__mutate(struct apply *self, struct slice commit, struct hlc_ts ts,
-                   struct hlc_ts prepared) {
+void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
+                   struct hlc_ts ts, struct hlc_ts prepared) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
         if (command_is_of_effect(mutation.kind)) {
-            apply__change_effects(self, &mutation, reader.txn, ts);
+            apply__change_effects(self, shard, &mutation, reader.txn, ts);
         } else {
             mutate(self, &mutation, ts, prepared);
         }
@@ -401,7 +401,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         return;
     }
     if (verdict.status == STATUS_OK) {
-        apply__mutate(self, request.commit, entry->timestamp, entry->timestamp);
+        apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);
     }
     const bool named = request.name != 0;
     const struct command_outcome outcome = {.status = verdict.status,

@@ -45,7 +45,8 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     state->shard = shard;
     state->timestamp = shard->timestamp;
     for (uint32_t i = 0; i < state->spans.count; i++) {
-        state->cursors[i] = engine_cursor_create(self->engine, state->spans.items[i].family);
+        const struct snapshot_span *span = &state->spans.items[i];
+        state->cursors[i] = engine_cursor_create_below(self->engine, span->family, span->end);
     }
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
     return state;

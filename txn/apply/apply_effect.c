@@ -30,13 +30,15 @@ bool apply__has_effect(struct apply *self, const struct command_mutation *consum
     return there || MUTANT(CONSUME_BLIND);
 }
 
-void apply__change_effects(struct apply *self, const struct command_mutation *mutation,
-                           struct txn_id txn, struct hlc_ts ts) {
+void apply__change_effects(struct apply *self, const struct apply_shard *shard,
+                           const struct command_mutation *mutation, struct txn_id txn,
+                           struct hlc_ts ts) {
     uint8_t space[OUTBOX_KEY_SIZE_MAX];
     struct slice key;
     if (mutation->kind == COMMAND_CONSUME) {
         key = consumed_key(mutation, space);
-        if (!MUTANT(CONSUME_APART)) { engine_remove(self->batch, ENGINE_EFFECT, key); }
+        if (MUTANT(CONSUME_APART)) { return; }
+        engine_remove(self->batch, ENGINE_EFFECT, key);
     } else {
         struct command_emit emit;
         const enum status st = command_emit_decode(mutation->value, &emit);
@@ -46,11 +48,28 @@ void apply__change_effects(struct apply *self, const struct command_mutation *mu
         engine_put_parts(self->batch, ENGINE_EFFECT, key, slice_make(txn.v, sizeof(txn.v)),
                          mutation->value);
     }
+    if (shard->effects != NULL) {
+        outbox_index_note(shard->effects, key, mutation->kind == COMMAND_EMIT);
+    }
     apply_touched_add(&self->touched, SPACE_EFFECT, key);
 }
 
-enum status apply_outbox_page(struct apply *self, const struct command_outbox *request,
-                              struct slice border, struct hlc_ts now, struct codec_writer *w) {
+void apply__forget_effects(struct apply_shard *shard) {
+    outbox_index_destroy(shard->effects);
+    shard->effects = NULL;
+}
+
+enum status apply_outbox_page(struct apply *self, struct shard_id id,
+                              const struct command_outbox *request, struct hlc_ts now,
+                              struct codec_writer *w) {
+    struct apply__spans spans;
     apply__write(self);
-    return outbox_page(self->engine, request, border, now, w);
+    struct apply_shard *shard = apply__shard(self, id);
+    apply__spans(shard, &spans);
+    if (shard->hollow || spans.count < APPLY_SPAN_COUNT) { return STATUS_UNAVAILABLE; }
+    if (shard->effects == NULL) {
+        const struct snapshot_span *span = &spans.items[APPLY_SPAN_EFFECTS];
+        shard->effects = outbox_index_create(self->engine, span->start, span->end);
+    }
+    return outbox_page(shard->effects, request, bytes_slice(shard->range_end), now, w);
 }

@@ -80,9 +80,10 @@ struct apply_shard {
     bool staged;                     // its stage may hold something
     uint64_t sealed;                 // index of the snapshot that its stage completes; 0 = none
     struct hlc_ts sealed_timestamp;
-    struct bytes *move_next;      // see snapshot_stage_move
-    struct state_digest *digest;  // the walk under way, owned by who opened it
-    struct lock_table *locks;     // of the PREPARED records
+    struct bytes *move_next;       // see snapshot_stage_move
+    struct state_digest *digest;   // the walk under way, owned by who opened it
+    struct lock_table *locks;      // of the PREPARED records
+    struct outbox_index *effects;  // NULL until a page of them is asked for
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
@@ -172,16 +173,19 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
 // Brings the store up to date for the effects of a commit that was evaluated in an earlier entry.
 // Before the entry has any effect.
 void apply__make_ready(struct apply *self, struct slice commit);
-void apply__mutate(struct apply *self, struct slice commit, struct hlc_ts ts,
-                   struct hlc_ts prepared);
+void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
+                   struct hlc_ts ts, struct hlc_ts prepared);
 
 // --- Effects (apply_effect.c) ---
 
 // Tells whether the effect that a consume names is there. Not in the middle of an entry.
 bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
+// Drops the index of a shard whose records change in another way than by entries.
+void apply__forget_effects(struct apply_shard *shard);
 // Adds an emit or a consume of a transaction that commits at ts to the batch.
-void apply__change_effects(struct apply *self, const struct command_mutation *mutation,
-                           struct txn_id txn, struct hlc_ts ts);
+void apply__change_effects(struct apply *self, const struct apply_shard *shard,
+                           const struct command_mutation *mutation, struct txn_id txn,
+                           struct hlc_ts ts);
 
 // --- Merges (apply_merge.c); the reader must show the key as it stands ---
 

@@ -123,11 +123,12 @@ static bool refused(struct apply *self, struct apply_shard *shard,
 }
 
 // The bug: effects are there before their transaction is decided.
-static void emit_early(struct apply *self, struct slice part, struct hlc_ts ts) {
+static void emit_early(struct apply *self, const struct apply_shard *shard, struct slice part,
+                       struct hlc_ts ts) {
     struct command_commit_reader reader = command_commit_mutations(part);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_EMIT) {
-            apply__change_effects(self, &mutation, reader.txn, ts);
+            apply__change_effects(self, shard, &mutation, reader.txn, ts);
         }
     }
 }
@@ -142,7 +143,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
         apply__record_put(self, shard, prepare->txn, &record);
         return;
     }
-    if (MUTANT(SEND_PREPARED)) { emit_early(self, prepare->part, entry->timestamp); }
+    if (MUTANT(SEND_PREPARED)) { emit_early(self, shard, prepare->part, entry->timestamp); }
     record.state = COMMAND_TXN_PREPARED;
     record.prepared = entry->timestamp;
     record.prepare = entry->payload;

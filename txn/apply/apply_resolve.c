@@ -87,7 +87,8 @@ static void commit_prepared(struct resolving *self) {
     const enum status st = command_prepare_decode(holder->prepare, &prepare);
     ASSERT(st == STATUS_OK);
     const struct hlc_ts ts = MUTANT(COMMIT_TS_LOCAL) ? holder->prepared : commit;
-    apply__mutate(self->apply, prepare.part, ts, MUTANT(PREPARED_TS_LOST) ? ts : holder->prepared);
+    apply__mutate(self->apply, self->shard, prepare.part, ts,
+                  MUTANT(PREPARED_TS_LOST) ? ts : holder->prepared);
     const bool everywhere = prepare.known_everywhere && !MUTANT(KNOWN_AT_HOME_ALONE);
     if (prepare.self == 0 || everywhere) {
         const struct command_outcome outcome = {

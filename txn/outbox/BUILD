@@ -4,10 +4,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "outbox",
     srcs = [
+        "outbox_index.c",
         "outbox_page.c",
         "outbox_record.c",
     ],
-    hdrs = ["outbox.h"],
+    hdrs = [
+        "outbox.h",
+        "outbox_index.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

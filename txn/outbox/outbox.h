@@ -8,6 +8,7 @@
 
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_outbox.h"
+#include "txn/outbox/outbox_index.h"
 
 enum {
     OUTBOX_SUFFIX_SIZE = sizeof(uint32_t) + COMMAND_POSITION_SIZE,
@@ -32,5 +33,5 @@ NODISCARD enum status outbox_record_check(struct slice key, struct slice value,
 
 // Writes a page, which ends at the shard's `border` (empty = none) at the latest. Effects are due
 // by the clock `now`. STATUS_CORRUPT, STATUS_IO; the writer's status.
-NODISCARD enum status outbox_page(struct engine *engine, const struct command_outbox *request,
+NODISCARD enum status outbox_page(struct outbox_index *index, const struct command_outbox *request,
                                   struct slice border, struct hlc_ts now, struct codec_writer *w);

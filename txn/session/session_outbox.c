@@ -17,7 +17,7 @@ enum status session__effect_rows(struct session_exec *self,
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
     *out_detail = "the effects cannot be read";
-    return apply_outbox_page(self->session->config.apply, &request, bytes_slice(descriptor->end),
+    return apply_outbox_page(self->session->config.apply, self->shard, &request,
                              hlc_from_wall(session__wall(self->session)), &w);
 }
 

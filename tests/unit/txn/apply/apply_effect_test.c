@@ -55,9 +55,8 @@ static const char *paged(struct fixture *of, uint32_t topic, bool ready, uint32_
     for (pages = 1;; pages++) {
         struct codec_writer w = writer();
         struct codec_reader r;
-        assert_int_equal(
-            apply_outbox_page(of->apply, &request, SLICE_EMPTY, (struct hlc_ts){100}, &w),
-            STATUS_OK);
+        assert_int_equal(apply_outbox_page(of->apply, ONE, &request, (struct hlc_ts){100}, &w),
+                         STATUS_OK);
         codec_reader_init(&r, buf_slice(&message));
         for (struct command_outbox_row row; command_outbox_next(&r, &row);) {
             (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), "%.*s ",
