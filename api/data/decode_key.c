@@ -67,8 +67,8 @@ enum status data__get_common(struct proto_reader *r, const struct proto_field *f
 static void data_pin_snapshot(struct command_snapshot *snapshot) {
     if (snapshot->at.v == 0) { return; }
     if (snapshot->consistency == COMMAND_STRONG_READ_INDEX) {
-        // Confirmed by a round, as asked for; with a contact before all versions nothing is newer.
-        snapshot->contact.v = 1;
+        // Confirmed by a round, as asked for.
+        snapshot->contact = COMMAND_CONTACT_EXACT;
         return;
     }
     *snapshot = (struct command_snapshot){

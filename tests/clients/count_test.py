@@ -42,6 +42,21 @@ class CountTest(unittest.TestCase):
             self.data[0].Count(pb.CountRequest(keyspace="rows", start=b"b", end=b"a"), timeout=30)
         self.assertEqual(refused.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
 
+    def test_a_time_between_prepare_and_commit_shows_the_state_before(self):
+        self.cluster.create("between", shards=2, splits=[b"m"])
+        keys, admin = [b"a", b"z"], self.cluster.nodes[0].admin
+        before = at = committed = self.commit("between", puts(keys))
+        while at == committed:
+            before, committed = committed, self.commit("between", puts(keys))
+            at = min(admin.KeyHistory(pb.KeyHistoryRequest(keyspace="between", key=key), timeout=30).versions[0].prepared for key in keys)
+        for consistency in (pb.CONSISTENCY_STRONG, pb.CONSISTENCY_STRONG_READ_INDEX):
+            how = {"keyspace": "between", "at": at, "consistency": consistency}
+            for asked in ([b"a"], [b"z"], keys):
+                rows = self.data[0].Read(pb.ReadRequest(keys=asked, **how), timeout=30).rows
+                self.assertEqual([row.version for row in rows], [before] * len(asked))
+            self.assertEqual([row.version for page in self.data[0].Scan(pb.ScanRequest(**how), timeout=30) for row in page.rows], [before] * 2)
+            self.assertEqual(self.data[0].Count(pb.CountRequest(**how), timeout=30).header.certificate.timestamp, at)
+
     def test_keys_that_move_are_seen_once(self):
         self.cluster.create("moves", shards=2, splits=[b"m"])
         since = self.commit("moves", puts(b"a%d" % number for number in range(6)))

@@ -186,6 +186,8 @@ struct command_snapshot {
     struct hlc_ts contact;
     uint64_t staleness_us;  // BOUNDED: 1 to COMMAND_STALENESS_US_MAX; else zero
 };
+// As `contact`: the caller has chosen `at`, and no version above it makes the snapshot uncertain.
+#define COMMAND_CONTACT_EXACT ((struct hlc_ts){1})
 // Names the field and its limit: `at` missing for AT or below at_least, `contact` without an `at`
 // or where nothing is uncertain, `staleness_us` out of its range. INVALID_ARGUMENT.
 NODISCARD enum status command_snapshot_check(const struct command_snapshot *self, struct err *err);

@@ -29,7 +29,9 @@ static bool uncertain_visit(void *ctx, const struct mvcc_version *version) {
 // Over [start, end), or start alone, of a read over several shards (which has a first contact).
 static enum status note_uncertain(struct session_exec *self, struct slice start, struct slice end,
                                   bool alone) {
-    if (self->contact.v == 0) { return STATUS_OK; }
+    if (self->contact.v == 0 || hlc_equal(self->contact, COMMAND_CONTACT_EXACT)) {
+        return STATUS_OK;
+    }
     const struct mvcc_above above = {.start = start,
                                      .end = end,
                                      .alone = alone,
