@@ -39,7 +39,8 @@ static void data_transact_finish(struct data_transact *state) {
     atomic_store(&state->stopped, true);
     gateway_hold_end(&state->hold);
     if (state->overflow) {
-        error.status = STATUS_RESOURCE_EXHAUSTED;
+        // With a home it was the answer to the commit.
+        error.status = state->home.size > 0 ? STATUS_UNKNOWN_OUTCOME : STATUS_RESOURCE_EXHAUSTED;
         error.message = SLICE_LITERAL("the answer is larger than a stream takes");
     } else if (state->ended[DATA_TRANSACT_CANCELLED]) {
         error.status = STATUS_CANCELLED;
