@@ -49,10 +49,10 @@ def replica_of(cluster: Cluster, node: Node) -> Any:
 
 
 def outrun(cluster: Cluster, leader: Node, follower: Node, value_size: int) -> None:
-    """Stops the follower, and writes ROWS rows, after which the leader has trimmed what the follower needs."""
+    """Stops the follower, and writes ROWS rows, after which the others have trimmed what the follower needs."""
     last = replica_of(cluster, follower)["last"]
     follower.stop()
     subprocess.run([str(BENCH / "load"), "--address", leader.rpc, "--op", "get", "--preload", "--keys", str(ROWS), "--value-size",
                     str(value_size), "--outstanding", "2048", "--seconds", "1"], check=True, stdout=subprocess.DEVNULL)
     leader.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="flushes", replicas=1), timeout=30)
-    wait(lambda: replica_of(cluster, leader)["trim"] > last + 100, 90, "a trimmed log")
+    wait(lambda: all(replica_of(cluster, node)["trim"] > last + 100 for node in cluster.nodes if node.alive), 90, "trimmed logs")

@@ -15,6 +15,7 @@ import unittest
 
 import grpc
 
+from apart import ROWS, outrun, replica_of, roles
 from cluster import Cluster, cli, get, wait
 from stubs import pb, rpc
 
@@ -151,6 +152,24 @@ class OutboxTest(unittest.TestCase):
         self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
         complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"
         self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list\n")
+
+    def test_a_replica_that_returns_by_a_snapshot_has_the_effects(self):
+        with Cluster() as self.cluster:
+            self.name = "bench"
+            self.cluster.found().create("bench", 1)
+            self.cli("outbox", "topics", "create", "bench", "mail")
+            self.commit(emit(b"a", b"gone"), emit(b"b", b"kept "))
+            leader, follower = roles(self.cluster)
+            change = pb.CommitRequest(keyspace="bench", mutations=[consume(self.show()[0]), emit(b"c", b"new")])
+            outrun(self.cluster, leader, follower, 1000)
+            leader.data_service.Commit(change, timeout=30)
+            follower.start()
+            wait(lambda: replica_of(self.cluster, follower).get("applied", 0) > ROWS, 120, "the replica's return")
+            wait(lambda: "replica.snapshot.installed shard=16" in follower.log_text())
+            self.cluster.wait_until_whole()
+            to = str(replica_of(self.cluster, follower)["node"])
+            wait(lambda: self.cli("shard", "transfer", "16", "--to", to, check=False).returncode == 0, what="a transfer")
+            self.assertEqual(self.payloads(), b"kept new")
 
     def start_worker(self):
         addresses = ",".join(node.rpc for node in random.sample(self.cluster.nodes, 3))

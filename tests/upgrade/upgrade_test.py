@@ -14,6 +14,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
 
 import cluster as clusters  # noqa: E402
+from apart import ROWS, outrun, replica_of, roles  # noqa: E402
 from cluster import Cluster, Node, cli, free_ports, get, put, wait  # noqa: E402
 from load import Load  # noqa: E402
 from stubs import pb  # noqa: E402
@@ -149,6 +150,27 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(before[1], after[1])
             self.assertEqual(len(after[1].splitlines()), 4999)
             self.assertEqual(version(node), release)
+
+    def test_snapshots_go_from_one_release_to_the_other(self):
+        for sender, receiver in ((OLD, NEW), (NEW, OLD)):
+            with begin([OLD] * 3) as cluster:
+                cluster.found().create("bench", 1)
+                for node in cluster.nodes:
+                    restart(cluster, node, sender)
+                put(node, "bench", b"early", b"row")
+                leader, follower = roles(cluster)
+                outrun(cluster, leader, follower, 1000)
+                follower.program = receiver
+                follower.start()
+                wait(lambda: replica_of(cluster, follower).get("applied", 0) > ROWS, 120, "the replica's return")
+                wait(lambda: "replica.snapshot.installed shard=16" in follower.log_text())
+                since = put(leader, "bench", b"late", b"row").timestamp
+                wait(lambda: int(replica_of(cluster, follower)["closed"]) >= since)
+                for node in cluster.nodes:
+                    if node is not follower:
+                        node.kill()
+                pages = follower.data_service.Scan(pb.ScanRequest(keyspace="bench", consistency=pb.CONSISTENCY_ANY), timeout=60)
+                self.assertEqual(sum(len(page.rows) for page in pages), ROWS + 2)
 
     def test_no_emit_is_dropped_before_the_upgrade(self):
         script = "put a 1\nemit mail a hello\n"
