@@ -5,12 +5,15 @@
 
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
+#include "txn/command/command_merge.h"
+
+#include <stdio.h>
 
 enum {
     PRODUCERS = 2,
     KEYS = 2,
     TOPICS = 2,
-    MUTATIONS_MAX = SIM_EFFECTS_EMITS_MAX + 2,
+    MUTATIONS_MAX = SIM_EFFECTS_EMITS_MAX + 3,
     VALUE_SIZE = 32
 };
 
@@ -27,32 +30,41 @@ static struct sim_line draw_line(struct sim_actor *actor) {
 
 // --- Calls ---
 
+// A job counts itself in its shard, emits, consumes, and puts its key.
 static void encode_job(struct sim_call *call, const struct sim_job *job, uint16_t number) {
     uint8_t keys[MUTATIONS_MAX][SIM_KEY_SIZE];
     struct buf values[MUTATIONS_MAX];
     struct command_mutation mutations[MUTATIONS_MAX];
     const uint8_t payload[] = {(uint8_t)(number >> 8), (uint8_t)number};
-    const uint32_t count = job->emit_count + (job->consumes != NULL ? 1U : 0U);
+    const uint32_t count = job->emit_count + (job->consumes != NULL ? 3U : 2U);
     for (uint16_t i = 0; i < count; i++) {
-        const bool emits = i < job->emit_count;
-        const struct sim_effect *effect = emits ? &job->emits[i] : job->consumes;
+        struct command_mutation *it = &mutations[i];
         struct codec_writer w;
         buf_init(&values[i], VALUE_SIZE);
         codec_writer_init(&w, &values[i]);
-        if (emits) {
-            command_emit_encode(
-                &w, &(struct command_emit){i, effect->line.topic, .payload = {payload, 2}});
-        } else {
+        if (i == 0) {
+            it->kind = COMMAND_MERGE;
+            it->key = sim_load_key(call->world, job->shard, 'N', 0, keys[i]);
+            command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1});
+        } else if (i <= job->emit_count) {
+            const struct sim_line line = job->emits[i - 1].line;
+            it->kind = COMMAND_EMIT;
+            it->key = key_of(call->world, line, keys[i]);
+            command_emit_encode(&w,
+                                &(struct command_emit){i - 1, line.topic, .payload = {payload, 2}});
+        } else if (i < count - 1) {
+            const struct sim_effect *effect = job->consumes;
+            it->kind = COMMAND_CONSUME;
+            it->key = key_of(call->world, effect->line, keys[i]);
             command_consume_encode(&w, &(struct command_consume){effect->line.topic, effect->seen});
+        } else {
+            it->kind = COMMAND_PUT;
+            it->key = sim_load_key(call->world, job->shard, 'J', number, keys[i]);
         }
-        mutations[i] = (struct command_mutation){emits ? COMMAND_EMIT : COMMAND_CONSUME,
-                                                 key_of(call->world, effect->line, keys[i]),
-                                                 buf_slice(&values[i])};
+        it->value = buf_slice(&values[i]);
     }
-    mutations[count] = (struct command_mutation){
-        COMMAND_PUT, sim_load_key(call->world, job->shard, 'J', number, keys[count]), SLICE_EMPTY};
-    sim_call_set_commit(call, &(struct command_commit){job->txn, .mutation_count = count + 1,
-                                                       .mutations = mutations});
+    sim_call_set_commit(
+        call, &(struct command_commit){job->txn, .mutation_count = count, .mutations = mutations});
     for (uint32_t i = 0; i < count; i++) {
         buf_deinit(&values[i]);
     }
@@ -194,14 +206,18 @@ bool sim_effects_are_resolved(struct sim_world *world) {
 
 // --- The judge ---
 
+static bool find(struct sim_world *world, uint32_t shard, char letter, uint16_t number,
+                 struct mvcc_version *out) {
+    uint8_t space[SIM_KEY_SIZE];
+    const struct slice key = sim_load_key(world, shard, letter, number, space);
+    struct shard_id id;
+    return mvcc_read(apply_reader(sim_state_of(world, key, &id)), key, HLC_MAX, out) == STATUS_OK;
+}
+
 static const char *judge_job(struct sim_world *world, uint16_t number) {
     struct sim_job *job = &world->effects.jobs[number];
-    uint8_t space[SIM_KEY_SIZE];
-    const struct slice key = sim_load_key(world, job->shard, 'J', number, space);
-    struct shard_id id;
     struct mvcc_version version;
-    const bool there =
-        mvcc_read(apply_reader(sim_state_of(world, key, &id)), key, HLC_MAX, &version) == STATUS_OK;
+    const bool there = find(world, job->shard, 'J', number, &version);
     if (job->told != STATUS_UNKNOWN_OUTCOME && there != (job->told == STATUS_OK)) {
         return "a commit was told the wrong outcome";
     }
@@ -211,6 +227,18 @@ static const char *judge_job(struct sim_world *world, uint16_t number) {
     if (job->consumes->consumed.v != 0) { return "one was consumed twice"; }
     job->consumes->consumed = version.ts;
     return NULL;
+}
+
+static const char *judge_counter(struct sim_world *world, uint32_t shard) {
+    uint32_t jobs = 0;
+    for (uint32_t i = 0; i < world->effects.count; i++) {
+        jobs += world->effects.jobs[i].shard == shard && world->effects.jobs[i].committed.v != 0;
+    }
+    char text[VALUE_SIZE];
+    struct mvcc_version version;
+    (void)snprintf(text, sizeof(text), "%u", jobs);
+    if (!find(world, shard, 'N', 0, &version)) { version.value = SLICE_LITERAL("0"); }
+    return slice_equal(version.value, slice_from_string(text)) ? NULL : "a counter is wrong";
 }
 
 // Gives the effects that still wait the end of time as that of their consumption.
@@ -266,6 +294,9 @@ void sim_effects_audit(struct sim_world *world) {
     const char *wrong = NULL;
     for (uint16_t i = 0; i < load->count && wrong == NULL; i++) {
         wrong = judge_job(world, i);
+    }
+    for (uint32_t i = 0; i < world->plan.shard_count && wrong == NULL; i++) {
+        wrong = judge_counter(world, i);
     }
     for (uint32_t i = 0; i < world->plan.shard_count * TOPICS && wrong == NULL; i++) {
         judge_waiting(world, (struct sim_line){.shard = i / TOPICS, .topic = 1 + i % TOPICS});

@@ -20,7 +20,7 @@ bool apply__has_effect(struct apply *self, const struct command_mutation *consum
     uint8_t space[OUTBOX_KEY_SIZE_MAX];
     const struct slice key = consumed_key(consume, space);
     if (apply_touched_has(&self->touched, SPACE_EFFECT, key) && !MUTANT(CONSUME_IN_TURN)) {
-        apply__write(self);
+        (void)apply_reader(self);  // writes the batch, and shows it to the merges of this commit
     }
     const enum status st = engine_get(self->engine, ENGINE_EFFECT, key, &self->scratch);
     const bool there = st == STATUS_OK || st == STATUS_RESOURCE_EXHAUSTED;  // too large to copy

@@ -210,6 +210,14 @@ static void test_effect_comes_and_goes_with_snapshots(void **state) {
     engine_close(to.engine);
 }
 
+// The consume has the batch written, after the merge has found its key in it.
+static void test_effect_of_the_same_turn_costs_no_merge(void **state) {
+    (void)state;
+    const uint64_t at = fixture_run(&f, 1, OPS(COUNT_UP("n"), EMIT("a", "1", 0))).timestamp.v;
+    (void)fixture_run(&f, 1, OPS(COUNT_UP("n"), CONSUME("a", at)));
+    assert_string_equal(fixture_get(&f, "n"), "2");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_effect_is_there_once_if_its_transaction_commits, setup,
@@ -223,6 +231,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_effect_page_ends_among_the_keys_of_other_topics, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_effect_comes_and_goes_with_snapshots, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_effect_of_the_same_turn_costs_no_merge, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "tests/unit/txn/apply/apply_fixture.h"
 
 #include "dataplane/base/assert.h"
+#include "txn/command/command_merge.h"
 
 #include <string.h>
 
@@ -38,8 +39,8 @@ static struct slice full_key(const char *text, uint8_t out[KEY_SIZE_MAX]) {
     return slice_make(out, size + 4);
 }
 
-static struct slice effect_value(struct buf *scratch, const struct op *op, uint16_t *emits,
-                                 uint8_t out[KEY_SIZE_MAX]) {
+static struct slice encoded_value(struct buf *scratch, const struct op *op, uint16_t *emits,
+                                  uint8_t out[KEY_SIZE_MAX]) {
     struct codec_writer w;
     buf_reset(scratch);
     codec_writer_init(&w, scratch);
@@ -48,6 +49,9 @@ static struct slice effect_value(struct buf *scratch, const struct op *op, uint1
                                                        .topic = (uint32_t)(op->value[0] - '0'),
                                                        .not_before = {op->ts},
                                                        .payload = slice_from_string(op->value)});
+    } else if (op->kind == COMMAND_MERGE) {
+        command_merge_encode(&w,
+                             &(struct command_merge){.type = COMMAND_MERGE_COUNTER, .amount = 1});
     } else {
         command_consume_encode(&w, &(struct command_consume){1, {{op->ts}, 0}});
     }
@@ -70,8 +74,8 @@ struct slice fixture_commit(struct fixture *self, struct txn_id id, const struct
                 (enum command_condition_kind)ops[i].kind, key, value, (struct hlc_ts){ops[i].ts}};
         } else {
             if (ops[i].kind == COMMAND_DELETE_RANGE) { value = full_key(ops[i].value, keys[i][1]); }
-            if (ops[i].kind >= COMMAND_EMIT) {
-                value = effect_value(&self->payload, &ops[i], &emits, keys[i][1]);
+            if (ops[i].kind >= COMMAND_MERGE) {
+                value = encoded_value(&self->payload, &ops[i], &emits, keys[i][1]);
             }
             mutations[commit.mutation_count++] =
                 (struct command_mutation){(enum command_mutation_kind)ops[i].kind, key, value};

@@ -42,6 +42,7 @@ struct op {
 // 0.
 #define EMIT(k, v, t) ((struct op){OP_MUTATION, COMMAND_EMIT, k, v, t})
 #define CONSUME(k, t) ((struct op){OP_MUTATION, COMMAND_CONSUME, k, NULL, t})
+#define COUNT_UP(k)   ((struct op){OP_MUTATION, COMMAND_MERGE, k, NULL, 0})
 // Conditions first.
 #define OPS(...) ((const struct op[]){__VA_ARGS__, {OP_END, 0, NULL, NULL, 0}})
 
