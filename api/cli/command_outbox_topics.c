@@ -34,7 +34,7 @@ const struct cli_command commands_outbox_topics_create = {
     .operands = "KEYSPACE TOPIC",
     .summary = "make a topic that commits may emit to",
     .details = "A topic is one list of work, which its consumers share. Its name is 1 to 63 of\n"
-               "a-z, 0-9, _ and -. A keyspace has up to 64 topics.",
+               "a-z, 0-9, _ and -. A keyspace has up to 64 topics, a cluster 4096.",
     .examples = "  lightcone outbox topics create shop mail\n"
                 "  echo 'emit mail order/7 thanks' | lightcone txn run shop -\n",
     .operand_min = 2,

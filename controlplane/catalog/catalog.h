@@ -21,8 +21,9 @@ enum {
     CATALOG_KEYSPACE_NAME_SIZE_MAX = 63,
     CATALOG_NODES_MAX = 64,
     CATALOG_KEYSPACES_MAX = 1024,
-    CATALOG_TOPICS_MAX = 64,     // of a keyspace
-    CATALOG_SHARDS_MAX = 16384,  // of all keyspaces
+    CATALOG_TOPICS_MAX = 64,        // of a keyspace
+    CATALOG_ALL_TOPICS_MAX = 4096,  // so that the catalogue fits one message
+    CATALOG_SHARDS_MAX = 16384,     // of all keyspaces
     CATALOG_KEYSPACE_SHARDS_MAX = 4096,
     CATALOG_SPLITS_SIZE_MAX = 1 << 20,  // bytes of all explicit splits of one command
     CATALOG_REPLICAS_DEFAULT_MAX = 3,

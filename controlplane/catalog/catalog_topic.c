@@ -42,9 +42,14 @@ enum status catalog__apply_create_topic(struct catalog *self,
         return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace \"%s\" has this topic already",
                        held->name);
     }
-    if (held->topic_count == CATALOG_TOPICS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "topics: at most %d in a keyspace",
-                       CATALOG_TOPICS_MAX);
+    uint32_t all = 0;
+    for (uint32_t i = 0; i < self->keyspace_count; i++) {
+        all += self->keyspaces[i].topic_count;
+    }
+    if (held->topic_count == CATALOG_TOPICS_MAX || all >= CATALOG_ALL_TOPICS_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                       "topics: at most %d in a keyspace, and %d in a cluster", CATALOG_TOPICS_MAX,
+                       CATALOG_ALL_TOPICS_MAX);
     }
     struct catalog_keyspace keyspace = *held;
     memcpy(keyspace.topics[keyspace.topic_count++], command->name.data, command->name.size);

@@ -43,3 +43,11 @@ lightcone_cc_test(
         "//tests/unit/dataplane/base:death",
     ],
 )
+
+lightcone_cc_test(
+    name = "catalog_topic_test",
+    srcs = ["catalog_topic_test.c"],
+    deps = [
+        ":catalog_kit",
+    ],
+)
