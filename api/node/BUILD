@@ -15,6 +15,7 @@ lightcone_cc_library(
         "node_register.c",
         "node_skew.c",
         "node_status.c",
+        "node_streams.c",
         "node_version.c",
     ],
     hdrs = [
@@ -36,8 +37,10 @@ lightcone_cc_library(
         "//storage/raftlog",
         "//txn/apply",
         "//txn/command",
+        "//txn/dispatch",
         "//txn/gateway",
         "//txn/session",
+        "//txn/subscription",
         "//txn/trace",
     ],
 )

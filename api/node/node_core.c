@@ -45,6 +45,7 @@ void node_core_config_defaults(struct node_core_config *config) {
         .trim_lag_max = REPLICA_TRIM_LAG_MAX,
         .digest_interval_ns = 10000000000,
         .digest_bytes_per_s = REPLICA_DIGEST_BYTES_PER_S,
+        .dispatch = DISPATCH_LIMITS,
     };
 }
 
@@ -157,6 +158,7 @@ static void create_session(struct node_core *self) {
         .hlc = &self->hlc,
         .table = self->table,
         .apply = self->apply,
+        .dispatch = self->dispatch,
         .map = catalog_shard_map(self->catalog),
         .calls_max = self->config.calls_max,
         .served_max = self->config.served_max,
@@ -244,7 +246,9 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     for (uint32_t i = 0; i < config->member_count; i++) {
         replica_table_add_peer(self->table, config->members[i]);
     }
+    node_core__sources_create(self);
     create_session(self);
+    node_core__streams_init(self);
     if (self->catalog_machine != NULL) {
         const struct shard_descriptor *descriptor =
             shard_map_by_id(catalog_shard_map(self->catalog), SHARD_CATALOG);
@@ -265,10 +269,12 @@ fail:
 }
 
 void node_core_destroy(struct node_core *self) {
+    node_core__streams_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
     if (self->session != NULL) { session_destroy(self->session); }
     node_core__version_end(self);
+    node_core__sources_destroy(self);
     if (self->table != NULL) { replica_table_destroy(self->table); }
     if (self->catalog_machine != NULL) { catalog_machine_destroy(self->catalog_machine); }
     if (self->catalog != NULL) { catalog_destroy(self->catalog); }
@@ -333,6 +339,10 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return node_core__on_status(self, from, body);
     case PEER_VERSION:
         return node_core__on_version(self, from, body);
+    case PEER_TAKE:
+        return dispatch_on_take(self->dispatch, from, body);
+    case PEER_EFFECTS:
+        return subscriptions_on_page(&self->subscriptions, from, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
     case PEER_MESSAGE_TYPE_COUNT:
@@ -350,6 +360,7 @@ uint64_t node_core_deadline_ns(const struct node_core *self) {
     uint64_t at =
         smaller(replica_table_deadline_ns(self->table), session_deadline_ns(self->session));
     at = smaller(at, gateway_deadline_ns(self->gateway));
+    at = smaller(at, timers_deadline_ns(&self->timers));
     at = smaller(at, smaller(self->gossip_due_ns, node_core__status_deadline(self)));
     at = smaller(at, node_core__members_deadline(self));
     at = smaller(at, node_watchdog_deadline_ns(&self->watchdog));
@@ -387,8 +398,11 @@ void node_core_turn(struct node_core *self) {
         take_catalog(self);
         replica_table_turn(self->table);
         const bool woke = pass == 0 && wake_sessions(self);
+        const bool fired =
+            self->timers.count > 0 &&
+            timers_fire(&self->timers, pass == 0 ? env_now(self->config.env) : TIMER_AT_ONCE);
         // What the answers of this turn decide goes into this turn's group commit.
-        again = gateway_turn(self->gateway) || woke || self->catalog_dirty;
+        again = gateway_turn(self->gateway) || woke || fired || self->catalog_dirty;
     }
     raftlog_turn(self->config.log);
 }

@@ -19,6 +19,7 @@
 #include "txn/apply/apply.h"
 #include "txn/gateway/gateway.h"
 #include "txn/session/session.h"
+#include "txn/subscription/subscription.h"
 #include "txn/trace/trace.h"
 
 struct node_core;
@@ -61,6 +62,7 @@ struct node_core_config {
     uint32_t digest_slice_size;        // what is digested at one go; 0 = the default
     struct hlc_ts clock_floor;         // timestamps up to here may have been used; HLC_ZERO = none
     struct node_watchdog_config disk;  // thresholds of syncs of the raft log; 0 = the defaults
+    struct dispatch_limits dispatch;
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.
     void (*catalog_changed)(void *ctx);
     void *ctx;
@@ -137,6 +139,10 @@ bool node_core_flush_wanted(const struct node_core *self);
 struct session *node_core_session(struct node_core *self);
 // Where clients' requests go.
 struct gateway *node_core_gateway(struct node_core *self);
+// From cluster version 4 on.
+struct subscriptions *node_core_subscriptions(struct node_core *self);
+// Returns the timers that each turn fires (timers.h).
+struct heap *node_core_timers(struct node_core *self);
 struct catalog *node_core_catalog(struct node_core *self);
 struct replica_table *node_core_table(struct node_core *self);
 struct apply *node_core_apply(struct node_core *self);

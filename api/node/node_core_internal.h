@@ -63,6 +63,14 @@ struct node_core {
     struct gateway *gateway;
     struct buf scratch;
 
+    // Streams.
+    struct env streams_env;
+    struct heap timers;
+    struct node_letter *letters;  // from this node to itself
+    struct timer letter_timer;
+    struct dispatch *dispatch;
+    struct subscriptions subscriptions;
+
     struct node_watchdog watchdog;
     enum node_disk_state disk;  // what was acted upon
 
@@ -105,6 +113,13 @@ struct node_core {
 };
 
 bool node_core__is_member(const struct node_core *self, struct node_id node);
+
+// node_streams.c
+// The replicas' side lives longer than the session, the gateway's side shorter.
+void node_core__sources_create(struct node_core *self);
+void node_core__sources_destroy(struct node_core *self);
+void node_core__streams_init(struct node_core *self);
+void node_core__streams_deinit(struct node_core *self);
 
 // node_disk.c
 void node_core__disk_turn(struct node_core *self);

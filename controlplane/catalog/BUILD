@@ -24,5 +24,6 @@ lightcone_cc_library(
         "//dataplane/shard",
         "//storage/engine",
         "//storage/snapshot",
+        "//txn/command",
     ],
 )

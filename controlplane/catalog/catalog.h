@@ -14,6 +14,7 @@
 #include "dataplane/port/state_machine.h"
 #include "dataplane/shard/shard_map.h"
 #include "storage/engine/engine.h"
+#include "txn/command/command_topic.h"
 
 enum {
     CATALOG_NAME_SIZE_MAX = 128,     // of the array: region and zone, one less in bytes
@@ -21,9 +22,9 @@ enum {
     CATALOG_KEYSPACE_NAME_SIZE_MAX = 63,
     CATALOG_NODES_MAX = 64,
     CATALOG_KEYSPACES_MAX = 1024,
-    CATALOG_TOPICS_MAX = 64,        // of a keyspace
-    CATALOG_ALL_TOPICS_MAX = 4096,  // so that the catalogue fits one message
-    CATALOG_SHARDS_MAX = 16384,     // of all keyspaces
+    CATALOG_TOPICS_MAX = COMMAND_TOPICS_MAX,  // of a keyspace
+    CATALOG_ALL_TOPICS_MAX = 4096,            // so that the catalogue fits one message
+    CATALOG_SHARDS_MAX = 16384,               // of all keyspaces
     CATALOG_KEYSPACE_SHARDS_MAX = 4096,
     CATALOG_SPLITS_SIZE_MAX = 1 << 20,  // bytes of all explicit splits of one command
     CATALOG_REPLICAS_DEFAULT_MAX = 3,
@@ -60,6 +61,7 @@ struct catalog_keyspace {
     uint64_t version;
     uint32_t topic_count;
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
+    struct command_topic settings[CATALOG_TOPICS_MAX];
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);
@@ -123,6 +125,7 @@ enum catalog_command_kind {
     CATALOG_REPORT_SHARD,
     CATALOG_RAISE_VERSION,  // unknown to programs that speak version 1 alone
     CATALOG_CREATE_TOPIC,   // from version 3 on
+    CATALOG_ALTER_TOPIC,    // from version 4 on
     CATALOG_COMMAND_KIND_COUNT
 };
 
@@ -176,6 +179,26 @@ void catalog_create_topic_encode(struct codec_writer *w, const struct catalog_cr
 NODISCARD enum status catalog_create_topic_check(const struct catalog *catalog,
                                                  const struct catalog_create_topic *self,
                                                  struct err *err);
+enum catalog_setting {
+    CATALOG_SET_PAUSED = 1,
+    CATALOG_SET_REFUSALS_MAX = 2,
+    CATALOG_SET_VISIBILITY = 4,
+    CATALOG_SET_BYTES_MAX = 8,
+};
+struct catalog_alter_topic {
+    uint32_t keyspace;
+    uint32_t topic;
+    uint8_t sets;  // of catalog_setting: the others stay
+    struct command_topic settings;
+};
+void catalog_alter_topic_encode(struct codec_writer *w, const struct catalog_alter_topic *self);
+// Checks the settings (INVALID_ARGUMENT), the topic (NOT_FOUND) and the cluster's version.
+NODISCARD enum status catalog_alter_topic_check(const struct catalog *catalog,
+                                                const struct catalog_alter_topic *self,
+                                                struct err *err);
+// Returns the default for a topic that is unknown here.
+struct command_topic catalog_topic_settings(const struct catalog *self, uint32_t keyspace,
+                                            uint32_t topic);
 void catalog_register_node_encode(struct codec_writer *w, const struct catalog_register_node *self);
 void catalog_create_keyspace_encode(struct codec_writer *w,
                                     const struct catalog_create_keyspace *self);
@@ -204,8 +227,8 @@ NODISCARD enum status catalog_place_shard_check(const struct catalog *catalog,
 NODISCARD enum status catalog_apply(struct catalog *self, struct slice command,
                                     struct buf *out_result);
 
-// Result of a command: encoded { varint id (node, keyspace or shard), slice detail }; the detail is
-// empty for OK and a sentence for people otherwise.
+// Result of a command: encoded { varint id (node, keyspace or shard; for settings the new version),
+// slice detail }; the detail is empty for OK and a sentence for people otherwise.
 struct catalog_result {
     uint64_t id;
     struct slice detail;

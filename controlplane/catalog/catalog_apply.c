@@ -305,6 +305,10 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             id = decoded.create_topic.keyspace;
             st = catalog__apply_create_topic(self, &decoded.create_topic, &err);
             break;
+        case CATALOG_ALTER_TOPIC:
+            st = catalog__apply_alter_topic(self, &decoded.alter_topic, &err);
+            id = self->version;
+            break;
         case CATALOG_COMMAND_KIND_COUNT:
             assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
         }

@@ -66,6 +66,7 @@ struct catalog__command {
     struct catalog_report_shard report_shard;
     struct catalog_raise_version raise_version;
     struct catalog_create_topic create_topic;
+    struct catalog_alter_topic alter_topic;
     struct slice *splits;  // owned; views into the input
 };
 // INVALID_ARGUMENT with the reason; deinit is due in every case.
@@ -80,6 +81,10 @@ void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_
 NODISCARD enum status catalog__apply_create_topic(struct catalog *self,
                                                   const struct catalog_create_topic *command,
                                                   struct err *err);
+void catalog__alter_topic_decode(struct codec_reader *r, struct catalog_alter_topic *out);
+NODISCARD enum status catalog__apply_alter_topic(struct catalog *self,
+                                                 const struct catalog_alter_topic *command,
+                                                 struct err *err);
 
 // --- Commands about the members of a shard (catalog_shard.c) ------------------------------------
 // The reader's status tells whether the bytes were good.

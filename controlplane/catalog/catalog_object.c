@@ -65,15 +65,26 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     return STATUS_OK;
 }
 
+enum { HAS_SETTINGS = 1 << 15 };
+
+static bool has_settings(const struct catalog_keyspace *keyspace) {
+    for (uint32_t i = 0; i < keyspace->topic_count; i++) {
+        if (!command_topic_equal(&keyspace->settings[i], &COMMAND_TOPIC_DEFAULT)) { return true; }
+    }
+    return false;
+}
+
 // The number of topics shares a word with that of replicas: without topics a keyspace is encoded as
-// version 1 has it.
+// version 1 has it, and with default settings as version 3 has it.
 void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keyspace *keyspace) {
     codec_put_u32(w, keyspace->id);
     catalog__put_text(w, keyspace->name, sizeof(keyspace->name));
-    codec_put_u32(w, keyspace->replicas | keyspace->topic_count << 16);
+    const uint32_t settings = has_settings(keyspace) ? HAS_SETTINGS : 0;
+    codec_put_u32(w, keyspace->replicas | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         catalog__put_text(w, keyspace->topics[i], sizeof(keyspace->topics[i]));
+        if (settings != 0) { command_topic_encode(w, &keyspace->settings[i]); }
     }
 }
 
@@ -81,12 +92,14 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts & UINT16_MAX;
+    keyspace.replicas = counts % HAS_SETTINGS;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
     if (keyspace.topic_count > CATALOG_TOPICS_MAX) { codec_fail(r); }
     for (uint32_t i = 0; i < keyspace.topic_count && r->status == STATUS_OK; i++) {
         catalog__get_text(r, keyspace.topics[i], sizeof(keyspace.topics[i]));
+        keyspace.settings[i] =
+            (counts & HAS_SETTINGS) != 0 ? command_topic_decode(r) : COMMAND_TOPIC_DEFAULT;
     }
     if (keyspace.id == 0 || keyspace.id == UINT32_MAX || keyspace.name[0] == '\0' ||
         keyspace.replicas == 0 || keyspace.replicas > SHARD_REPLICAS_MAX) {

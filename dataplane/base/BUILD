@@ -30,8 +30,13 @@ lightcone_cc_library(
         "mutant.h",
         "prng.h",
         "status.h",
+        "tables.h",
+        "timers.h",
         "utf8.h",
     ],
     visibility = ["//visibility:public"],
-    deps = ["//deploy/bazel/sys:xxhash"],
+    deps = [
+        "//deploy/bazel/sys:uthash",
+        "//deploy/bazel/sys:xxhash",
+    ],
 )

@@ -13,5 +13,6 @@ enum cluster_version {
     CLUSTER_VERSION_1 = 1,  // the first release; a node that names no versions speaks this one
     CLUSTER_VERSION_2 = 2,
     CLUSTER_VERSION_3 = 3,
-    CLUSTER_VERSION_MAX = CLUSTER_VERSION_3,
+    CLUSTER_VERSION_4 = 4,
+    CLUSTER_VERSION_MAX = CLUSTER_VERSION_4,
 };

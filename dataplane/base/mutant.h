@@ -98,6 +98,21 @@
     X(CONSUME_UNLOCKED, 45, "two consumes of one effect are prepared together")                \
     X(CONSUME_APART, 45, "an effect outlives the commit that consumed it")                     \
     X(SHOW_IGNORES_LOCKS, 46, "a page of effects misses an acknowledged commit")               \
+    X(GONE_WHEN_SENT, 46, "a key goes on when its effect is sent, not answered")               \
+    X(REMOVED_BY_TIME, 46, "an answer removes older effects of other keys too")                \
+    X(SENT_ONCE, 46, "an effect without an answer is not sent again")                          \
+    X(BURY_UNLOCKED, 45, "an effect is buried while its consume is prepared")                  \
+    X(BURY_APART, 45, "a buried effect waits on")                                              \
+    X(BURY_EARLY, 47, "a key goes on before the burial is applied")                            \
+    X(ANSWER_DIGS, 46, "an answer removes a dead letter")                                      \
+    X(BACK_UNLOCKED, 47, "a dead letter goes back while an emit is prepared")                  \
+    X(BACK_IN_PLACE, 47, "a dead letter goes back to its old position")                        \
+    X(UNMARKED, 46, "a key that finds no room makes no walk due")                              \
+    X(DROPPED, 46, "a sleeping key that makes room makes no walk due")                         \
+    X(OVERSLEPT, 46, "a walk forgets when the keys that it passes are due")                    \
+    X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
+    X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \
+    X(LOST_REMOVAL_KEPT, 46, "a leader relies on a removal that missed its log")               \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

@@ -28,6 +28,8 @@ enum peer_message_type {
     PEER_DIGEST,          // a replica's digest as of an index, to the leader; and its verdict
     PEER_VERSION,         // which versions of the cluster a node speaks, and is prepared for
     PEER_ADDRESSES,       // where nodes are, and how far their directories are; older nodes skip it
+    PEER_TAKE,            // a gateway asks for effects; from version 4 on, as is all below
+    PEER_EFFECTS,         // the page that answers it
     PEER_MESSAGE_TYPE_COUNT
 };
 

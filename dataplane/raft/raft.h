@@ -284,6 +284,7 @@ NODISCARD enum status raft_core_step(struct raft_core *core, const struct raft_e
 // When a TICK is wanted next; UINT64_MAX = never (an idle shard costs nothing).
 uint64_t raft_deadline_ns(const struct raft_core *core);
 enum raft_role raft_role(const struct raft_core *core);
+bool raft_is_transferring(const struct raft_core *core);
 bool raft_is_leader(const struct raft_core *core);
 uint64_t raft_term(const struct raft_core *core);
 struct node_id raft_leader(const struct raft_core *core);

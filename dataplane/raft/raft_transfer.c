@@ -95,3 +95,7 @@ enum status raft__on_timeout_now(struct raft_core *core, const struct raft_messa
     raft__start_election(core, message->sequence);
     return STATUS_OK;
 }
+
+bool raft_is_transferring(const struct raft_core *core) {
+    return core->transfer.target.v != 0;
+}

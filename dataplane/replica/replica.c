@@ -128,3 +128,7 @@ enum status replica_transfer(struct replica *self, struct node_id target) {
     event.u.target = target;
     return replica__step(self, &event);
 }
+
+bool replica_is_transferring(const struct replica *self) {
+    return raft_is_transferring(self->raft);
+}

@@ -146,3 +146,5 @@ uint64_t replica_match(const struct replica *self, struct node_id peer);
 uint32_t replica_incomplete(const struct replica *self, struct node_id *out);
 // Hands leadership to target; NOT_LEADER, INVALID_ARGUMENT.
 NODISCARD enum status replica_transfer(struct replica *self, struct node_id target);
+// Tells whether that is under way: proposals are refused meanwhile.
+bool replica_is_transferring(const struct replica *self);

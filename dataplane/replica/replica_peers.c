@@ -184,6 +184,8 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
     case PEER_STATUS:
     case PEER_VERSION:
     case PEER_ADDRESSES:
+    case PEER_TAKE:
+    case PEER_EFFECTS:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }

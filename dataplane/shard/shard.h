@@ -46,6 +46,16 @@ static inline void shard_keyspace_prefix(uint32_t keyspace,
         out[i] = (uint8_t)(keyspace >> (8 * (SHARD_KEYSPACE_PREFIX_SIZE - 1 - i)));
     }
 }
+// Returns the keyspace of a full key or bound.
+static inline uint32_t shard_keyspace_of(struct slice key) {
+    return __builtin_bswap32(codec_load_u32(key.data));
+}
+
+// Returns a full key or bound without the prefix of its keyspace.
+static inline struct slice shard_user_key(struct slice key) {
+    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
+}
+
 // The catalogue's own Raft group. Its range is empty: no user key lives there.
 #define SHARD_CATALOG ((struct shard_id){1})
 

@@ -306,3 +306,12 @@ bool shard_map_check(const struct shard_map *self) {
     }
     return empties + self->range_count == shard_map_count(self);
 }
+
+const struct shard_descriptor *shard_map_next_of(const struct shard_map *self, uint32_t keyspace,
+                                                 const struct shard_descriptor *before) {
+    uint8_t bytes[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace, bytes);
+    const struct slice prefix = slice_make(bytes, sizeof(bytes));
+    const struct slice from = before == NULL ? prefix : bytes_slice(before->end);
+    return slice_has_prefix(from, prefix) ? shard_map_find(self, from) : NULL;
+}

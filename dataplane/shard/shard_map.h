@@ -43,6 +43,9 @@ const struct shard_descriptor *shard_map_by_id(const struct shard_map *self, str
 // after a hole), or NULL.
 const struct shard_descriptor *shard_map_at_or_after(const struct shard_map *self,
                                                      struct slice key);
+// Returns the shard of a keyspace that follows `before`, the first one for NULL, or NULL.
+const struct shard_descriptor *shard_map_next_of(const struct shard_map *self, uint32_t keyspace,
+                                                 const struct shard_descriptor *before);
 // Appends varint version, varint count, then every descriptor with map_version > since.
 void shard_map_encode_delta(const struct shard_map *self, uint64_t since, struct codec_writer *w);
 // Applies such a delta; STATUS_CORRUPT leaves the map as far as it was applied (each descriptor is

@@ -35,6 +35,8 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_SNAPSHOT_REPLY:
     case PEER_DIGEST:
     case PEER_ADDRESSES:
+    case PEER_TAKE:
+    case PEER_EFFECTS:
         return true;
     case PEER_REQUEST:
     case PEER_RESPONSE:

@@ -226,7 +226,7 @@ static void seed_read(const struct fuzz_seeds *seeds) {
     const struct command_outbox outbox = {1, {.key = KEY(key_a)}, KEY(key_c), 10, true};
     command_outbox_encode(&w, &outbox);
     fuzz_seed_buf(seeds, &buf);
-    command_outbox_row_encode(&w, KEY(key_a), outbox.from.after,
+    command_outbox_row_encode(&w, &(struct command_effect){KEY(key_a), 1, outbox.from.after},
                               SLICE_LITERAL("a transaction id\0\0\1\0\0\0\0\1p\1n\1v"));
     command_outbox_end_encode(&w, outbox.from);
     fuzz_seed_buf(seeds, &buf);

@@ -43,6 +43,14 @@ struct apply *sim_state_of(struct sim_world *world, struct slice key, struct sha
     return node_core_apply(node->core);
 }
 
+bool sim_load_find(struct sim_world *world, uint32_t shard, char letter, uint16_t number,
+                   struct mvcc_version *out) {
+    uint8_t space[SIM_KEY_SIZE];
+    const struct slice key = sim_load_key(world, shard, letter, number, space);
+    struct shard_id id;
+    return mvcc_read(apply_reader(sim_state_of(world, key, &id)), key, HLC_MAX, out) == STATUS_OK;
+}
+
 static void put(struct buf *buf, struct slice bytes) {
     buf_reset(buf);
     const enum status st = buf_append(buf, bytes);
@@ -92,7 +100,7 @@ static void on_done(struct sim_call *call, const struct session_result *result) 
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_actor *self = (struct sim_actor *)((char *)event - offsetof(struct sim_actor, step));
-    if (world->clients_stop) { return; }
+    if (world->clients_stop && !self->outlasts) { return; }
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     if (gateway == NULL) {
         sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
@@ -118,4 +126,34 @@ void sim_actor_deinit(struct sim_actor *self) {
 
 void sim_actor_start(struct sim_actor *self) {
     sim_world_put(self->call.world, &self->step, self->call.world->now_ns + 1);
+}
+
+// --- Streams ---
+
+bool sim_stream_is_open(const struct sim_stream *self) {
+    return self->node != NULL && self->node->up && self->node->started_ns == self->node_started_ns;
+}
+
+static void on_stream_step(struct sim_world *world, struct sim_event *event) {
+    struct sim_stream *self = (struct sim_stream *)event;
+    sim_world_put(world, event, world->now_ns + AGAIN_NS);
+    if (!sim_stream_is_open(self)) {
+        self->node = sim_draw_gateway(world, &self->prng);
+        if (self->node == NULL) { return; }
+        self->node_started_ns = self->node->started_ns;
+        sim_node_touch(self->node);
+        self->open(self);
+    } else if (!world->clients_stop && prng_chance(&self->prng, 1, 50)) {
+        sim_node_touch(self->node);
+        self->close(self);
+        self->node = NULL;
+    }
+}
+
+void sim_stream_start(struct sim_stream *self, struct sim_world *world, const char *name,
+                      uint32_t index) {
+    self->world = world;
+    self->step.fire = on_stream_step;
+    prng_init(&self->prng, hash64(slice_from_string(name), world->plan.seed) + index);
+    sim_world_put(world, &self->step, world->now_ns + 1);
 }

@@ -13,6 +13,7 @@ struct sim_actor {
     struct sim_call call;  // first
     struct prng prng;
     struct sim_event step;
+    bool outlasts;  // it goes on when the clients stop
     // Fills in the next call. False ends the actor.
     bool (*ask)(struct sim_actor *self);
     // Takes the answer: NULL when the gateway has crashed.
@@ -31,6 +32,21 @@ struct txn_id sim_actor_id(struct sim_actor *self);
 struct codec_writer sim_call_set(struct sim_call *call, enum command_kind kind, struct slice key);
 void sim_call_set_commit(struct sim_call *call, const struct command_commit *commit);
 
+// A client that keeps a stream open: at another gateway now and then, and after each crash.
+struct sim_stream {
+    struct sim_event step;  // first; the load cancels it at its end
+    struct sim_world *world;
+    struct prng prng;
+    struct sim_node *node;
+    uint64_t node_started_ns;
+    void (*open)(struct sim_stream *self);
+    void (*close)(struct sim_stream *self);
+};
+// Keeps `open` and `close`, which the caller has set.
+void sim_stream_start(struct sim_stream *self, struct sim_world *world, const char *name,
+                      uint32_t index);
+bool sim_stream_is_open(const struct sim_stream *self);
+
 // Draws a node that takes calls; NULL when there is none.
 struct sim_node *sim_draw_gateway(struct sim_world *world, struct prng *prng);
 // Returns key `number` of the load with this letter in a shard.
@@ -38,3 +54,6 @@ struct slice sim_load_key(const struct sim_world *world, uint32_t shard, char le
                           uint16_t number, uint8_t out[SIM_KEY_SIZE]);
 // Returns the state of a whole replica of the key's shard, for audits.
 struct apply *sim_state_of(struct sim_world *world, struct slice key, struct shard_id *out_shard);
+// Reads the newest version of a load's key there.
+bool sim_load_find(struct sim_world *world, uint32_t shard, char letter, uint16_t number,
+                   struct mvcc_version *out);

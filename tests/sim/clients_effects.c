@@ -85,9 +85,8 @@ static void ask_commit(struct sim_effects_actor *self, struct sim_effects *load)
     encode_job(&actor->call, job, load->count++);
 }
 
-// Returns the request for all effects of a topic in a shard.
-static struct command_outbox request_of(const struct sim_world *world, struct sim_line line,
-                                        uint8_t keys[2][SIM_KEY_SIZE]) {
+struct command_outbox sim_effects_request(const struct sim_world *world, struct sim_line line,
+                                          uint8_t keys[2][SIM_KEY_SIZE]) {
     return (struct command_outbox){.topic = line.topic,
                                    .from = {.key = sim_shard_start(world, line.shard, keys[0])},
                                    .end = sim_shard_start(world, line.shard + 1, keys[1]),
@@ -96,7 +95,7 @@ static struct command_outbox request_of(const struct sim_world *world, struct si
 
 static void ask_page(struct sim_actor *actor, struct sim_line line, bool ready) {
     uint8_t keys[2][SIM_KEY_SIZE];
-    struct command_outbox request = request_of(actor->call.world, line, keys);
+    struct command_outbox request = sim_effects_request(actor->call.world, line, keys);
     struct codec_writer w = sim_call_set(&actor->call, COMMAND_OUTBOX, request.from.key);
     request.ready = ready;
     command_outbox_encode(&w, &request);
@@ -206,18 +205,10 @@ bool sim_effects_are_resolved(struct sim_world *world) {
 
 // --- The judge ---
 
-static bool find(struct sim_world *world, uint32_t shard, char letter, uint16_t number,
-                 struct mvcc_version *out) {
-    uint8_t space[SIM_KEY_SIZE];
-    const struct slice key = sim_load_key(world, shard, letter, number, space);
-    struct shard_id id;
-    return mvcc_read(apply_reader(sim_state_of(world, key, &id)), key, HLC_MAX, out) == STATUS_OK;
-}
-
 static const char *judge_job(struct sim_world *world, uint16_t number) {
     struct sim_job *job = &world->effects.jobs[number];
     struct mvcc_version version;
-    const bool there = find(world, job->shard, 'J', number, &version);
+    const bool there = sim_load_find(world, job->shard, 'J', number, &version);
     if (job->told != STATUS_UNKNOWN_OUTCOME && there != (job->told == STATUS_OK)) {
         return "a commit was told the wrong outcome";
     }
@@ -237,14 +228,14 @@ static const char *judge_counter(struct sim_world *world, uint32_t shard) {
     char text[VALUE_SIZE];
     struct mvcc_version version;
     (void)snprintf(text, sizeof(text), "%u", jobs);
-    if (!find(world, shard, 'N', 0, &version)) { version.value = SLICE_LITERAL("0"); }
+    if (!sim_load_find(world, shard, 'N', 0, &version)) { version.value = SLICE_LITERAL("0"); }
     return slice_equal(version.value, slice_from_string(text)) ? NULL : "a counter is wrong";
 }
 
 // Gives the effects that still wait the end of time as that of their consumption.
 static void judge_waiting(struct sim_world *world, struct sim_line line) {
     uint8_t keys[2][SIM_KEY_SIZE];
-    const struct command_outbox request = request_of(world, line, keys);
+    const struct command_outbox request = sim_effects_request(world, line, keys);
     struct shard_id id;
     struct buf page;
     struct codec_writer w;

@@ -52,6 +52,10 @@ struct sim_effects {
     struct sim_job jobs[SIM_EFFECTS_JOBS_MAX];
 };
 
+// Returns the request for all effects of a topic in a shard.
+struct command_outbox sim_effects_request(const struct sim_world *world, struct sim_line line,
+                                          uint8_t keys[2][SIM_KEY_SIZE]);
+
 void sim_effects_init(struct sim_world *world);
 void sim_effects_deinit(struct sim_world *world);
 void sim_effects_start(struct sim_world *world);

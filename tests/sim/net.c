@@ -23,9 +23,9 @@ struct message {
 };
 
 static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
-    "support_request", "support_reply",  "leads",   "raft",    "frontier",
-    "request",         "response",       "catalog", "join",    "status",
-    "snapshot",        "snapshot_reply", "digest",  "version",
+    "support_request", "support_reply", "leads",     "raft",   "frontier", "request",
+    "response",        "catalog",       "join",      "status", "snapshot", "snapshot_reply",
+    "digest",          "version",       "addresses", "take",   "effects",
 };
 
 void sim_net_init(struct sim_net *self, struct sim_world *world) {

@@ -408,6 +408,11 @@ void sim_node_describe(const struct sim_node *self, struct catalog_node *out) {
 static void configure(struct sim_node *self, struct node_core_config *config) {
     const struct sim_plan *plan = &self->world->plan;
     node_core_config_defaults(config);
+    // Two nodes of three have room for a few keys only.
+    config->dispatch = self->position % 3 == 2
+                           ? DISPATCH_LIMITS
+                           : (struct dispatch_limits){1 + self->position, 500, 8, 2, 0};
+    config->dispatch.backoff_ns = 50000000;
     sim_node_describe(self, &config->self);
     config->boot = self->boot;
     config->member_count = plan->member_count;

@@ -362,6 +362,7 @@ static void draw_actors(struct sim_plan *self) {
     if (self->old_version != 0 || self->kept_us != 0) { return; }
     self->counts = remainder == 10;
     self->effects = remainder == 10 || remainder == 15 || remainder == 28;
+    self->streams = remainder == 15 || remainder == 28;
 }
 
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
@@ -448,6 +449,7 @@ void sim_plan_print(const struct sim_plan *self) {
     if (self->ids) { (void)printf(" ids"); }
     if (self->counts) { (void)printf(" counts"); }
     if (self->effects) { (void)printf(" effects"); }
+    if (self->streams) { (void)printf(" streams"); }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }
     if (self->old_version != 0) {

@@ -143,6 +143,7 @@ struct sim_plan {
     bool ids;                    // and one uses an id for two requests
     bool counts;                 // and one counts ranges over shards
     bool effects;                // and some emit and consume
+    bool streams;                // and some keep streams open
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

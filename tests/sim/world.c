@@ -184,6 +184,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_txn_init(&self->txns, self);
     sim_ids_init(&self->ids, self);
     sim_effects_init(self);
+    sim_deliveries_init(self);
     sim_counts_init(&self->counts, self);
 }
 
@@ -201,6 +202,7 @@ static void world_deinit(struct sim_world *self) {
     sim_txn_deinit(&self->txns);
     sim_ids_deinit(&self->ids);
     sim_effects_deinit(self);
+    sim_deliveries_deinit(self);
     sim_actor_deinit(&self->counts.actor);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -370,6 +372,7 @@ static void load(struct sim_world *self) {
     sim_txn_start(&self->txns);
     sim_ids_start(&self->ids);
     sim_effects_start(self);
+    if (self->plan.streams) { sim_deliveries_start(self); }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     (void)sim_world_until(self, self->plan.warm_ns, never);
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
@@ -460,6 +463,10 @@ static void settle(struct sim_world *self) {
     self->broken = 0;
     sim_faults_heal(&self->faults);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (self->plan.streams) {
+        sim_deliveries_finish(self);
+        if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    }
     sim_checks_equality(&self->checks);
 }
 

@@ -10,6 +10,7 @@
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/clients_counts.h"
+#include "tests/sim/clients_deliveries.h"
 #include "tests/sim/clients_effects.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_txn.h"
@@ -47,6 +48,7 @@ struct sim_world {
     struct sim_txn_load txns;
     struct sim_ids ids;
     struct sim_effects effects;
+    struct sim_deliveries deliveries;
     struct sim_counts counts;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones

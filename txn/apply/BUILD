@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "apply",
     srcs = [
         "apply.c",
+        "apply_act.c",
         "apply_command.c",
         "apply_decided.c",
         "apply_digest.c",

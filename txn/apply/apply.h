@@ -16,9 +16,12 @@
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
+#include "txn/outbox/outbox_index.h"
 #include "txn/trace/trace.h"
 
 struct apply;
+typedef void (*apply_effect_fn)(void *ctx, struct shard_id shard,
+                                const struct command_effect *effect, bool there);
 
 // How long an outcome is kept, in the shard's own commit timestamps. A repeat that comes later is
 // a new transaction.
@@ -94,3 +97,11 @@ NODISCARD enum status apply_digest(struct apply *self, struct slice start, struc
 NODISCARD enum status apply_outbox_page(struct apply *self, struct shard_id id,
                                         const struct command_outbox *request, struct hlc_ts now,
                                         struct codec_writer *w);
+// Returns the index of those effects, for walks until the next entry; NULL where that is
+// UNAVAILABLE.
+struct outbox_index *apply_effects(struct apply *self, struct shard_id id);
+// Returns about how many bytes of the store's files they take, removed ones included.
+uint64_t apply_effects_size(struct apply *self, struct shard_id id);
+// Calls `changed` for each effect that an entry adds or removes, dead letters aside. That is in the
+// middle of the entry: the callback must not read the store.
+void apply_on_effect(struct apply *self, apply_effect_fn changed, void *ctx);

@@ -13,6 +13,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/command/command_act.h"
 
 enum { SPACE_KEY = 1 };
 
@@ -433,6 +434,8 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         apply__prepare(self, shard, entry, out);
     } else if (command_is_resolve(entry->payload)) {
         apply__resolve(self, shard, entry, out);
+    } else if (command_is_acts(entry->payload)) {
+        apply__acts(self, shard, entry, out);
     } else {
         commit_at_once(self, shard, entry, out);
     }

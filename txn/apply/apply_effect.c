@@ -7,18 +7,17 @@
 
 enum { SPACE_EFFECT = 4 };
 
-static struct slice consumed_key(const struct command_mutation *mutation,
-                                 uint8_t out[OUTBOX_KEY_SIZE_MAX]) {
+static struct command_effect consumed_by(const struct command_mutation *mutation) {
     struct command_consume consume;
     const enum status st = command_consume_decode(mutation->value, &consume);
     ASSERT(st == STATUS_OK);  // the commit was verified
-    return outbox_key_encode(&(struct outbox_name){mutation->key, consume.topic, consume.position},
-                             out);
+    return (struct command_effect){mutation->key, consume.topic, consume.position};
 }
 
 bool apply__has_effect(struct apply *self, const struct command_mutation *consume) {
     uint8_t space[OUTBOX_KEY_SIZE_MAX];
-    const struct slice key = consumed_key(consume, space);
+    const struct command_effect effect = consumed_by(consume);
+    const struct slice key = outbox_key_encode(&effect, space);
     if (apply_touched_has(&self->touched, SPACE_EFFECT, key) && !MUTANT(CONSUME_IN_TURN)) {
         (void)apply_reader(self);  // writes the batch, and shows it to the merges of this commit
     }
@@ -30,28 +29,43 @@ bool apply__has_effect(struct apply *self, const struct command_mutation *consum
     return there || MUTANT(CONSUME_BLIND);
 }
 
+void apply__set_effect(struct apply *self, const struct apply_shard *shard,
+                       const struct command_effect *effect, struct slice head, struct slice tail) {
+    uint8_t space[OUTBOX_KEY_SIZE_MAX];
+    const struct slice key = outbox_key_encode(effect, space);
+    const bool there = tail.size > 0;
+    if (there) {
+        engine_put_parts(self->batch, ENGINE_EFFECT, key, head, tail);
+    } else {
+        engine_remove(self->batch, ENGINE_EFFECT, key);
+    }
+    if (shard->effects != NULL && !(there && MUTANT(STALE_CURSOR))) {
+        outbox_index_note(shard->effects, key, there);
+    }
+    apply_touched_add(&self->touched, SPACE_EFFECT, key);
+    if (self->on_effect != NULL && effect->topic < COMMAND_TOPIC_DEAD) {
+        self->on_effect(self->on_effect_ctx, shard->id, effect, there);
+    }
+}
+
 void apply__change_effects(struct apply *self, const struct apply_shard *shard,
                            const struct command_mutation *mutation, struct txn_id txn,
                            struct hlc_ts ts) {
-    uint8_t space[OUTBOX_KEY_SIZE_MAX];
-    struct slice key;
-    if (mutation->kind == COMMAND_CONSUME) {
-        key = consumed_key(mutation, space);
-        if (MUTANT(CONSUME_APART)) { return; }
-        engine_remove(self->batch, ENGINE_EFFECT, key);
-    } else {
+    if (mutation->kind == COMMAND_EMIT) {
         struct command_emit emit;
         const enum status st = command_emit_decode(mutation->value, &emit);
         ASSERT(st == STATUS_OK);
-        key = outbox_key_encode(
-            &(struct outbox_name){mutation->key, emit.topic, {ts, emit.ordinal}}, space);
-        engine_put_parts(self->batch, ENGINE_EFFECT, key, slice_make(txn.v, sizeof(txn.v)),
-                         mutation->value);
+        const struct command_effect effect = {mutation->key, emit.topic, {ts, emit.ordinal}};
+        apply__set_effect(self, shard, &effect, slice_make(txn.v, sizeof(txn.v)), mutation->value);
+    } else if (!MUTANT(CONSUME_APART)) {
+        const struct command_effect effect = consumed_by(mutation);
+        apply__set_effect(self, shard, &effect, SLICE_EMPTY, SLICE_EMPTY);
     }
-    if (shard->effects != NULL) {
-        outbox_index_note(shard->effects, key, mutation->kind == COMMAND_EMIT);
-    }
-    apply_touched_add(&self->touched, SPACE_EFFECT, key);
+}
+
+void apply_on_effect(struct apply *self, apply_effect_fn changed, void *ctx) {
+    self->on_effect = changed;
+    self->on_effect_ctx = ctx;
 }
 
 void apply__forget_effects(struct apply_shard *shard) {
@@ -59,17 +73,30 @@ void apply__forget_effects(struct apply_shard *shard) {
     shard->effects = NULL;
 }
 
-enum status apply_outbox_page(struct apply *self, struct shard_id id,
-                              const struct command_outbox *request, struct hlc_ts now,
-                              struct codec_writer *w) {
-    struct apply__spans spans;
+struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
     apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
-    apply__spans(shard, &spans);
-    if (shard->hollow || spans.count < APPLY_SPAN_COUNT) { return STATUS_UNAVAILABLE; }
-    if (shard->effects == NULL) {
+    if (shard->effects == NULL && !shard->hollow) {
+        struct apply__spans spans;
+        apply__spans(shard, &spans);
+        if (spans.count < APPLY_SPAN_COUNT) { return NULL; }
         const struct snapshot_span *span = &spans.items[APPLY_SPAN_EFFECTS];
         shard->effects = outbox_index_create(self->engine, span->start, span->end);
     }
-    return outbox_page(shard->effects, request, bytes_slice(shard->range_end), now, w);
+    return shard->effects;
+}
+
+uint64_t apply_effects_size(struct apply *self, struct shard_id id) {
+    struct apply__spans spans;
+    apply__spans(apply__shard(self, id), &spans);
+    if (spans.count < APPLY_SPAN_COUNT) { return 0; }
+    const struct snapshot_span *span = &spans.items[APPLY_SPAN_EFFECTS];
+    return engine_approximate_size(self->engine, ENGINE_EFFECT, span->start, span->end);
+}
+
+enum status apply_outbox_page(struct apply *self, struct shard_id id,
+                              const struct command_outbox *request, struct hlc_ts now,
+                              struct codec_writer *w) {
+    const struct slice border = bytes_slice(apply__shard(self, id)->range_end);
+    return outbox_page(apply_effects(self, id), request, border, now, w);
 }

@@ -53,6 +53,8 @@ struct apply {
     struct buf resolved;             // shard and id of each whose locks went in this turn
     void (*on_resolved)(void *ctx, struct shard_id shard, struct txn_id txn);
     void *on_resolved_ctx;
+    apply_effect_fn on_effect;
+    void *on_effect_ctx;
     struct trace *trace;         // may be NULL
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
@@ -182,6 +184,12 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
 bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
 // Drops the index of a shard whose records change in another way than by entries.
 void apply__forget_effects(struct apply_shard *shard);
+// Adds a record of two parts to the batch; without a tail, its removal.
+void apply__set_effect(struct apply *self, const struct apply_shard *shard,
+                       const struct command_effect *effect, struct slice head, struct slice tail);
+// Applies an entry of acts (apply_act.c).
+void apply__acts(struct apply *self, const struct apply_shard *shard, const struct log_entry *entry,
+                 struct apply_result *out);
 // Adds an emit or a consume of a transaction that commits at ts to the batch.
 void apply__change_effects(struct apply *self, const struct apply_shard *shard,
                            const struct command_mutation *mutation, struct txn_id txn,

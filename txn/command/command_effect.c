@@ -9,6 +9,11 @@
 
 // --- Positions ---
 
+int command_position_compare(struct command_position a, struct command_position b) {
+    if (hlc_equal(a.commit, b.commit)) { return a.ordinal - b.ordinal; }
+    return hlc_before(a.commit, b.commit) ? -1 : 1;
+}
+
 void command_position_store(struct command_position self, uint8_t out[COMMAND_POSITION_SIZE]) {
     codec_store_u64(out, __builtin_bswap64(self.commit.v));
     command_emit_renumber(out + sizeof(self.commit.v), self.ordinal);
@@ -137,4 +142,15 @@ enum status command_consume_decode(struct slice encoded, struct command_consume 
     out->topic = get_topic(&r);
     out->position = command_position_decode(&r);
     return codec_finish(&r);
+}
+
+bool command_commit_relays(struct slice commit) {
+    uint32_t emits = 0;
+    uint32_t consumes = 0;
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        emits += mutation.kind == COMMAND_EMIT;
+        consumes += mutation.kind == COMMAND_CONSUME;
+    }
+    return emits > 0 && emits <= consumes;
 }

@@ -16,8 +16,11 @@ enum {
     COMMAND_ORDINAL_SIZE = 2,            // the first bytes of an encoded emit
     COMMAND_POSITION_SIZE = 10,
     COMMAND_POSITION_TEXT_SIZE = 2 * COMMAND_POSITION_SIZE + 1,
-    COMMAND_TOPIC_MAX = INT32_MAX,  // the top bit is kept for dead letters
+    COMMAND_TOPIC_MAX = INT32_MAX,
+    COMMAND_REASON_SIZE_MAX = 256,  // of a refusal
 };
+// Marks the topic of a dead letter.
+#define COMMAND_TOPIC_DEAD (UINT32_C(1) << 31)
 
 // The place of an effect among those of its key.
 struct command_position {
@@ -26,6 +29,7 @@ struct command_position {
 };
 #define COMMAND_POSITION_LAST ((struct command_position){HLC_MAX, UINT16_MAX})
 
+int command_position_compare(struct command_position a, struct command_position b);
 // Stores it so that the bytes sort as positions do.
 void command_position_store(struct command_position self, uint8_t out[COMMAND_POSITION_SIZE]);
 struct command_position command_position_load(const uint8_t from[COMMAND_POSITION_SIZE]);
@@ -34,6 +38,13 @@ struct command_position command_position_decode(struct codec_reader *r);
 char *command_position_format(struct command_position self, char out[COMMAND_POSITION_TEXT_SIZE]);
 // Returns false for anything but 20 hex digits.
 bool command_position_parse(struct slice text, struct command_position *out);
+
+// Names an effect.
+struct command_effect {
+    struct slice key;
+    uint32_t topic;
+    struct command_position position;
+};
 
 struct command_header {
     struct slice name;
@@ -61,3 +72,6 @@ struct command_consume {
 };
 void command_consume_encode(struct codec_writer *w, const struct command_consume *self);
 NODISCARD enum status command_consume_decode(struct slice encoded, struct command_consume *out);
+
+// Tells whether a verified commit emits, but no more effects than it consumes.
+bool command_commit_relays(struct slice commit);

@@ -28,6 +28,8 @@ enum command_kind {
     // the varint alone: the number of rows.
     COMMAND_COUNT_ROWS,
     COMMAND_OUTBOX,  // payload: command_outbox; answered by a page of effects
+    COMMAND_ACTS,    // payload: acts on effects; answered by a status byte for each that was logged
+    COMMAND_TALLY,   // payload: command_outbox; answered by a command_tally
     COMMAND_KIND_COUNT
 };
 
@@ -75,6 +77,10 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){.subject = COMMAND_OF_HISTORY};
     case COMMAND_OUTBOX:
         return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_3};
+    case COMMAND_TALLY:
+        return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_4};
+    case COMMAND_ACTS:
+        return (struct command_traits){.mutates = true, .version = CLUSTER_VERSION_4};
     case COMMAND_CATALOG:
     case COMMAND_PREPARE:
     case COMMAND_PREPARE_ALONE:

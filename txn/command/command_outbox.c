@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+enum { ROW_NONE, ROW_WAITING, ROW_DEAD, ROW_KIND_COUNT };
+
 static void put_place(struct codec_writer *w, struct command_outbox_place place) {
     codec_put_slice(w, place.key);
     command_position_encode(w, place.after);
@@ -51,32 +53,37 @@ enum status command_outbox_decode(struct slice encoded, struct command_outbox *o
     return codec_finish(&r);
 }
 
-enum status command_outbox_record_decode(struct slice record, struct command_outbox_row *out) {
-    const size_t id_size = sizeof(out->txn.v);
-    if (record.size < id_size) { return STATUS_CORRUPT; }
-    memcpy(out->txn.v, record.data, id_size);
-    return command_emit_decode(slice_make(record.data + id_size, record.size - id_size),
-                               &out->emit);
+enum status command_outbox_record_decode(struct slice record, bool dead,
+                                         struct command_outbox_row *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, record);
+    out->buried.v = dead ? codec_get_u64(&r) : 0;
+    out->reason = dead ? codec_get_slice(&r, COMMAND_REASON_SIZE_MAX) : SLICE_EMPTY;
+    const struct slice id = codec_get_raw(&r, sizeof(out->txn.v));
+    if (r.status != STATUS_OK) { return r.status; }
+    memcpy(out->txn.v, id.data, id.size);
+    return command_emit_decode(codec_get_raw(&r, codec_remaining(&r)), &out->emit);
 }
 
-void command_outbox_row_encode(struct codec_writer *w, struct slice key,
-                               struct command_position position, struct slice record) {
-    codec_put_u8(w, 1);
-    put_place(w, (struct command_outbox_place){key, position});
+void command_outbox_row_encode(struct codec_writer *w, const struct command_effect *effect,
+                               struct slice record) {
+    codec_put_u8(w, effect->topic >= COMMAND_TOPIC_DEAD ? ROW_DEAD : ROW_WAITING);
+    put_place(w, (struct command_outbox_place){effect->key, effect->position});
     codec_put_slice(w, record);
 }
 
 void command_outbox_end_encode(struct codec_writer *w, struct command_outbox_place next) {
-    codec_put_u8(w, 0);
+    codec_put_u8(w, ROW_NONE);
     put_place(w, next);
 }
 
 bool command_outbox_next(struct codec_reader *r, struct command_outbox_row *out) {
-    if (!command__get_bool(r)) { return false; }
+    const uint8_t kind = command__get_enum(r, ROW_NONE, ROW_KIND_COUNT);
+    if (kind == ROW_NONE) { return false; }
     out->key = command__get_key(r);
     out->position = command_position_decode(r);
     const struct slice record = codec_get_slice(r, COMMAND_OUTBOX_PAGE_SIZE);
-    if (command_outbox_record_decode(record, out) != STATUS_OK) { codec_fail(r); }
+    if (command_outbox_record_decode(record, kind == ROW_DEAD, out) != STATUS_OK) { codec_fail(r); }
     return r->status == STATUS_OK;
 }
 

@@ -21,7 +21,7 @@ struct command_outbox_place {
 
 // Read at the leader, as a strong read is.
 struct command_outbox {
-    uint32_t topic;
+    uint32_t topic;  // with COMMAND_TOPIC_DEAD: its dead letters
     struct command_outbox_place from;
     struct slice end;  // exclusive
     uint32_t limit;
@@ -35,15 +35,18 @@ struct command_outbox_row {
     struct slice key;
     struct command_position position;
     struct txn_id txn;
+    struct hlc_ts buried;  // of a dead letter
+    struct slice reason;
     struct command_emit emit;
 };
-// A record is the id of the transaction and the encoded emit. Fills `txn` and `emit`.
-NODISCARD enum status command_outbox_record_decode(struct slice record,
+// A record is the id of the transaction and the encoded emit. That of a dead letter has u64 buried
+// and slice reason before these. Leaves `key` and `position` alone.
+NODISCARD enum status command_outbox_record_decode(struct slice record, bool dead,
                                                    struct command_outbox_row *out);
 
 // A page is rows, and then an end.
-void command_outbox_row_encode(struct codec_writer *w, struct slice key,
-                               struct command_position position, struct slice record);
+void command_outbox_row_encode(struct codec_writer *w, const struct command_effect *effect,
+                               struct slice record);
 void command_outbox_end_encode(struct codec_writer *w, struct command_outbox_place next);
 // Returns false behind the last row, and when the reader has failed.
 bool command_outbox_next(struct codec_reader *r, struct command_outbox_row *out);

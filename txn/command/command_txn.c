@@ -26,7 +26,8 @@ enum {
     RESOLVE_FORMAT = 0x21,
     PREPARE_FORMAT_KNOWN = 0x22,  // known_everywhere, with the sent hash
     NAMED_FORMAT = 0x23,
-    ANCHOR_SIZE_MIN = 2,  // its length and a byte
+    PREPARE_FORMAT_RELAYS = 0x25,  // known_everywhere and relays; 0x24 is that of acts
+    ANCHOR_SIZE_MIN = 2,           // its length and a byte
 };
 #define RESOLUTION_SIZE (16 + 12 + 8 + 1 + 8 + 1 + 4 + 8)
 
@@ -72,7 +73,8 @@ static struct txn_attempt get_attempt(struct codec_reader *r) {
 
 bool command_is_prepare(struct slice encoded) {
     return encoded.size > 0 &&
-           (encoded.data[0] == PREPARE_FORMAT || encoded.data[0] == PREPARE_FORMAT_KNOWN);
+           (encoded.data[0] == PREPARE_FORMAT || encoded.data[0] == PREPARE_FORMAT_KNOWN ||
+            encoded.data[0] == PREPARE_FORMAT_RELAYS);
 }
 
 bool command_is_resolve(struct slice encoded) {
@@ -83,7 +85,8 @@ void command_prepare_encode(struct codec_writer *w, const struct command_prepare
     ASSERT(!txn_id_is_zero(self->txn) && self->attempt.number != 0);
     ASSERT(self->self < self->participant_count);
     ASSERT(self->participant_count <= COMMAND_PARTICIPANTS_MAX);
-    codec_put_u8(w, self->known_everywhere ? PREPARE_FORMAT_KNOWN : PREPARE_FORMAT);
+    const uint8_t known = self->relays ? PREPARE_FORMAT_RELAYS : PREPARE_FORMAT_KNOWN;
+    codec_put_u8(w, self->known_everywhere ? known : PREPARE_FORMAT);
     put_id(w, self->txn);
     put_attempt(w, self->attempt);
     codec_put_u64(w, self->begin.v);
@@ -117,8 +120,9 @@ enum status command_prepare_decode(struct slice encoded, struct command_prepare_
     struct codec_reader r;
     codec_reader_init(&r, encoded);
     if (!command_is_prepare(encoded)) { return STATUS_CORRUPT; }
-    const bool known_everywhere = codec_get_u8(&r) == PREPARE_FORMAT_KNOWN;
+    const bool known_everywhere = codec_get_u8(&r) != PREPARE_FORMAT;
     struct command_prepare_view view = {.txn = get_id(&r), .known_everywhere = known_everywhere};
+    view.relays = encoded.data[0] == PREPARE_FORMAT_RELAYS;
     view.attempt = get_attempt(&r);
     view.begin.v = codec_get_u64(&r);
     view.request_hash = codec_get_u64(&r);

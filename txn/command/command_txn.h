@@ -40,6 +40,8 @@ struct command_prepare {
     // version 1 know it.
     bool known_everywhere;
     uint64_t sent_hash;
+    // command_commit_relays of the whole request: a full outbox takes it. From version 4 on.
+    bool relays;
     uint32_t self;               // place of this part in participants; 0 = home
     uint32_t participant_count;  // 1 to COMMAND_PARTICIPANTS_MAX
     // Anchors: full keys. Encoded beside one another; the array is filled by
@@ -55,6 +57,7 @@ struct command_prepare_view {
     struct hlc_ts begin;
     uint64_t request_hash;
     bool known_everywhere;
+    bool relays;
     uint64_t sent_hash;
     uint32_t self;
     uint32_t participant_count;

@@ -72,6 +72,7 @@ struct gateway_txn {
     uint64_t request_hash;
     uint64_t sent_hash;
     bool known_everywhere;  // by each participant: command_prepare
+    bool relays;            // see command_prepare
     struct coordinator coordinator;
     struct coordinator_participant *participants;
     struct gateway_member *members;

@@ -226,6 +226,7 @@ static enum status encode_prepare(struct gateway_txn *txn, const struct gateway_
         .request_hash = txn->request_hash,
         .known_everywhere = txn->known_everywhere,
         .sent_hash = txn->sent_hash,
+        .relays = txn->relays,
         .self = i,
         .participant_count = split->part_count,
         .participants = anchors,
@@ -294,6 +295,8 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->known_everywhere = env_has_version(self->config.env, CLUSTER_VERSION_2);
     txn->request_hash =
         txn->known_everywhere ? command_commit_name(txn->call->payload) : txn->sent_hash;
+    txn->relays = env_has_version(self->config.env, CLUSTER_VERSION_4) &&
+                  command_commit_relays(txn->call->payload);
     gateway__txn_begin(txn, split->part_count);
     gateway__trace(txn, (struct trace_event){.kind = TRACE_BEGUN, .value = txn->begin.v});
     const enum status st = encode_parts(txn, split);

@@ -47,7 +47,8 @@ bool lock_table_blocks_read(const struct lock_table *self, struct slice key, str
                             struct lock_conflict *out);
 bool lock_table_blocks_scan(const struct lock_table *self, struct slice start, struct slice end,
                             struct hlc_ts r, struct lock_conflict *out);
-// The same for the locks of emits and consumes in [start, end), which conflict with no others.
+// The same for the locks of emits and consumes in [start, end), or without an end on `start` alone.
+// They conflict with no others.
 bool lock_table_blocks_effects(const struct lock_table *self, struct slice start, struct slice end,
                                struct hlc_ts r, struct lock_conflict *out);
 // Holders in order of p, the oldest first; stops when visit returns false. visit must not change

@@ -7,6 +7,7 @@ lightcone_cc_library(
         "outbox_index.c",
         "outbox_page.c",
         "outbox_record.c",
+        "outbox_walk.c",
     ],
     hdrs = [
         "outbox.h",

@@ -16,20 +16,36 @@ enum {
     OUTBOX_PAGE_KEYS_MAX = 1024,  // that one page looks at
 };
 
-// Names an effect.
-struct outbox_name {
-    struct slice key;
-    uint32_t topic;
-    struct command_position position;
-};
-// Returns the key of its record in ENGINE_EFFECT.
-struct slice outbox_key_encode(const struct outbox_name *name, uint8_t out[OUTBOX_KEY_SIZE_MAX]);
+// Returns the key of an effect's record in ENGINE_EFFECT.
+struct slice outbox_key_encode(const struct command_effect *name, uint8_t out[OUTBOX_KEY_SIZE_MAX]);
 // Puts the name's key into `space`. STATUS_CORRUPT.
 NODISCARD enum status outbox_key_decode(struct slice encoded, uint8_t space[SHARD_KEY_SIZE_MAX],
-                                        struct outbox_name *out);
+                                        struct command_effect *out);
 // Checks a record of a shard whose largest timestamp is `latest`. STATUS_CORRUPT.
 NODISCARD enum status outbox_record_check(struct slice key, struct slice value,
                                           struct hlc_ts latest);
+
+// Goes through the records of a shard in their order.
+struct outbox_walk {
+    struct command_effect at;  // the record found last; the caller may raise it
+    struct outbox_reader reader;
+    enum status opened;
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    uint8_t end[OUTBOX_KEY_SIZE_MAX];
+};
+// Begins behind an effect, which need not exist. Without an index the walk is UNAVAILABLE.
+void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
+                      struct command_effect behind);
+// Ends a walk that was just opened with the effects of its key and topic.
+void outbox_walk_confine(struct outbox_walk *self);
+void outbox_walk_close(struct outbox_walk *self);
+// STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO.
+NODISCARD enum status outbox_walk_next(struct outbox_walk *self);
+// Passes over the records of the present key, but for those of a topic that is still to come.
+void outbox_walk_skip(struct outbox_walk *self, uint32_t topic);
+// Reads the record found. Views live until the walk moves.
+NODISCARD enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
+                                       struct command_outbox_row *out);
 
 // Writes a page, which ends at the shard's `border` (empty = none) at the latest. Effects are due
 // by the clock `now`. STATUS_CORRUPT, STATUS_IO; the writer's status.

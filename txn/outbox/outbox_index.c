@@ -94,9 +94,9 @@ void outbox_index_note(struct outbox_index *self, struct slice key, bool there) 
 
 // --- Reading ---
 
-static struct engine_cursor *cursor_at(const struct outbox_index *self, struct slice key) {
-    struct engine_cursor *cursor =
-        engine_cursor_create_below(self->engine, ENGINE_EFFECT, bytes_slice(self->end));
+static struct engine_cursor *cursor_at(const struct outbox_index *self, struct slice key,
+                                       struct slice end) {
+    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_EFFECT, end);
     engine_cursor_seek(cursor, key);
     return cursor;
 }
@@ -108,7 +108,7 @@ static bool stands_before(const struct engine_cursor *cursor, struct slice key) 
 static enum status fill(struct outbox_index *self) {
     struct bytes *before = self->horizon;
     const uint32_t count = self->count;
-    struct engine_cursor *cursor = cursor_at(self, bytes_slice(before));
+    struct engine_cursor *cursor = cursor_at(self, bytes_slice(before), bytes_slice(self->end));
     self->horizon = NULL;
     while (self->horizon == NULL && stands_before(cursor, bytes_slice(self->end))) {
         put_in(self, self->count, engine_cursor_key(cursor));
@@ -125,7 +125,7 @@ static enum status fill(struct outbox_index *self) {
 }
 
 enum status outbox_reader_open(struct outbox_reader *self, struct outbox_index *index) {
-    *self = (struct outbox_reader){.index = index};
+    *self = (struct outbox_reader){.index = index, .end = bytes_slice(index->end)};
     buf_init(&self->value, VALUE_SIZE_MAX);
     return index->horizon != NULL && index->size < OUTBOX_INDEX_SIZE_MAX / 2 ? fill(index)
                                                                              : STATUS_OK;
@@ -142,17 +142,18 @@ enum status outbox_reader_find(struct outbox_reader *self, struct slice key) {
         const uint32_t at = place_of(index, key);
         if (at < index->count) {
             self->key = bytes_slice(index->keys[at]);
-            return STATUS_OK;
+            return slice_compare(self->key, self->end) < 0 ? STATUS_OK : STATUS_NOT_FOUND;
         }
-        if (index->horizon == NULL) { return STATUS_NOT_FOUND; }
-        self->cursor = cursor_at(index, covers(index, key) ? bytes_slice(index->horizon) : key);
+        if (covers(index, self->end)) { return STATUS_NOT_FOUND; }
+        self->cursor =
+            cursor_at(index, covers(index, key) ? bytes_slice(index->horizon) : key, self->end);
     }
     // A few steps cost less than a seek.
     for (uint32_t i = 0; i < STEPS_MAX && stands_before(self->cursor, key); i++) {
         engine_cursor_next(self->cursor);
     }
     if (stands_before(self->cursor, key)) { engine_cursor_seek(self->cursor, key); }
-    if (stands_before(self->cursor, bytes_slice(index->end))) {
+    if (stands_before(self->cursor, self->end)) {
         self->key = engine_cursor_key(self->cursor);
         return STATUS_OK;
     }

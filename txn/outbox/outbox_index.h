@@ -25,6 +25,7 @@ void outbox_index_note(struct outbox_index *self, struct slice key, bool there);
 // Reads the records in order: by the index as far as that goes, then by a cursor.
 struct outbox_reader {
     struct slice key;  // of the record found
+    struct slice end;  // the caller may lower it before the first search
     // Private.
     struct outbox_index *index;
     struct engine_cursor *cursor;

@@ -2,7 +2,8 @@
 // key as mvcc escapes it | be32 topic | be64 timestamp | be16 ordinal -> transaction id | emit
 #include "txn/outbox/outbox.h"
 
-struct slice outbox_key_encode(const struct outbox_name *name, uint8_t out[OUTBOX_KEY_SIZE_MAX]) {
+struct slice outbox_key_encode(const struct command_effect *name,
+                               uint8_t out[OUTBOX_KEY_SIZE_MAX]) {
     const size_t size = mvcc_key_encode(name->key, HLC_MAX, out) - ENGINE_VERSION_SUFFIX_SIZE;
     codec_store_u32(out + size, __builtin_bswap32(name->topic));
     command_position_store(name->position, out + size + sizeof(name->topic));
@@ -10,7 +11,7 @@ struct slice outbox_key_encode(const struct outbox_name *name, uint8_t out[OUTBO
 }
 
 enum status outbox_key_decode(struct slice encoded, uint8_t space[SHARD_KEY_SIZE_MAX],
-                              struct outbox_name *out) {
+                              struct command_effect *out) {
     if (encoded.size < OUTBOX_SUFFIX_SIZE) { return STATUS_CORRUPT; }
     const size_t size = encoded.size - OUTBOX_SUFFIX_SIZE;
     struct hlc_ts unused;
@@ -23,11 +24,11 @@ enum status outbox_key_decode(struct slice encoded, uint8_t space[SHARD_KEY_SIZE
 
 enum status outbox_record_check(struct slice key, struct slice value, struct hlc_ts latest) {
     uint8_t space[SHARD_KEY_SIZE_MAX];
-    struct outbox_name name;
+    struct command_effect name;
     struct command_outbox_row row;
     if (outbox_key_decode(key, space, &name) != STATUS_OK ||
         hlc_before(latest, name.position.commit)) {
         return STATUS_CORRUPT;
     }
-    return command_outbox_record_decode(value, &row);
+    return command_outbox_record_decode(value, name.topic >= COMMAND_TOPIC_DEAD, &row);
 }

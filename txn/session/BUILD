@@ -45,6 +45,7 @@ lightcone_cc_library(
         "//storage/mvcc",
         "//txn/apply",
         "//txn/command",
+        "//txn/dispatch",
         "//txn/lock",
         "//txn/participant",
         "//txn/trace",

@@ -37,6 +37,7 @@ static void init_slots(struct session *self) {
 struct session *session_create(const struct session_config *config) {
     ASSERT(config->self.v != 0 && config->env != NULL && config->hlc != NULL);
     ASSERT(config->table != NULL && config->apply != NULL && config->map != NULL);
+    ASSERT(config->dispatch != NULL);
     ASSERT(config->calls_max > 0 && config->calls_max <= SESSION_CALLS_MAX);
     ASSERT(config->served_max > 0 && config->attempt_ns > 0 && config->catalog_nodes != NULL);
     struct session *self = mem_alloc(sizeof(*self));
@@ -173,6 +174,7 @@ static bool is_superseded(const struct session *self, const struct session_slot 
 void session_on_leader(struct session *self, struct shard_id shard, struct node_id leader,
                        uint64_t term) {
     if (self->closing) { return; }
+    dispatch_forget(self->config.dispatch, shard);
     if (node_id_equal(leader, self->config.self)) {
         if (!shard_id_equal(shard, SHARD_CATALOG)) { participant_note(self->room, shard); }
     } else {

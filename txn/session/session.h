@@ -16,6 +16,7 @@
 #include "dataplane/shard/shard_map.h"
 #include "txn/apply/apply.h"
 #include "txn/command/command_txn.h"
+#include "txn/dispatch/dispatch.h"
 #include "txn/lock/lock_table.h"
 #include "txn/participant/participant.h"
 #include "txn/trace/trace.h"
@@ -35,6 +36,7 @@ struct session_config {
     struct hlc_clock *hlc;
     struct replica_table *table;
     struct apply *apply;
+    struct dispatch *dispatch;
     struct shard_map *map;  // the node's copy; leader hints are noted in it
     uint32_t calls_max;     // in flight as gateway; beyond: OVERLOADED at once
     uint32_t served_max;    // in flight for other gateways

@@ -98,7 +98,7 @@ bool session__exec_again(struct session_exec *self, struct command_response *out
         answer_not_leader(replica, out);
         return true;
     }
-    if (self->kind == COMMAND_CATALOG) { return session__exec_catalog(self, replica, out); }
+    if (self->kind == COMMAND_CATALOG) { return session__propose(self, replica, out); }
     if (self->epoch != replica_descriptor(replica)->epoch) {
         answer_stale(self->session, replica_descriptor(replica), out);
         return true;
@@ -107,6 +107,7 @@ bool session__exec_again(struct session_exec *self, struct command_response *out
     if (self->kind == COMMAND_COMMIT) { return session__exec_commit(self, replica, out); }
     if (self->kind == COMMAND_PREPARE) { return session__exec_prepare(self, replica, out); }
     if (self->kind == COMMAND_RESOLVE) { return session__exec_resolve(self, replica, out); }
+    if (self->kind == COMMAND_ACTS) { return session__exec_acts(self, replica, out); }
     if (self->kind == COMMAND_HOLD) { return session__exec_hold(self, replica, out); }
     return session__exec_read(self, replica, out);
 }

@@ -171,8 +171,9 @@ void session__free_if_closed(struct session *self);
 
 // True when every key of the commit lies in the descriptor's range, and every range as a whole.
 bool session__commit_fits(struct slice payload, const struct shard_descriptor *descriptor);
-NODISCARD bool session__exec_catalog(struct session_exec *self, struct replica *replica,
-                                     struct command_response *out);
+// Proposes `entry`, or without one the payload.
+NODISCARD bool session__propose(struct session_exec *self, struct replica *replica,
+                                struct command_response *out);
 NODISCARD bool session__exec_commit(struct session_exec *self, struct replica *replica,
                                     struct command_response *out);
 NODISCARD bool session__exec_prepare(struct session_exec *self, struct replica *replica,
@@ -300,7 +301,14 @@ void session__exec_done(struct session_exec *exec, const struct command_response
 NODISCARD enum status session__on_request(struct session *self, struct node_id from,
                                           struct slice body);
 
-// session_outbox.c: the rows of COMMAND_OUTBOX, and the locks that they wait for.
+// --- session_outbox.c ---
+
+NODISCARD bool session__exec_acts(struct session_exec *self, struct replica *replica,
+                                  struct command_response *out);
+// Refuses a verified commit that adds to a full outbox. Returns whether it did.
+NODISCARD bool session__refuses_emits(const struct session_exec *self, struct txn_id txn,
+                                      struct slice commit, struct command_response *out);
+// The rows of COMMAND_OUTBOX and COMMAND_TALLY, and the locks that they wait for.
 NODISCARD enum status session__effect_rows(struct session_exec *self,
                                            const struct shard_descriptor *descriptor,
                                            const char **out_detail);

@@ -140,6 +140,9 @@ static void on_proposed(struct replica_proposal *proposal,
         note_prepare(self, result);
         answer_applied(self, result, &response);
     } else {
+        if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
+            dispatch_forget(session->config.dispatch, self->shard);
+        }
         session__answer_route(self, applied ? result->applied.status : result->status, &response);
     }
     // Lost with its place in the log: it may commit yet.
@@ -149,9 +152,10 @@ static void on_proposed(struct replica_proposal *proposal,
 
 // --- Proposing ---
 
-// Resolving gives back room and locks; a commit that only deletes or consumes makes room, in time.
+// Resolving gives back room and locks; acts, and a commit that only deletes or consumes, make room,
+// in time.
 static bool makes_room(const struct session_exec *self) {
-    if (self->kind == COMMAND_RESOLVE) { return true; }
+    if (self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS) { return true; }
     if (self->kind != COMMAND_COMMIT) { return false; }
     struct command_commit_reader reader = command_commit_mutations(self->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
@@ -163,8 +167,8 @@ static bool makes_room(const struct session_exec *self) {
     return reader.mutation_count > 0;
 }
 
-static bool propose(struct session_exec *self, struct replica *replica,
-                    struct command_response *out) {
+bool session__propose(struct session_exec *self, struct replica *replica,
+                      struct command_response *out) {
     const bool as_it_is = self->entry.size == 0;
     self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
                                                .shard_epoch = replica_descriptor(replica)->epoch,
@@ -188,7 +192,7 @@ static bool propose(struct session_exec *self, struct replica *replica,
 static bool propose_of(struct session_exec *self, struct replica *replica, const struct txn_id *txn,
                        struct trace_event event, struct command_response *out) {
     const struct txn_id id = *txn;
-    const bool ended = propose(self, replica, out);
+    const bool ended = session__propose(self, replica, out);
     if (!ended) {
         event.kind = TRACE_PROPOSED;
         event.shard = self->shard.v;
@@ -294,6 +298,7 @@ bool session__exec_commit(struct session_exec *self, struct replica *replica,
     struct command_commit_reader reader;
     const enum status st = command_commit_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
+    if (session__refuses_emits(self, reader.txn, self->payload, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
         self->waiter.txn = reader.txn;
@@ -310,11 +315,6 @@ bool session__exec_commit(struct session_exec *self, struct replica *replica,
     return ended;
 }
 
-bool session__exec_catalog(struct session_exec *self, struct replica *replica,
-                           struct command_response *out) {
-    return propose(self, replica, out);
-}
-
 // --- Transactions over several shards ---
 
 bool session__exec_prepare(struct session_exec *self, struct replica *replica,
@@ -327,6 +327,9 @@ bool session__exec_prepare(struct session_exec *self, struct replica *replica,
     if (!session__commit_fits(prepare.part, replica_descriptor(replica))) {
         session__refuse(out, STATUS_INVALID_ARGUMENT,
                         "a key of this part of the transaction lies outside the shard");
+        return true;
+    }
+    if (!prepare.relays && session__refuses_emits(self, prepare.txn, prepare.part, out)) {
         return true;
     }
     struct lock_conflict conflict;
@@ -385,5 +388,5 @@ bool session__exec_resolve(struct session_exec *self, struct replica *replica,
         session__refuse(out, STATUS_INVALID_ARGUMENT, "the resolutions do not decode");
         return true;
     }
-    return propose(self, replica, out);
+    return session__propose(self, replica, out);
 }

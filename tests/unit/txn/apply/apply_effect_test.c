@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Effects of one shard: when they are there, in which order, and which commit may consume one.
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
 
 #include <setjmp.h>
@@ -218,6 +219,48 @@ static void test_effect_of_the_same_turn_costs_no_merge(void **state) {
     assert_string_equal(fixture_get(&f, "n"), "2");
 }
 
+// Acts on the effect of key "a" and topic 1 that was committed at that time.
+static enum status act(enum command_act_kind kind, struct hlc_ts at) {
+    struct codec_writer w = writer();
+    command_act_encode(
+        &w, &(struct command_act){
+                kind, {SLICE_LITERAL("\0\0\0\1a"), 1, {at, 0}}, 0, SLICE_LITERAL("why")});
+    return fixture_apply(&f, 1, buf_slice(&message)).payload.data[0];
+}
+
+static const char *dead(void) {
+    return paged(&f, 1 | COMMAND_TOPIC_DEAD, false, 100);
+}
+
+static void test_dead_letter_outlives_answers_and_goes_back_once_to_the_end(void **state) {
+    (void)state;
+    const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
+    assert_int_equal(act(COMMAND_REFUSED, at), STATUS_OK);
+    assert_int_equal(act(COMMAND_SKIP, at), STATUS_NOT_FOUND);
+    assert_int_equal(act(COMMAND_DONE, at), STATUS_OK);
+    const struct hlc_ts next = fixture_run(&f, 1, OPS(EMIT("a", "1next", 0))).timestamp;
+    assert_string_equal(dead(), "1bad ");
+    assert_int_equal(act(COMMAND_BACK, at), STATUS_OK);
+    assert_int_equal(act(COMMAND_BACK, at), STATUS_NOT_FOUND);
+    assert_string_equal(waiting(), "1next 1bad ");
+    assert_int_equal(act(COMMAND_DROP, next), STATUS_NOT_FOUND);
+    assert_int_equal(act(COMMAND_REFUSED, next), STATUS_OK);
+    assert_int_equal(act(COMMAND_DROP, next), STATUS_OK);
+    assert_string_equal(dead(), "");
+}
+
+static void test_burial_and_the_way_back_respect_what_is_prepared(void **state) {
+    (void)state;
+    const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
+    (void)prepare(1, OPS(CONSUME("a", at.v)));
+    assert_int_equal(act(COMMAND_REFUSED, at), STATUS_ABORTED_RETRY);
+    resolve(1, HLC_ZERO);
+    assert_int_equal(act(COMMAND_REFUSED, at), STATUS_OK);
+    (void)prepare(2, OPS(EMIT("a", "1next", 0)));
+    assert_int_equal(act(COMMAND_BACK, at), STATUS_ABORTED_RETRY);
+    assert_string_equal(dead(), "1bad ");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_effect_is_there_once_if_its_transaction_commits, setup,
@@ -233,6 +276,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_effect_comes_and_goes_with_snapshots, setup, teardown),
         cmocka_unit_test_setup_teardown(test_effect_of_the_same_turn_costs_no_merge, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            test_dead_letter_outlives_answers_and_goes_back_once_to_the_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_burial_and_the_way_back_respect_what_is_prepared,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

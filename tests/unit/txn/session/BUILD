@@ -17,6 +17,7 @@ lightcone_cc_library(
         "//txn/command",
         "//txn/lock",
         "//txn/session",
+        "//txn/subscription",
     ],
 )
 

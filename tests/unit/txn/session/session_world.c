@@ -13,6 +13,8 @@
 
 enum { PENDING_MAX = 64, DEADLINE_MS = 3000, WORLD_WAITS_MAX = 8 };
 
+struct dispatch_limits world_dispatch_limits = {4096, 1 << 20, 4096, 256, 1000000000};
+
 // --- The outside world of a node ---
 
 static uint64_t env_mono(void *ctx) {
@@ -33,7 +35,7 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
                      struct slice body) {
     const struct world_node *node = ctx;
     struct world *world = node->world;
-    ASSERT(peer.v >= 1 && peer.v <= WORLD_NODES && peer.v != node->id.v);
+    ASSERT(peer.v >= 1 && peer.v <= WORLD_NODES && (peer.v != node->id.v || type >= PEER_TAKE));
     ASSERT(world->tail - world->head < WORLD_QUEUE_MAX);
     world->queue[world->tail++ % WORLD_QUEUE_MAX] =
         (struct world_letter){node->id, peer, type, bytes_copy(body)};
@@ -136,7 +138,11 @@ static void open_replicas(struct world_node *node, bool first_leaders) {
         world_descriptor(shards[i], &descriptor);
         if (i > 0) { (void)shard_map_put(node->map, &descriptor); }
         if (node->id.v <= WORLD_REPLICAS) {
-            if (i > 0) { apply_set_epoch(node->apply, shards[i], WORLD_EPOCH); }
+            if (i > 0) {
+                apply_set_epoch(node->apply, shards[i], WORLD_EPOCH);
+                apply_set_range(node->apply, shards[i], bytes_slice(descriptor.start),
+                                bytes_slice(descriptor.end));
+            }
             const bool first = first_leaders && node->id.v == leaders[i];
             const enum status st = replica_table_open(node->table, &descriptor, first);
             ASSERT(st == STATUS_OK);
@@ -178,13 +184,24 @@ static void on_recover(void *ctx, struct shard_id shard, const struct lock_holde
     node->recovered = holder->txn;
 }
 
+static struct command_topic topic_settings(void *ctx, uint32_t keyspace, uint32_t topic) {
+    (void)keyspace;
+    (void)topic;
+    return ((struct world *)ctx)->topic;
+}
+
 static void create_session(struct world_node *node) {
+    heap_init(&node->timers);
+    node->dispatch = dispatch_create(
+        &(struct dispatch_config){&node->env, &node->timers, node->table, node->apply, node->map,
+                                  topic_settings, node->world, world_dispatch_limits});
     const struct session_config config = {
         .self = node->id,
         .env = &node->env,
         .hlc = &node->hlc,
         .table = node->table,
         .apply = node->apply,
+        .dispatch = node->dispatch,
         .map = node->map,
         .calls_max = node->world->calls_max,
         .served_max = node->world->served_max,
@@ -197,10 +214,20 @@ static void create_session(struct world_node *node) {
         .waits_max = WORLD_WAITS_MAX,
     };
     node->session = session_create(&config);
+    node->subscriptions =
+        (struct subscriptions){&node->env, &node->timers, node->session, node->map, NULL};
+}
+
+static void destroy_session(struct world_node *node) {
+    subscriptions_deinit(&node->subscriptions);
+    session_destroy(node->session);
+    node->session = NULL;
+    dispatch_destroy(node->dispatch);
+    heap_deinit(&node->timers);
 }
 
 void world_forget_map(struct world_node *node) {
-    session_destroy(node->session);
+    destroy_session(node);
     shard_map_destroy(node->map);
     node->map = shard_map_create();
     create_session(node);
@@ -235,6 +262,7 @@ struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_l
     self->now_ns = 1000000000;
     self->calls_max = calls_max;
     self->served_max = served_max;
+    self->topic = COMMAND_TOPIC_DEFAULT;
     prng_init(&self->prng, 42);
     for (uint32_t id = 1; id <= WORLD_NODES; id++) {
         node_create(self, id, first_leaders);
@@ -251,8 +279,7 @@ struct world *world_create_led(void) {
 }
 
 static void node_destroy(struct world_node *node) {
-    session_destroy(node->session);
-    node->session = NULL;
+    destroy_session(node);
     replica_table_destroy(node->table);
     apply_destroy(node->apply);
     engine_close(node->engine);
@@ -292,18 +319,29 @@ void world_turn(struct world_node *node) {
     const uint32_t count = fake_log_sync(node->log, done);
     replica_table_on_durable(node->table, done, count);
     replica_table_turn(node->table);
+    if (timers_fire(&node->timers, node->world->now_ns)) { world_turn(node); }
     replica_table_check(node->table);
     session_check(node->session);
 }
 
+enum status world_receive(struct world_node *to, const struct world_letter *letter) {
+    const struct slice body = bytes_slice(letter->body);
+    switch ((int)letter->type) {
+    case PEER_REQUEST:
+    case PEER_RESPONSE:
+        return session_on_message(to->session, letter->from, letter->type, body);
+    case PEER_TAKE:
+        return dispatch_on_take(to->dispatch, letter->from, body);
+    case PEER_EFFECTS:
+        return subscriptions_on_page(&to->subscriptions, letter->from, body);
+    default:
+        return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);
+    }
+}
+
 static void deliver(struct world *self, const struct world_letter *letter) {
     struct world_node *to = world_node(self, letter->to.v);
-    const bool is_session = letter->type == PEER_REQUEST || letter->type == PEER_RESPONSE;
-    const enum status st =
-        is_session
-            ? session_on_message(to->session, letter->from, letter->type, bytes_slice(letter->body))
-            : replica_table_on_message(to->table, letter->from, letter->type, letter->body,
-                                       bytes_slice(letter->body));
+    const enum status st = world_receive(to, letter);
     ASSERT(st == STATUS_OK);
     world_turn(to);
 }
@@ -515,6 +553,13 @@ void world_txn_status(struct world_node *node, struct world_call *call, uint64_t
 void world_catalog(struct world_node *node, struct world_call *call, struct slice payload) {
     struct codec_writer w = prepare(node, call, COMMAND_CATALOG, DEADLINE_MS);
     codec_put_raw(&w, payload);
+    start(node, call);
+}
+
+void world_act(struct world_node *node, struct world_call *call, const struct command_act *act) {
+    struct codec_writer w = prepare(node, call, COMMAND_ACTS, DEADLINE_MS);
+    command_act_encode(&w, act);
+    call->call.key = act->effect.key;
     start(node, call);
 }
 

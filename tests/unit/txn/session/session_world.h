@@ -13,6 +13,7 @@
 #include "tests/sim/disk/sim_engine.h"
 #include "txn/command/command_hold.h"
 #include "txn/session/session.h"
+#include "txn/subscription/subscription.h"
 
 enum { WORLD_NODES = 4, WORLD_REPLICAS = 3, WORLD_QUEUE_MAX = 8192, WORLD_EPOCH = 2 };
 
@@ -35,6 +36,9 @@ struct world_node {
     struct replica_table *table;
     struct shard_map *map;
     struct session *session;
+    struct heap timers;
+    struct dispatch *dispatch;
+    struct subscriptions subscriptions;
     struct state_machine catalog;  // answers ALREADY_EXISTS to "again", else echoes
     uint64_t catalog_applied;
     int64_t wall_offset_us;
@@ -66,7 +70,11 @@ struct world {
     struct bytes *kept_request;  // copy of the last PEER_REQUEST
     uint32_t calls_max;
     uint32_t served_max;
+    struct command_topic topic;  // the settings of every topic
 };
+
+// Of the worlds that are created from now on.
+extern struct dispatch_limits world_dispatch_limits;
 
 // first_leaders: leaderships as above at once; otherwise nobody campaigns before its time.
 struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_leaders);
@@ -78,6 +86,7 @@ struct world_node *world_node(struct world *self, uint32_t id);
 void world_descriptor(struct shard_id shard, struct shard_descriptor *out);
 // The node forgets its map, and starts a new session on an empty one.
 void world_forget_map(struct world_node *node);
+NODISCARD enum status world_receive(struct world_node *to, const struct world_letter *letter);
 // One node's turn, and what its log made durable.
 void world_turn(struct world_node *node);
 // Messages and timers for a while of virtual time, in steps of a millisecond.
@@ -138,6 +147,7 @@ struct command_txn_answer world_answer(const struct world_call *call);
 void world_txn_status(struct world_node *node, struct world_call *call, uint64_t id,
                       struct slice key);
 void world_catalog(struct world_node *node, struct world_call *call, struct slice payload);
+void world_act(struct world_node *node, struct world_call *call, const struct command_act *act);
 void world_call_deinit(struct world_call *call);
 struct command_outcome world_outcome(const struct world_call *call);
 // Value of the one row of a read; empty and *found false when absent.

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+// Consumers come and go, and their copies reach the receiver late, also after they have gone. The
+// receiver refuses, puts off and stays silent, and says `done` to all below its last position: so
+// an effect that overtakes another one loses it. The payload is the number of the mail.
+#include "tests/sim/clients_deliveries.h"
+
+#include "dataplane/base/assert.h"
+#include "tests/sim/world.h"
+#include "txn/outbox/outbox.h"
+
+enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
+#define DRAIN_NS UINT64_C(200000000000)
+
+static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
+    struct sim_mail *mail = &world->deliveries.mails[row->emit.payload.data[0]];
+    ASSERT(txn_id_equal(mail->txn, row->txn) && row->emit.ordinal == 0);
+    return mail;
+}
+
+static struct command_act act_on(const struct sim_world *world, const struct sim_copy *copy,
+                                 enum command_act_kind kind, uint8_t key[SIM_KEY_SIZE]) {
+    return (struct command_act){
+        kind, .effect = {sim_load_key(world, copy->mail->shard, 'M', copy->mail->key, key), TOPIC,
+                         copy->position}};
+}
+
+// --- Producers and the keeper ---
+
+static bool ask_emit(struct sim_actor *actor) {
+    struct sim_world *world = actor->call.world;
+    if (world->deliveries.count == SIM_MAILS_MAX) { return false; }
+    const uint8_t number = (uint8_t)world->deliveries.count++;
+    struct sim_mail *mail = &world->deliveries.mails[number];
+    mail->txn = sim_actor_id(actor);
+    mail->put_shard = (uint32_t)prng_below(&actor->prng, world->plan.shard_count);
+    mail->shard = (uint32_t)prng_below(&actor->prng, world->plan.shard_count);
+    mail->key = (uint16_t)prng_below(&actor->prng, SIM_MAIL_KEYS);
+    uint8_t keys[2][SIM_KEY_SIZE];
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, VALUE_SIZE);
+    codec_writer_init(&w, &value);
+    command_emit_encode(&w, &(struct command_emit){.topic = TOPIC, .payload = {&number, 1}});
+    const struct command_mutation mutations[] = {
+        {COMMAND_PUT, sim_load_key(world, mail->put_shard, 'O', number, keys[0]), SLICE_EMPTY},
+        {COMMAND_EMIT, sim_load_key(world, mail->shard, 'M', mail->key, keys[1]),
+         buf_slice(&value)}};
+    sim_call_set_commit(&actor->call, &(struct command_commit){mail->txn, .mutation_count = 2,
+                                                               .mutations = mutations});
+    buf_deinit(&value);
+    return true;
+}
+
+static bool ask_keeper(struct sim_actor *actor) {
+    struct sim_world *world = actor->call.world;
+    struct sim_deliveries *load = &world->deliveries;
+    uint8_t keys[2][SIM_KEY_SIZE];
+    struct codec_writer w = sim_call_set(&actor->call, COMMAND_CATALOG, SLICE_EMPTY);
+    if (load->keeper_step < TOPIC) {
+        const uint8_t name = (uint8_t)('0' + load->keeper_step);
+        catalog_create_topic_encode(&w,
+                                    &(struct catalog_create_topic){world->keyspace, {&name, 1}});
+    } else if (load->keeper_step == TOPIC) {
+        catalog_alter_topic_encode(
+            &w, &(struct catalog_alter_topic){
+                    world->keyspace, TOPIC, UINT8_MAX, {false, REFUSALS_MAX, 700, UINT32_MAX}});
+    } else if (load->dead.mail != NULL) {
+        const struct command_act act = act_on(world, &load->dead, COMMAND_BACK, keys[0]);
+        w = sim_call_set(&actor->call, COMMAND_ACTS, act.effect.key);
+        command_act_encode(&w, &act);
+        load->dead.mail = NULL;
+    } else {
+        const struct sim_line line = {(uint32_t)prng_below(&actor->prng, world->plan.shard_count),
+                                      .topic = TOPIC | COMMAND_TOPIC_DEAD};
+        const struct command_outbox request = sim_effects_request(world, line, keys);
+        w = sim_call_set(&actor->call, COMMAND_OUTBOX, request.from.key);
+        command_outbox_encode(&w, &request);
+    }
+    return true;
+}
+
+static void told(struct sim_actor *actor, const struct session_result *result) {
+    struct sim_deliveries *load = &actor->call.world->deliveries;
+    if (result == NULL ||
+        (result->status != STATUS_OK && result->status != STATUS_ALREADY_EXISTS)) {
+        return;
+    }
+    struct codec_reader r;
+    struct command_outbox_row row;
+    codec_reader_init(&r, result->payload);
+    load->keeper_step += actor->call.call.kind == COMMAND_CATALOG;
+    if (actor->call.call.kind == COMMAND_OUTBOX && command_outbox_next(&r, &row)) {
+        load->dead =
+            (struct sim_copy){.mail = mail_of(actor->call.world, &row), .position = row.position};
+        if (load->dead.mail->refusals == 0) {
+            sim_fail(actor->call.world, "deliveries: one is dead without a refusal");
+        }
+    }
+}
+
+// --- The receiver ---
+
+static enum command_act_kind receive(struct sim_world *world, const struct sim_copy *copy) {
+    struct sim_mail *mail = copy->mail;
+    struct command_position *last = &world->deliveries.last[mail->shard][mail->key];
+    struct prng *prng = &copy->consumer->stream.prng;
+    if (command_position_compare(copy->position, *last) <= 0) { return COMMAND_DONE; }
+    if (!world->clients_stop) {
+        if (prng_chance(prng, 1, 5)) {
+            return prng_chance(prng, 1, 2) ? COMMAND_LATER : COMMAND_WORKING;
+        }
+        if ((mail - world->deliveries.mails) % POISON_EVERY == 0) {
+            mail->refusals++;
+            return COMMAND_REFUSED;
+        }
+    }
+    // A dead letter that is sent back may have been accepted as a late copy.
+    if (mail->accepted && mail->refusals == 0) {
+        sim_fail(world, "deliveries: one was accepted twice");
+    }
+    mail->accepted = true;
+    *last = copy->position;
+    return COMMAND_DONE;
+}
+
+static void travel(struct sim_world *world, struct sim_copy *copy) {
+    struct prng *prng = &copy->consumer->stream.prng;
+    const uint64_t most = !world->clients_stop && prng_chance(prng, 1, 8) ? 1500 * MS : 5 * MS;
+    sim_world_put(world, &copy->event, world->now_ns + prng_between(prng, 1, most));
+}
+
+static void on_copy(struct sim_world *world, struct sim_event *event) {
+    struct sim_copy *copy = (struct sim_copy *)event;
+    struct sim_consumer *consumer = copy->consumer;
+    uint8_t key[SIM_KEY_SIZE];
+    const struct command_act act = act_on(world, copy, receive(world, copy), key);
+    SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "mail, answer, position",
+             copy->mail - world->deliveries.mails, act.kind, copy->position.commit.v);
+    if (act.kind == COMMAND_WORKING) { travel(world, copy); }
+    if (!sim_stream_is_open(&consumer->stream)) { return; }
+    subscription_answer(consumer->subscription, &act);
+    sim_node_touch(consumer->stream.node);
+}
+
+// --- Consumers ---
+
+static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
+    struct sim_consumer *self = ctx;
+    struct sim_world *world = self->stream.world;
+    struct sim_copy *copy = world->deliveries.copies;
+    ASSERT(tries > 0);
+    mail_of(world, row)->delivered = true;
+    if (self->silences > 0 && prng_chance(&self->stream.prng, 1, 10)) {
+        self->silences--;
+        return;
+    }
+    for (; heap_has(&copy->event.heap); copy++) {
+        ASSERT(copy + 1 < world->deliveries.copies + SIM_COPIES_MAX);
+    }
+    *copy = (struct sim_copy){{.fire = on_copy}, self, mail_of(world, row), row->position};
+    travel(world, copy);
+}
+
+static void subscribe(struct sim_stream *stream) {
+    struct sim_consumer *self = (struct sim_consumer *)stream;
+    const uint32_t room = 1U << prng_below(&stream->prng, 5);
+    self->silences = room / 4;
+    self->subscription =
+        subscription_open(node_core_subscriptions(stream->node->core),
+                          &(struct subscription_config){stream->world->keyspace, TOPIC, room,
+                                                        16 * room, deliver, self});
+}
+
+static void unsubscribe(struct sim_stream *stream) {
+    subscription_close(((struct sim_consumer *)stream)->subscription, NULL);
+}
+
+// --- Life ---
+
+void sim_deliveries_init(struct sim_world *world) {
+    struct sim_deliveries *load = &world->deliveries;
+    for (uint32_t i = 0; i < SIM_SENDERS; i++) {
+        load->producers[i] = (struct sim_actor){.ask = ask_emit, .told = told};
+        sim_actor_init(&load->producers[i], world, "mails", i);
+    }
+    load->keeper = (struct sim_actor){.ask = ask_keeper, .told = told};
+    sim_actor_init(&load->keeper, world, "keeper", 0);
+}
+
+void sim_deliveries_deinit(struct sim_world *world) {
+    struct sim_deliveries *load = &world->deliveries;
+    for (uint32_t i = 0; i < SIM_SENDERS; i++) {
+        sim_actor_deinit(&load->producers[i]);
+    }
+    sim_actor_deinit(&load->keeper);
+    for (uint32_t i = 0; i < SIM_CONSUMERS; i++) {
+        sim_world_cancel(world, &load->consumers[i].stream.step);
+    }
+    for (uint32_t i = 0; i < SIM_COPIES_MAX; i++) {
+        sim_world_cancel(world, &load->copies[i].event);
+    }
+}
+
+void sim_deliveries_start(struct sim_world *world) {
+    struct sim_deliveries *load = &world->deliveries;
+    for (uint32_t i = 0; i < SIM_SENDERS; i++) {
+        sim_actor_start(&load->producers[i]);
+    }
+    sim_actor_start(&load->keeper);
+    for (uint32_t i = 0; i < SIM_CONSUMERS; i++) {
+        load->consumers[i].stream = (struct sim_stream){.open = subscribe, .close = unsubscribe};
+        sim_stream_start(&load->consumers[i].stream, world, "consumer", i);
+    }
+}
+
+// --- The judge ---
+
+static bool is_drained(struct sim_world *world) {
+    bool drained = true;
+    for (uint32_t i = 0; i < world->plan.shard_count && drained; i++) {
+        uint8_t space[SIM_KEY_SIZE];
+        const struct slice key = sim_load_key(world, i, 'M', 0, space);  // above all other effects
+        struct shard_id shard;
+        struct outbox_walk walk;
+        struct apply *state = sim_state_of(world, key, &shard);
+        outbox_walk_open(&walk, apply_effects(state, shard), (struct command_effect){.key = key});
+        drained = outbox_walk_next(&walk) == STATUS_NOT_FOUND;
+        outbox_walk_close(&walk);
+    }
+    return drained;
+}
+
+void sim_deliveries_finish(struct sim_world *world) {
+    struct sim_deliveries *load = &world->deliveries;
+    load->keeper.outlasts = true;
+    if (!load->keeper.call.active) { sim_actor_start(&load->keeper); }
+    if (!sim_world_until(world, DRAIN_NS, is_drained)) {
+        sim_fail(world, "deliveries: effects wait for ever");
+    }
+    load->keeper.outlasts = false;
+    for (uint16_t i = 0; i < load->count && !world->failed; i++) {
+        const struct sim_mail *mail = &load->mails[i];
+        struct mvcc_version version;
+        const bool committed = sim_load_find(world, mail->put_shard, 'O', i, &version);
+        if (committed && !mail->accepted) { sim_fail(world, "deliveries: mail %u is lost", i); }
+        if (!committed && mail->delivered) {
+            sim_fail(world, "deliveries: mail %u came without its commit", i);
+        }
+    }
+}

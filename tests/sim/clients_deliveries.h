@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// clients_deliveries.h - the load whose effects go through subscriptions to a receiver outside.
+// Invariants: the receiver, which compares positions, accepts every committed effect and no other.
+// Ownership:  the world owns the load.
+// Thread:     confined to the world.
+// See:        tests/sim/README.md; docs/protocols/outbox.md
+#pragma once
+
+#include "tests/sim/actor.h"
+
+enum {
+    SIM_MAILS_MAX = 256,
+    SIM_MAIL_KEYS = 6,
+    SIM_SENDERS = 3,
+    SIM_CONSUMERS = 3,
+    SIM_COPIES_MAX = 256
+};
+
+// An effect and its commit. That puts a key too, by which the stores tell whether it committed.
+struct sim_mail {
+    struct txn_id txn;
+    uint32_t put_shard;
+    uint32_t shard;
+    uint16_t key;
+    uint32_t refusals;
+    bool delivered;
+    bool accepted;
+};
+
+struct sim_consumer {
+    struct sim_stream stream;  // first
+    struct subscription *subscription;
+    uint32_t silences;  // that it may still keep without losing all its room
+};
+
+// A delivery on its way to the receiver.
+struct sim_copy {
+    struct sim_event event;  // first
+    struct sim_consumer *consumer;
+    struct sim_mail *mail;
+    struct command_position position;
+};
+
+struct sim_deliveries {
+    struct sim_actor producers[SIM_SENDERS];
+    struct sim_actor keeper;  // sets the topic up, and sends dead letters back
+    uint32_t keeper_step;
+    struct sim_copy dead;  // that the keeper has found; without a mail: none
+    struct sim_consumer consumers[SIM_CONSUMERS];
+    struct sim_copy copies[SIM_COPIES_MAX];
+    struct command_position last[SIM_SHARDS_MAX][SIM_MAIL_KEYS];  // of the receiver
+    uint16_t count;
+    struct sim_mail mails[SIM_MAILS_MAX];
+};
+
+void sim_deliveries_init(struct sim_world *world);
+void sim_deliveries_deinit(struct sim_world *world);
+void sim_deliveries_start(struct sim_world *world);
+// Runs a world that is at rest until its outbox is empty, and judges; fails the world.
+void sim_deliveries_finish(struct sim_world *world);

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+lightcone_cc_test(
+    name = "dispatch_test",
+    srcs = ["dispatch_test.c"],
+    deps = [
+        "//tests/unit/txn/session:session_world",
+        "//txn/dispatch",
+        "//txn/subscription",
+    ],
+)

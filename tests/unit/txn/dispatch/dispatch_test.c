@@ -1,0 +1,377 @@
+// SPDX-License-Identifier: Apache-2.0
+// Leaders and a gateway with consumers: what is sent, when, and to which of them. Each effect has
+// one letter as its payload.
+#include "dataplane/base/checksum.h"
+#include "tests/unit/txn/session/session_world.h"
+#include "txn/dispatch/dispatch_parked.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { GOT_MAX = 4096, KEY_SIZE = 7, GATEWAY = 4 };
+
+struct consumer {
+    struct subscription *subscription;
+    enum command_act_kind answers;  // at once; 0 = the test does
+    uint32_t count;
+    char got[GOT_MAX];
+    uint32_t tries[GOT_MAX];
+    struct command_effect effects[GOT_MAX];
+    uint8_t keys[GOT_MAX][KEY_SIZE];
+};
+
+static struct world *world;
+static struct consumer one, two;
+static uint64_t commits;
+
+static int setup(void **state) {
+    (void)state;
+    world_dispatch_limits = DISPATCH_LIMITS;
+    world = world_create_led();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    world_destroy(world);
+    return 0;
+}
+
+// Begins anew, with room for one key in each state.
+static void make_tight(void) {
+    world_destroy(world);
+    world_dispatch_limits = (struct dispatch_limits){1, 8, 4096, 2, 1000000000};
+    world = world_create_led();
+}
+
+static void answer(struct consumer *self, uint32_t i, enum command_act_kind kind) {
+    subscription_answer(self->subscription,
+                        &(struct command_act){kind, self->effects[i], 0, SLICE_LITERAL("no")});
+}
+
+static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
+    struct consumer *self = ctx;
+    const uint32_t i = self->count++;
+    assert_true(self->count < GOT_MAX);
+    self->got[i] = (char)row->emit.payload.data[0];
+    self->tries[i] = tries;
+    self->effects[i] = (struct command_effect){
+        {memcpy(self->keys[i], row->key.data, row->key.size), row->key.size}, 1, row->position};
+    if (self->answers != 0) { answer(self, i, self->answers); }
+}
+
+static void subscribe(struct consumer *self, uint32_t node, uint32_t room,
+                      enum command_act_kind answers) {
+    *self = (struct consumer){.answers = answers};
+    self->subscription =
+        subscription_open(&world_node(world, node)->subscriptions,
+                          &(struct subscription_config){1, 1, room, 1 << 20, deliver, self});
+    world_run(world, 20);
+}
+
+static enum status finish(struct world_call *call) {
+    while (call->ended == 0) {
+        world_run(world, 1);
+    }
+    world_call_deinit(call);
+    return call->status;
+}
+
+static enum status emit_in(struct slice key, const char *letter, uint64_t ms) {
+    struct world_node *node = world_node(world, 1);
+    const struct hlc_ts due =
+        ms == 0 ? HLC_ZERO : hlc_from_wall(env_wall_us(&node->env) + 1000 * ms);
+    struct world_call call;
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, 64);
+    codec_writer_init(&w, &value);
+    command_emit_encode(&w,
+                        &(struct command_emit){0, 1, due, .payload = slice_from_string(letter)});
+    const struct command_mutation mutation = {COMMAND_EMIT, key, buf_slice(&value)};
+    world_commit(node, &call, ++commits, 3000,
+                 &(struct command_commit){.mutation_count = 1, .mutations = &mutation});
+    buf_deinit(&value);
+    return finish(&call);
+}
+
+static void emit(struct slice key, const char *letter) {
+    assert_int_equal(emit_in(key, letter, 0), STATUS_OK);
+}
+
+static void emit_many(char first, uint32_t count, uint64_t ms) {
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t key[KEY_SIZE] = {0, 0, 0, 1, (uint8_t)first, (uint8_t)(i >> 8), (uint8_t)i};
+        assert_int_equal(emit_in(slice_make(key, sizeof(key)), "x", ms), STATUS_OK);
+    }
+}
+
+static const char *after(uint64_t ms) {
+    world_run(world, ms);
+    return one.got;
+}
+
+// Of the left shard, in pages of two records.
+static uint64_t sum(enum command_sum which) {
+    struct world_node *node = world_node(world, world_leader(world, WORLD_LEFT));
+    struct command_tally tallies[COMMAND_TOPICS_MAX] = {0};
+    struct command_outbox request = {.from = {.key = KEY("")}, .end = KEY("m"), .limit = 2};
+    uint8_t key[KEY_SIZE];
+    while (request.from.key.size > 0) {
+        struct buf page;
+        struct codec_writer w;
+        buf_init(&page, 1 << 20);
+        codec_writer_init(&w, &page);
+        assert_int_equal(
+            dispatch_tally(node->dispatch, shard_map_by_id(node->map, WORLD_LEFT), &request, &w),
+            STATUS_OK);
+        assert_int_equal(command_tally_add(buf_slice(&page), tallies, &request), STATUS_OK);
+        if (request.from.key.size > 0) {
+            request.from.key.data = memcpy(key, request.from.key.data, request.from.key.size);
+        }
+        buf_deinit(&page);
+    }
+    return tallies[0].sums[which];
+}
+
+static enum peer_message_type lost_type;
+
+static bool lose_type(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    return letter->type == lost_type;
+}
+
+static void lose(enum peer_message_type type) {
+    lost_type = type;
+    world->lose = lose_type;
+}
+
+static void test_a_key_goes_on_at_the_answer_and_no_other_key_is_touched(void **state) {
+    (void)state;
+    emit(KEY("a"), "a");
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("b"), "1");
+    emit(KEY("b"), "2");
+    emit(KEY("b"), "3");
+    emit(KEY("z"), "z");
+    assert_string_equal(one.got, "a1z");
+    assert_int_equal(sum(COMMAND_SUM_SENT), 2);
+    lose(PEER_RAFT);
+    answer(&one, 1, COMMAND_DONE);
+    answer(&one, 1, COMMAND_DONE);
+    assert_string_equal(after(5), "a1z2");
+    world->lose = NULL;
+    assert_string_equal(after(1000), "a1z2");
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 3);
+}
+
+static void test_silence_sends_again_and_buries_nothing_and_working_renews(void **state) {
+    (void)state;
+    world->topic = (struct command_topic){false, 1, 500, UINT32_MAX};
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "a");
+    for (int i = 0; i < 8; i++) {
+        answer(&one, 0, COMMAND_WORKING);
+        assert_string_equal(after(400), "a");
+    }
+    assert_string_equal(after(1200), "aa");
+    assert_string_equal(after(1500), "aa");
+    assert_string_equal(after(1200), "aaa");
+    assert_int_equal(one.tries[2], 3);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 0);
+}
+
+static void test_a_refusal_parks_the_key_and_it_goes_on_when_the_burial_is_applied(void **state) {
+    (void)state;
+    world->topic.refusals_max = 2;
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "1");
+    answer(&one, 0, COMMAND_REFUSED);
+    answer(&one, 0, COMMAND_REFUSED);
+    emit(KEY("a"), "2");
+    emit(KEY("b"), "b");
+    assert_string_equal(after(700), "1b");
+    assert_int_equal(sum(COMMAND_SUM_PARKED), 1);
+    assert_string_equal(after(400), "1b1");
+    lose(PEER_RAFT);
+    answer(&one, 2, COMMAND_REFUSED);
+    assert_string_equal(after(50), "1b1");
+    world->lose = NULL;
+    assert_string_equal(after(500), "1b12");
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+}
+
+static void test_room_bounds_what_is_out_and_one_place_serves_all_leaders(void **state) {
+    (void)state;
+    emit_many('a', 50, 0);
+    emit_many('z', 5, 0);
+    subscribe(&one, GATEWAY, 40, 0);
+    assert_int_equal(strlen(after(2000)), 40);
+    subscribe(&two, 3, 1, COMMAND_DONE);
+    assert_int_equal(two.count, 15);
+    subscription_close(one.subscription, NULL);
+    world_run(world, 20);
+    assert_int_equal(two.count, 55);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
+static void test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others(void **state) {
+    (void)state;
+    subscribe(&two, GATEWAY, 64, 0);
+    emit(KEY("a"), "a");
+    subscribe(&one, 3, 64, COMMAND_DONE);
+    world->cut = GATEWAY;
+    assert_string_equal(after(4000), "a");
+    world->cut = 0;
+    world->topic.visibility_ms = 1000;
+    world_run(world, 2000);
+    emit_many('b', 10, 0);
+    const uint32_t frozen = two.count;
+    assert_true(frozen > 1);
+    assert_int_equal(strlen(after(2100)), 11);
+    assert_int_equal(two.count, frozen);
+}
+
+static void test_a_lost_page_comes_again_and_a_new_leader_sends_anew(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, 0);
+    lose(PEER_EFFECTS);
+    emit(KEY("a"), "a");
+    assert_string_equal(after(5000), "");
+    world->lose = NULL;
+    assert_string_equal(after(1200), "a");
+    assert_int_equal(one.tries[0], 1);
+    world->cut = 1;
+    assert_string_equal(after(3000), "aa");
+    assert_int_equal(command_position_compare(one.effects[0].position, one.effects[1].position), 0);
+}
+
+static void test_a_removal_that_a_failed_transfer_refused_is_made_later(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, 0);
+    world->cut = 3;
+    emit(KEY("a"), "a");
+    assert_int_equal(replica_transfer(replica_table_find(world_node(world, 1)->table, WORLD_LEFT),
+                                      (struct node_id){3}),
+                     STATUS_OK);
+    answer(&one, 0, COMMAND_DONE);
+    assert_string_equal(after(50), "a");
+    world_run(world, 5000);
+    assert_int_equal(world_leader(world, WORLD_LEFT), 1);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
+static void test_keys_without_room_are_found_by_walks(void **state) {
+    (void)state;
+    make_tight();
+    subscribe(&one, GATEWAY, 1, 0);
+    emit_many('a', 1000, 0);
+    one.answers = COMMAND_DONE;
+    answer(&one, 0, COMMAND_DONE);
+    assert_int_equal(strlen(after(3000)), 1000);
+}
+
+static void test_parked_keys_without_room_come_at_their_time(void **state) {
+    (void)state;
+    make_tight();
+    subscribe(&one, GATEWAY, 64, COMMAND_LATER);
+    emit_many('a', 20, 0);
+    emit_many('b', 3, 4000);
+    emit_many('c', 1, 100000);
+    one.answers = COMMAND_DONE;
+    assert_int_equal(sum(COMMAND_SUM_PARKED), 20);
+    assert_int_equal(sum(COMMAND_SUM_NOT_DUE), 4);
+    assert_int_equal(strlen(after(700)), 20);
+    assert_int_equal(strlen(after(3200)), 40);
+    assert_int_equal(strlen(after(300)), 43);
+}
+
+static void test_skip_frees_a_parked_key_and_pause_holds_all(void **state) {
+    (void)state;
+    struct world_call call;
+    subscribe(&one, GATEWAY, 64, COMMAND_LATER);
+    emit(KEY("a"), "1");
+    emit(KEY("a"), "2");
+    world_act(world_node(world, 3), &call,
+              &(struct command_act){COMMAND_SKIP, .effect = one.effects[0]});
+    assert_int_equal(finish(&call), STATUS_OK);
+    assert_string_equal(after(5), "12");
+    world->topic.paused = true;
+    assert_string_equal(after(3000), "12");
+    world->topic.paused = false;
+    assert_string_equal(after(600), "122");
+}
+
+static void test_not_before_follows_a_step_of_the_clock(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, 0);
+    assert_int_equal(emit_in(KEY("a"), "a", 3600000), STATUS_OK);
+    assert_string_equal(after(1100), "");
+    world_node(world, 1)->wall_offset_us = 3600000000;
+    assert_string_equal(after(1100), "a");
+}
+
+static void test_a_full_outbox_refuses_new_emits_until_it_drains(void **state) {
+    (void)state;
+    world->topic.bytes_max = 200;
+    emit_many('a', 20, 0);
+    world_run(world, 1100);
+    emit(KEY("b"), "b");
+    commits--;
+    emit(KEY("b"), "b");  // a repeat
+    assert_int_equal(emit_in(KEY("c"), "c", 0), STATUS_RESOURCE_EXHAUSTED);
+    emit(KEY("z"), "z");
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    assert_int_equal(strlen(after(1100)), 22);
+    emit(KEY("c"), "c");
+}
+
+static void test_the_table_of_failures_keeps_a_million(void **state) {
+    (void)state;
+    struct dispatch_parked parked = {.capacity_max = DISPATCH_LIMITS.parked_max};
+    for (uint32_t i = 0; i < 1000000; i++) {
+        dispatch_parked_put(&parked, hash64_u64(i), (struct dispatch_failure){i, 5000, i % 1000});
+    }
+    for (uint32_t i = 0; i < 1000000; i++) {
+        const struct dispatch_failure failure = dispatch_parked_get(&parked, hash64_u64(i));
+        assert_true(failure.until_ns >= i && failure.tries == 1023 && failure.refusals == i % 1000);
+    }
+    dispatch_parked_clear(&parked);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_a_key_goes_on_at_the_answer_and_no_other_key_is_touched, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_silence_sends_again_and_buries_nothing_and_working_renews, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_refusal_parks_the_key_and_it_goes_on_when_the_burial_is_applied, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_room_bounds_what_is_out_and_one_place_serves_all_leaders, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lost_page_comes_again_and_a_new_leader_sends_anew,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_removal_that_a_failed_transfer_refused_is_made_later,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_keys_without_room_are_found_by_walks, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_parked_keys_without_room_come_at_their_time, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_skip_frees_a_parked_key_and_pause_holds_all, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_not_before_follows_a_step_of_the_clock, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_full_outbox_refuses_new_emits_until_it_drains, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_the_table_of_failures_keeps_a_million, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// An entry of acts removes effects, buries them, and sends dead letters back. Each act sees the
+// store as it was before the entry, and its result is one byte: OK, NOT_FOUND, or ABORTED_RETRY for
+// a lock.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_internal.h"
+#include "txn/command/command_act.h"
+#include "txn/outbox/outbox.h"
+
+struct acting {
+    struct apply *apply;
+    const struct apply_shard *shard;
+    struct command_position position;  // of a dead letter that the present act sends back
+    struct buf record;
+    struct buf burial;
+};
+
+static void remove_effect(const struct acting *self, const struct command_effect *effect) {
+    apply__set_effect(self->apply, self->shard, effect, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+static struct command_effect dead_of(struct command_effect effect) {
+    effect.topic |= COMMAND_TOPIC_DEAD;
+    return effect;
+}
+
+static enum status load(struct acting *self, const struct command_effect *effect) {
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    const enum status st = engine_get(self->apply->engine, ENGINE_EFFECT,
+                                      outbox_key_encode(effect, key), &self->record);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        FATAL("the data store cannot be read: %s", status_text(st));
+    }
+    return st;
+}
+
+static bool is_locked(const struct acting *self, const struct command_act *act) {
+    struct lock_conflict conflict;
+    if (act->kind == COMMAND_REFUSED && MUTANT(BURY_UNLOCKED)) { return false; }
+    if (act->kind == COMMAND_BACK && MUTANT(BACK_UNLOCKED)) { return false; }
+    return act->kind != COMMAND_DROP &&
+           lock_table_blocks_effects(self->shard->locks, act->effect.key, SLICE_EMPTY, HLC_MAX,
+                                     &conflict);
+}
+
+static void bury(struct acting *self, const struct command_act *act) {
+    const struct command_effect dead = dead_of(act->effect);
+    struct codec_writer w;
+    buf_reset(&self->burial);
+    codec_writer_init(&w, &self->burial);
+    codec_put_u64(&w, self->position.commit.v);
+    codec_put_slice(&w, act->reason);
+    if (w.status != STATUS_OK) { FATAL("no memory for a dead letter"); }
+    apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->burial),
+                      buf_slice(&self->record));
+}
+
+static void send_back(const struct acting *self, struct command_effect effect) {
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&self->record));
+    (void)codec_get_u64(&r);
+    (void)codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
+    if (r.status != STATUS_OK) { FATAL("a dead letter does not decode"); }
+    if (!MUTANT(BACK_IN_PLACE)) { effect.position = self->position; }
+    apply__set_effect(self->apply, self->shard, &effect, SLICE_EMPTY,
+                      codec_get_raw(&r, codec_remaining(&r)));
+}
+
+static enum status act_on(struct acting *self, const struct command_act *act) {
+    const struct command_effect dead = dead_of(act->effect);
+    if (act->kind == COMMAND_LATER || act->kind == COMMAND_WORKING) { return STATUS_OK; }
+    if (act->kind == COMMAND_DONE) {
+        remove_effect(self, &act->effect);
+        if (MUTANT(ANSWER_DIGS)) { remove_effect(self, &dead); }
+        return STATUS_OK;
+    }
+    const struct command_effect *effect =
+        act->kind == COMMAND_BACK || act->kind == COMMAND_DROP ? &dead : &act->effect;
+    if (load(self, effect) != STATUS_OK) { return STATUS_NOT_FOUND; }
+    if (is_locked(self, act)) { return STATUS_ABORTED_RETRY; }
+    if (act->kind == COMMAND_REFUSED) { bury(self, act); }
+    if (act->kind == COMMAND_BACK) { send_back(self, act->effect); }
+    if (act->kind != COMMAND_REFUSED || !MUTANT(BURY_APART)) { remove_effect(self, effect); }
+    return STATUS_OK;
+}
+
+static bool reads_store(struct slice acts) {
+    struct codec_reader r = command_acts_open(acts);
+    for (struct command_act act; command_acts_next(&r, &act);) {
+        if (act.kind != COMMAND_DONE) { return true; }
+    }
+    return false;
+}
+
+void apply__acts(struct apply *self, const struct apply_shard *shard, const struct log_entry *entry,
+                 struct apply_result *out) {
+    if (command_acts_verify(entry->payload) != STATUS_OK) {
+        out->status = STATUS_INVALID_ARGUMENT;
+        return;
+    }
+    if (reads_store(entry->payload)) { apply__write(self); }
+    struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
+    struct codec_reader r = command_acts_open(entry->payload);
+    struct codec_writer w;
+    buf_init(&acting.record, COMMAND_OUTBOX_PAGE_SIZE);
+    buf_init(&acting.burial, COMMAND_OUTBOX_PAGE_SIZE);
+    buf_reset(&self->result);
+    codec_writer_init(&w, &self->result);
+    for (struct command_act act; command_acts_next(&r, &act); acting.position.ordinal++) {
+        codec_put_u8(&w, (uint8_t)act_on(&acting, &act));
+    }
+    buf_deinit(&acting.record);
+    buf_deinit(&acting.burial);
+    out->payload = buf_slice(&self->result);
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// command_act.h - what consumers and operators do about effects: as a request, and as a log entry.
+// Invariants: a list sends no dead letter back twice, and those of a key in their order.
+// Ownership:  decoded structs hold views into their input.
+// Thread:     pure.
+// See:        docs/protocols/outbox.md
+#pragma once
+
+#include "txn/command/command_effect.h"
+
+enum {
+    COMMAND_ACTS_MAX = 4096,  // of a list
+    COMMAND_BACKS_MAX = 64,   // among them: each one copies a record
+};
+
+// By value in the log: append only.
+enum command_act_kind {
+    COMMAND_DONE = 1,  // removes the effect
+    COMMAND_LATER,     // stays out of the log
+    COMMAND_REFUSED,   // in the log: makes the effect a dead letter
+    COMMAND_WORKING,   // stays out of the log
+    COMMAND_SKIP,      // removes the effect, and tells whether it was there
+    COMMAND_BACK,      // makes a dead letter the last effect of its key
+    COMMAND_DROP,      // removes a dead letter
+    COMMAND_ACT_KIND_COUNT
+};
+
+struct command_act {
+    enum command_act_kind kind;
+    struct command_effect effect;  // without COMMAND_TOPIC_DEAD
+    uint32_t later_ms;             // LATER; 0 = the leader chooses
+    struct slice reason;           // LATER, REFUSED
+};
+
+// Adds an act to the list that the writer's buffer holds; an empty buffer begins one.
+void command_act_encode(struct codec_writer *w, const struct command_act *self);
+bool command_is_acts(struct slice encoded);
+// STATUS_CORRUPT.
+NODISCARD enum status command_acts_verify(struct slice encoded);
+struct codec_reader command_acts_open(struct slice encoded);
+// Returns false behind the last act, and when the reader has failed.
+bool command_acts_next(struct codec_reader *r, struct command_act *out);
+// Tells whether a lies before b, by key and position.
+bool command_effect_before(const struct command_effect *a, const struct command_effect *b);

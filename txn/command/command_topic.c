@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "txn/command/command_topic.h"
+
+#include "txn/command/command_internal.h"
+
+#include <stdio.h>
+
+enum { REFUSALS_MAX = 1000, VISIBILITY_MS_MIN = 100, VISIBILITY_MS_MAX = 12 * 3600 * 1000 };
+
+enum status command_topic_check(const struct command_topic *self, struct err *err) {
+    if (self->refusals_max > REFUSALS_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "refusals_max is %u, it is 0 (never) to %d",
+                       self->refusals_max, REFUSALS_MAX);
+    }
+    if (self->visibility_ms < VISIBILITY_MS_MIN || self->visibility_ms > VISIBILITY_MS_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %u ms, it is 100 ms to 12 h",
+                       self->visibility_ms);
+    }
+    if (self->bytes_max == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "bytes_max is 0, it is at least 1");
+    }
+    return STATUS_OK;
+}
+
+bool command_topic_equal(const struct command_topic *a, const struct command_topic *b) {
+    return a->paused == b->paused && a->refusals_max == b->refusals_max &&
+           a->visibility_ms == b->visibility_ms && a->bytes_max == b->bytes_max;
+}
+
+void command_topic_encode(struct codec_writer *w, const struct command_topic *self) {
+    codec_put_u8(w, self->paused);
+    codec_put_u32(w, self->refusals_max);
+    codec_put_u32(w, self->visibility_ms);
+    codec_put_varint(w, self->bytes_max);
+}
+
+struct command_topic command_topic_decode(struct codec_reader *r) {
+    struct command_topic self = {.paused = command__get_bool(r)};
+    self.refusals_max = codec_get_u32(r);
+    self.visibility_ms = codec_get_u32(r);
+    self.bytes_max = codec_get_varint(r);
+    if (command_topic_check(&self, NULL) != STATUS_OK) { codec_fail(r); }
+    return self;
+}
+
+void command_tally_encode(struct codec_writer *w, const struct command_tally *tallies,
+                          const struct command_effect *next) {
+    for (const struct command_tally *it = tallies; it < tallies + COMMAND_TOPICS_MAX; it++) {
+        for (uint32_t i = 0; i < COMMAND_SUM_COUNT; i++) {
+            codec_put_varint(w, it->sums[i]);
+        }
+        codec_put_varint(w, it->oldest.v);
+        codec_put_u32(w, it->consumers);
+        codec_put_slice(w, slice_from_string(it->reason));
+    }
+    codec_put_u32(w, next->topic);
+    command_outbox_end_encode(w, (struct command_outbox_place){next->key, next->position});
+}
+
+enum status command_tally_add(struct slice page, struct command_tally *tallies,
+                              struct command_outbox *request) {
+    struct codec_reader r;
+    codec_reader_init(&r, page);
+    for (struct command_tally *it = tallies; it < tallies + COMMAND_TOPICS_MAX; it++) {
+        for (uint32_t i = 0; i < COMMAND_SUM_COUNT; i++) {
+            it->sums[i] += codec_get_varint(&r);
+        }
+        const struct hlc_ts oldest = {codec_get_varint(&r)};
+        const uint32_t consumers = codec_get_u32(&r);
+        const struct slice reason = codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
+        if (oldest.v != 0) {
+            it->oldest = it->oldest.v == 0 ? oldest : hlc_smaller(it->oldest, oldest);
+        }
+        if (consumers > it->consumers) { it->consumers = consumers; }  // each is at every leader
+        if (reason.size > 0) {
+            (void)snprintf(it->reason, sizeof(it->reason), "%.*s", (int)reason.size, reason.data);
+        }
+    }
+    request->topic = codec_get_u32(&r);
+    if (command__get_bool(&r)) { codec_fail(&r); }
+    return command_outbox_end_decode(&r, &request->from);
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// dispatch.h - sends the effects of the shards that this node leads to the gateways that take them.
+// Invariants: of each topic and key one effect is out at a time, the oldest; all of this is memory
+//             that may be lost, at the price of repeats.
+// Ownership:  borrows what the configuration names.
+// Thread:     the shard loop.
+// See:        txn/dispatch/README.md; docs/protocols/outbox.md
+#pragma once
+
+#include "dataplane/base/timers.h"
+#include "dataplane/replica/replica_table.h"
+#include "dataplane/shard/shard_map.h"
+#include "txn/apply/apply.h"
+#include "txn/command/command_topic.h"
+
+struct dispatch;
+
+struct dispatch_limits {
+    uint32_t listed_max;  // keys that are ready, of a topic and shard
+    size_t size_max;      // of the keys in each state, of the node
+    uint32_t parked_max;  // failed effects that the node remembers: a power of two, 8 at least
+    uint32_t slice;       // records that a walk looks at in one go
+    uint64_t backoff_ns;  // after the first failure
+};
+#define DISPATCH_LIMITS ((struct dispatch_limits){4096, 16 << 20, 2 << 20, 256, 1000000000})
+
+struct dispatch_config {
+    const struct env *env;  // sends to this node too
+    struct heap *timers;    // fired between the turns of the table
+    struct replica_table *table;
+    struct apply *apply;
+    const struct shard_map *map;
+    struct command_topic (*settings)(void *ctx, uint32_t keyspace, uint32_t topic);
+    void *ctx;
+    struct dispatch_limits limits;
+};
+
+struct dispatch *dispatch_create(const struct dispatch_config *config);
+// NULL is allowed.
+void dispatch_destroy(struct dispatch *self);
+// Takes a PEER_TAKE. STATUS_CORRUPT.
+NODISCARD enum status dispatch_on_take(struct dispatch *self, struct node_id from,
+                                       struct slice body);
+// Drops what is known of a shard: it has another leader, or acts that were noted missed its log.
+void dispatch_forget(struct dispatch *self, struct shard_id shard);
+
+// --- For requests at a shard's leader ---
+
+// Writes those of the verified acts that go to the log.
+void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice acts,
+                    struct codec_writer *w);
+// Notes the acts, once that entry is proposed.
+void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts);
+// Tells whether a verified commit emits to a topic whose bytes_max the shard has passed.
+bool dispatch_is_full(struct dispatch *self, struct shard_id shard, struct slice commit);
+// Writes a page of the tally. STATUS_CORRUPT, STATUS_IO, STATUS_UNAVAILABLE.
+NODISCARD enum status dispatch_tally(struct dispatch *self, const struct shard_descriptor *shard,
+                                     const struct command_outbox *request, struct codec_writer *w);

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "subscription",
+    srcs = [
+        "subscription.c",
+        "subscription_answers.c",
+        "subscription_answers.h",
+    ],
+    hdrs = ["subscription.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+        "//txn/session",
+    ],
+)

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+// One take waits at each node with replicas of the keyspace. While no node has a backlog, each
+// holds some room, so that an effect leaves in the turn that applies it. Nodes with a backlog share
+// all that is free. Empty pages bring room back twice a second, and show both sides that the other
+// lives.
+#include "txn/subscription/subscription.h"
+
+#include "dataplane/base/tables.h"
+#include "txn/subscription/subscription_answers.h"
+
+enum { OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000, TAKE_SIZE_MAX = 64 };
+
+// A node that is asked for effects.
+struct source {
+    struct node_id node;
+    struct source *prev, *next;
+    uint64_t page;
+    uint64_t overdue_ns;  // of the page; 0 = it was not asked for yet
+    uint32_t room;        // granted for it
+    bool backlog;
+    bool silent;  // the page is overdue, and its room has gone to others
+    bool wanted;  // by the map
+};
+
+// An effect that the consumer has not answered for.
+struct held {
+    uint64_t hash;
+    uint32_t copies;
+    size_t size;
+    UT_hash_handle hh;
+};
+
+struct subscription {
+    uint64_t id;
+    struct subscriptions *table;
+    struct subscription_config config;
+    struct source *sources;
+    uint32_t source_count;
+    uint64_t map_version;
+    struct held *held;
+    size_t held_size;
+    uint32_t free;  // room that is neither held nor granted
+    struct subscription_answers answers;
+    struct buf message;
+    struct timer timer;
+    bool closing;
+    void (*closed)(void *ctx, bool kept);
+    UT_hash_handle hh;
+};
+
+// --- Sources ---
+
+static struct source *find_source(const struct subscription *self, struct node_id node) {
+    struct source *source;
+    DL_SEARCH_SCALAR(self->sources, source, node.v, node.v);
+    return source;
+}
+
+static void set_room(struct subscription *self, struct source *source, uint32_t room) {
+    self->free += source->room - room;
+    source->room = room;
+}
+
+static void remove_source(struct subscription *self, struct source *source) {
+    set_room(self, source, 0);
+    DL_DELETE(self->sources, source);
+    self->source_count--;
+    mem_free(source);
+}
+
+static void want(struct subscription *self, struct node_id node) {
+    struct source *source = find_source(self, node);
+    if (source == NULL) {
+        source = mem_alloc(sizeof(*source));
+        // The node may remember pages of an earlier time as a source: the clock lies above them.
+        *source = (struct source){node, .page = env_now(self->table->env) + 1};
+        DL_APPEND(self->sources, source);
+        self->source_count++;
+    }
+    source->wanted = true;
+}
+
+static void follow_map(struct subscription *self) {
+    const struct shard_map *map = self->table->map;
+    if (self->sources != NULL && self->map_version == shard_map_version(map)) { return; }
+    self->map_version = shard_map_version(map);
+    const struct shard_descriptor *shard = NULL;
+    while ((shard = shard_map_next_of(map, self->config.keyspace, shard)) != NULL) {
+        for (uint32_t i = 0; i < shard->replica_count; i++) {
+            want(self, shard->replicas[i].node);
+        }
+    }
+    for (struct source *next, *source = self->sources; source != NULL; source = next) {
+        next = source->next;
+        if (source->wanted) {
+            source->wanted = false;
+        } else {
+            remove_source(self, source);
+        }
+    }
+}
+
+bool subscription_is_stalled(const struct subscription *self) {
+    uint32_t silent = 0;
+    for (const struct source *it = self->sources; it != NULL; it = it->next) {
+        silent += it->silent;
+    }
+    return 2 * silent > self->source_count;
+}
+
+// --- Takes ---
+
+static void send_take(struct subscription *self, const struct source *source,
+                      enum command_take_kind kind) {
+    const uint32_t size = self->config.room_size / self->source_count;
+    struct codec_writer w;
+    buf_reset(&self->message);
+    codec_writer_init(&w, &self->message);
+    command_take_encode(&w, &(struct command_take){.subscription = self->id,
+                                                   .page = source->page,
+                                                   .keyspace = self->config.keyspace,
+                                                   .topic = self->config.topic,
+                                                   .kind = kind,
+                                                   .again = source->silent,
+                                                   .room = source->room,
+                                                   .room_size = size < COMMAND_OUTBOX_PAGE_SIZE
+                                                                    ? size
+                                                                    : COMMAND_OUTBOX_PAGE_SIZE});
+    if (w.status == STATUS_OK) {
+        env_send(self->table->env, source->node, PEER_TAKE, buf_slice(&self->message));
+    }
+}
+
+// Returns the room for a source that has none, beside so many with a backlog.
+static uint32_t share_of(const struct subscription *self, const struct source *source,
+                         uint32_t backlogs) {
+    if (source->silent || self->held_size >= self->config.room_size) { return 0; }
+    if (backlogs > 0 && !source->backlog) { return 0; }
+    const uint32_t share = backlogs > 0 ? (self->config.room + backlogs - 1) / backlogs
+                                        : self->config.room / (2 * self->source_count);
+    return share < self->free ? share : self->free;
+}
+
+static void take(struct subscription *self) {
+    const uint64_t now_ns = env_now(self->table->env);
+    uint32_t backlogs = 0;
+    for (struct source *it = self->sources; it != NULL; it = it->next) {
+        if (it->overdue_ns != 0 && now_ns >= it->overdue_ns) {
+            set_room(self, it, 0);
+            it->overdue_ns = 0;
+            it->silent = true;
+            it->backlog = false;
+        }
+        backlogs += it->backlog;
+    }
+    timer_by(self->table->timers, &self->timer, now_ns + OVERDUE_NS);
+    for (struct source *it = self->sources; it != NULL; it = it->next) {
+        const uint32_t room = it->room == 0 ? share_of(self, it, backlogs) : 0;
+        if (room > 0 || it->overdue_ns == 0) {
+            set_room(self, it, room);
+            send_take(self, it, it->backlog ? COMMAND_TAKE_FETCH : COMMAND_TAKE_WAIT);
+            it->overdue_ns = now_ns + OVERDUE_NS;
+        }
+        timer_by(self->table->timers, &self->timer, it->overdue_ns);
+    }
+}
+
+// --- Deliveries ---
+
+static uint64_t hash_of(struct slice key, struct command_position position) {
+    return hash64(key, hash64_u64(position.commit.v) + position.ordinal);
+}
+
+static struct held *find_held(const struct subscription *self, uint64_t hash) {
+    struct held *held;
+    HASH_FIND(hh, self->held, &hash, sizeof(hash), held);
+    return held;
+}
+
+static void release(struct subscription *self, struct held *held) {
+    self->free += held->copies;
+    self->held_size -= held->size;
+    HASH_DEL(self->held, held);
+    mem_free(held);
+}
+
+static void deliver(struct subscription *self, const struct command_outbox_row *row,
+                    uint32_t tries) {
+    if (self->free == 0) {  // the page was overdue
+        subscription_answers_add(
+            &self->answers, &(struct command_act){COMMAND_LATER,
+                                                  {row->key, self->config.topic, row->position},
+                                                  .later_ms = 1});
+        return;
+    }
+    const uint64_t hash = hash_of(row->key, row->position);
+    const size_t size =
+        row->key.size + row->emit.payload.size + command_emit_headers_size(&row->emit);
+    struct held *held = find_held(self, hash);
+    if (held == NULL) {
+        held = mem_alloc(sizeof(*held));
+        held->hash = hash;
+        HASH_ADD(hh, self->held, hash, sizeof(hash), held);
+    }
+    held->copies++;
+    held->size += size;
+    self->free--;
+    self->held_size += size;
+    self->config.deliver(self->config.ctx, row, tries);
+}
+
+enum status subscriptions_on_page(struct subscriptions *table, struct node_id from,
+                                  struct slice body) {
+    struct command_taken page;
+    struct subscription *self;
+    if (command_taken_decode(body, &page) != STATUS_OK) { return STATUS_CORRUPT; }
+    HASH_FIND(hh, table->by_id, &page.subscription, sizeof(page.subscription), self);
+    struct source *source = self != NULL ? find_source(self, from) : NULL;
+    if (source == NULL || source->page != page.page) { return STATUS_OK; }
+    set_room(self, source, 0);
+    *source =
+        (struct source){from, source->prev, source->next, page.page + 1, .backlog = page.more};
+    if (page.rows.size > 0) {  // others get room first
+        DL_DELETE(self->sources, source);
+        DL_APPEND(self->sources, source);
+    }
+    struct codec_reader r;
+    struct command_outbox_row row;
+    codec_reader_init(&r, page.rows);
+    for (uint32_t tries; !self->closing && command_taken_next(&r, &row, &tries);) {
+        deliver(self, &row, tries);
+    }
+    timer_by(table->timers, &self->timer, TIMER_AT_ONCE);
+    return STATUS_OK;
+}
+
+void subscription_answer(struct subscription *self, const struct command_act *act) {
+    struct held *held = find_held(self, hash_of(act->effect.key, act->effect.position));
+    if (held != NULL && act->kind != COMMAND_WORKING) { release(self, held); }
+    subscription_answers_add(&self->answers, act);
+}
+
+// --- Life ---
+
+static void destroy(struct subscription *self) {
+    subscription_answers_deinit(&self->answers);
+    while (self->sources != NULL) {
+        remove_source(self, self->sources);
+    }
+    while (self->held != NULL) {
+        release(self, self->held);
+    }
+    timer_stop(self->table->timers, &self->timer);
+    HASH_DEL(self->table->by_id, self);
+    buf_deinit(&self->message);
+    mem_free(self);
+}
+
+// The consumer leaves behind its answers: else what it has done would go to another one.
+static void on_timer(void *ctx) {
+    struct subscription *self = ctx;
+    subscription_answers_send(&self->answers);
+    if (!self->closing) {
+        follow_map(self);
+        take(self);
+    } else if (self->answers.outlets == NULL) {
+        for (const struct source *it = self->sources; it != NULL; it = it->next) {
+            send_take(self, it, COMMAND_TAKE_LEAVE);
+        }
+        if (self->closed != NULL) { self->closed(self->config.ctx, !self->answers.lost); }
+        destroy(self);
+    }
+}
+
+struct subscription *subscription_open(struct subscriptions *table,
+                                       const struct subscription_config *config) {
+    struct subscription *self = mem_alloc(sizeof(*self));
+    *self = (struct subscription){env_random(table->env),
+                                  table,
+                                  *config,
+                                  .free = config->room,
+                                  .answers = {.table = table, .wake = &self->timer},
+                                  .timer = {.fire = on_timer, .ctx = self}};
+    buf_init(&self->message, TAKE_SIZE_MAX);
+    HASH_ADD(hh, table->by_id, id, sizeof(self->id), self);
+    timer_by(table->timers, &self->timer, TIMER_AT_ONCE);
+    return self;
+}
+
+void subscription_close(struct subscription *self, void (*closed)(void *ctx, bool kept)) {
+    self->closing = true;
+    self->closed = closed;
+    timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+}
+
+void subscriptions_deinit(struct subscriptions *self) {
+    while (self->by_id != NULL) {
+        destroy(self->by_id);
+    }
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// Answers of a turn go to a shard in one call, which ends when its removals are applied. A few
+// calls may be under way, so that a key's next effect need not wait for that.
+#include "txn/subscription/subscription_answers.h"
+
+#include "dataplane/base/tables.h"
+
+enum { CALLS_MAX = 4, SIZE_MAX_OF_ALL = 16 << 20, ACT_OVERHEAD = 32 };
+#define CALL_NS UINT64_C(10000000000)
+
+struct batch {
+    struct session_call call;  // first
+    struct subscription_answers *answers;
+    struct subscription_outlet *outlet;
+    struct batch *prev, *next;
+    struct buf acts;
+    uint32_t count;
+};
+
+struct subscription_outlet {
+    struct shard_id shard;
+    struct batch *gathered;
+    struct batch *sent;
+    uint32_t sent_count;
+    UT_hash_handle hh;
+};
+
+// Returns the batch that takes the next answer for a shard.
+static struct batch *batch_for(struct subscription_answers *self, struct shard_id shard) {
+    struct subscription_outlet *outlet;
+    HASH_FIND(hh, self->outlets, &shard, sizeof(shard), outlet);
+    if (outlet == NULL) {
+        outlet = mem_alloc(sizeof(*outlet));
+        outlet->shard = shard;
+        HASH_ADD(hh, self->outlets, shard, sizeof(shard), outlet);
+    }
+    if (outlet->gathered == NULL || outlet->gathered->prev->count == COMMAND_ACTS_MAX) {
+        struct batch *batch = mem_alloc(sizeof(*batch));
+        *batch = (struct batch){.answers = self, .outlet = outlet};
+        buf_init(&batch->acts, COMMAND_PAYLOAD_SIZE_MAX);
+        DL_APPEND(outlet->gathered, batch);
+    }
+    return outlet->gathered->prev;
+}
+
+static void batch_destroy(struct batch **list, struct batch *batch) {
+    DL_DELETE(*list, batch);
+    batch->answers->size -= batch->acts.size;
+    buf_deinit(&batch->acts);
+    mem_free(batch);
+}
+
+void subscription_answers_add(struct subscription_answers *self, const struct command_act *act) {
+    const struct shard_descriptor *shard = shard_map_find(self->table->map, act->effect.key);
+    struct batch *batch =
+        shard != NULL && self->size < SIZE_MAX_OF_ALL ? batch_for(self, shard->id) : NULL;
+    timer_by(self->table->timers, self->wake, TIMER_AT_ONCE);
+    if (batch == NULL || buf_reserve(&batch->acts, act->effect.key.size + act->reason.size +
+                                                       ACT_OVERHEAD) != STATUS_OK) {
+        self->lost = true;
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &batch->acts);
+    self->size -= batch->acts.size;
+    command_act_encode(&w, act);
+    self->size += batch->acts.size;
+    batch->count++;
+}
+
+static void on_done(struct session_call *call, const struct session_result *result) {
+    struct batch *batch = (struct batch *)call;
+    struct subscription_answers *self = batch->answers;
+    if (result->status != STATUS_OK) { self->lost = true; }
+    batch->outlet->sent_count--;
+    batch_destroy(&batch->outlet->sent, batch);
+    timer_by(self->table->timers, self->wake, TIMER_AT_ONCE);
+}
+
+static void send_first(struct subscription_outlet *outlet, const struct subscriptions *table) {
+    struct batch *batch = outlet->gathered;
+    struct codec_reader r = command_acts_open(buf_slice(&batch->acts));
+    struct command_act first;
+    if (!command_acts_next(&r, &first)) {
+        batch_destroy(&outlet->gathered, batch);
+        return;
+    }
+    DL_DELETE(outlet->gathered, batch);
+    DL_APPEND(outlet->sent, batch);
+    outlet->sent_count++;
+    batch->call =
+        (struct session_call){COMMAND_ACTS, first.effect.key, .payload = buf_slice(&batch->acts),
+                              .deadline_ns = env_now(table->env) + CALL_NS, .done = on_done};
+    session_start(table->session, &batch->call);
+}
+
+void subscription_answers_send(struct subscription_answers *self) {
+    for (struct subscription_outlet *next, *it = self->outlets; it != NULL; it = next) {
+        next = it->hh.next;
+        while (it->gathered != NULL && it->sent_count < CALLS_MAX) {
+            send_first(it, self->table);
+        }
+        if (it->sent != NULL) { continue; }
+        HASH_DEL(self->outlets, it);
+        mem_free(it);
+    }
+}
+
+void subscription_answers_deinit(struct subscription_answers *self) {
+    for (struct subscription_outlet *it = self->outlets; it != NULL; it = it->hh.next) {
+        while (it->gathered != NULL) {
+            batch_destroy(&it->gathered, it->gathered);
+        }
+        while (it->sent != NULL) {
+            session_cancel(self->table->session, &it->sent->call);
+        }
+    }
+    subscription_answers_send(self);  // frees the outlets
+}
