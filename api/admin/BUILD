@@ -4,6 +4,7 @@ lightcone_cc_library(
     name = "admin",
     srcs = [
         "admin.c",
+        "admin_amend.c",
         "admin_cluster.c",
         "admin_convert.c",
         "admin_history.c",
@@ -13,6 +14,7 @@ lightcone_cc_library(
         "admin_place.c",
         "admin_shard.c",
         "admin_skew.c",
+        "admin_tally.c",
         "admin_topic.c",
         "admin_trace.c",
         "admin_txn.c",
@@ -27,6 +29,7 @@ lightcone_cc_library(
         "//api/proto:lightcone",
         "//api/proto:wire",
         "//api/rpc",
+        "//api/stream",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/codec",

@@ -37,6 +37,12 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__topic_create, false},
     {"/lightcone.v1.Admin/TopicList", &lightcone__v1__topic_list_request__descriptor,
      admin__topic_list, false},
+    {"/lightcone.v1.Admin/TopicAlter", &lightcone__v1__topic_alter_request__descriptor,
+     admin__topic_alter, false},
+    {"/lightcone.v1.Outbox/Tally", &lightcone__v1__outbox_tally_request__descriptor,
+     admin__outbox_tally, false},
+    {"/lightcone.v1.Outbox/Amend", &lightcone__v1__outbox_amend_request__descriptor,
+     admin__outbox_amend, false},
     {"/lightcone.v1.Outbox/Show", &lightcone__v1__outbox_show_request__descriptor,
      admin__outbox_show, false},
     {"/lightcone.v1.Admin/ShardList", &lightcone__v1__shard_list_request__descriptor,
@@ -121,6 +127,27 @@ void admin__read(struct admin_call *call, enum command_kind kind, struct slice k
         .done = done,
     };
     gateway_start(node_core_gateway(admin__core(call)), &call->session);
+}
+
+struct admin_call *admin__told(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call =
+        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+    if (result->status == STATUS_OK) { return call; }
+    rpc_fail(call->call, &(struct rpc_error){.status = result->status, .message = result->detail});
+    return NULL;
+}
+
+static void on_next_turn(struct loop_task *task) {
+    struct admin_call *call = (struct admin_call *)task;
+    call->finish(call);
+}
+
+void admin__go_on(struct admin_call *call, void (*next)(struct admin_call *call)) {
+    call->finish = next;
+    call->task.run = on_next_turn;
+    if (loop_post(node_loop(call->admin->node), &call->task) != STATUS_OK) {
+        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's mailbox is full");
+    }
 }
 
 void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *call),

@@ -10,7 +10,7 @@
 #include "api/proto/lightcone.pb-c.h"
 
 struct admin_call {
-    struct loop_task task;
+    struct loop_task task;  // first
     struct admin *admin;
     struct rpc_call *call;
     const struct admin_method *method;
@@ -54,9 +54,13 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct session_call *, const struct session_result *));
-// Sends the read that call->payload holds to the shard of the key.
+// Sends the request that call->payload holds to the shard of the key.
 void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
                  void (*done)(struct session_call *, const struct session_result *));
+// Takes the shard's answer. NULL: the call has failed.
+struct admin_call *admin__told(struct session_call *session, const struct session_result *result);
+// Goes on in a turn of its own, so that other calls are served in between.
+void admin__go_on(struct admin_call *call, void (*next)(struct admin_call *call));
 // finish(call) runs at the end of the turn in which is_ready(call) is true, or after ADMIN_WAIT_NS.
 void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
                  void (*finish)(struct admin_call *call));
@@ -99,6 +103,14 @@ struct admin_call *admin__keyspace_changed(struct session_call *session,
 // admin_topic.c
 void admin__topic_create(struct admin_call *call);
 void admin__topic_list(struct admin_call *call);
+void admin__topic_alter(struct admin_call *call);
+// Returns the id of a topic. 0: the call has failed.
+uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                         const char *name);
+// admin_amend.c
+void admin__outbox_amend(struct admin_call *call);
+// admin_tally.c
+void admin__outbox_tally(struct admin_call *call);
 // admin_outbox.c
 void admin__outbox_show(struct admin_call *call);
 // admin_shard.c

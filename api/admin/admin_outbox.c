@@ -2,14 +2,13 @@
 // Outbox.Show: pages of one shard after the other, written into the answer until that is full.
 // `resume` is a position and a user key.
 #include "api/admin/admin_internal.h"
-#include "api/proto/wire.h"
+#include "api/stream/effect_wire.h"
 #include "dataplane/loop/clock.h"
 #include "txn/command/command_outbox.h"
 
-#include <stdio.h>
 #include <string.h>
 
-enum { EFFECTS_DEFAULT = 1000, ANSWER_FULL_SIZE = 3 << 20, EFFECT_OVERHEAD = 80 };
+enum { EFFECTS_DEFAULT = 1000, ANSWER_FULL_SIZE = 3 << 20 };
 // No further page is begun after this time, so that a long range ends within usual deadlines.
 #define GATHER_NS UINT64_C(1000000000)
 
@@ -21,50 +20,11 @@ struct show {
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
 };
 
-static struct slice user_key(struct slice key) {
-    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
-}
-
-static void put_id(struct proto_writer *w, const struct command_outbox_row *row) {
-    char text[2 * sizeof(row->txn.v) + sizeof("-65535")];
-    char *at = text;
-    for (size_t i = 0; i < sizeof(row->txn.v); i++) {
-        *at++ = "0123456789abcdef"[row->txn.v[i] >> 4];
-        *at++ = "0123456789abcdef"[row->txn.v[i] & 15];
-    }
-    (void)snprintf(at, sizeof("-65535"), "-%u", row->position.ordinal);
-    proto_put_bytes(w, 3, slice_from_string(text));
-}
-
-static void put_effect(struct proto_writer *w, const char *topic,
-                       const struct command_outbox_row *row) {
-    const struct command_emit *emit = &row->emit;
-    const size_t size = row->key.size + emit->payload.size;
-    const size_t waiting = proto_open(w, 1, size + EFFECT_OVERHEAD);
-    const size_t effect = proto_open(w, 1, size);
-    proto_put_bytes(w, 1, slice_from_string(topic));
-    proto_put_bytes(w, 2, user_key(row->key));
-    proto_put_bytes(w, 3, emit->payload);
-    for (uint32_t i = 0; i < emit->header_count; i++) {
-        const size_t header = proto_open(w, 4, emit->headers[i].value.size);
-        proto_put_bytes_always(w, 1, emit->headers[i].name);
-        proto_put_bytes_always(w, 2, emit->headers[i].value);
-        proto_close(w, header);
-    }
-    proto_put_fixed64(w, 5, emit->not_before.v);
-    proto_close(w, effect);
-    char position[COMMAND_POSITION_TEXT_SIZE];
-    proto_put_bytes(w, 2, slice_from_string(command_position_format(row->position, position)));
-    put_id(w, row);
-    proto_put_fixed64(w, 4, row->position.commit.v);
-    proto_close(w, waiting);
-}
-
 static void reply(struct admin_call *call) {
     struct show *self = call->progress;
     if (self->next.from.key.size > 0) {
         uint8_t resume[COMMAND_POSITION_SIZE + SHARD_USER_KEY_SIZE_MAX];
-        const struct slice key = user_key(self->next.from.key);
+        const struct slice key = shard_user_key(self->next.from.key);
         command_position_store(self->next.from.after, resume);
         memcpy(resume + COMMAND_POSITION_SIZE, key.data, key.size);
         proto_put_bytes(&self->w, 2, slice_make(resume, COMMAND_POSITION_SIZE + key.size));
@@ -88,7 +48,7 @@ static enum status take_page(struct admin_call *call, struct slice page) {
     struct codec_reader r;
     codec_reader_init(&r, page);
     while (!is_full(self) && command_outbox_next(&r, &row)) {
-        put_effect(&self->w, request->topic, &row);
+        effect_wire_put(&self->w, request->topic, &row, 0);
         self->next.limit--;
         next = (struct command_outbox_place){row.key,
                                              request->ready ? COMMAND_POSITION_LAST : row.position};
@@ -102,26 +62,23 @@ static enum status take_page(struct admin_call *call, struct slice page) {
     return STATUS_OK;
 }
 
-// Each page takes a turn of its own: other calls are served in between.
+static void ask(struct admin_call *call);
+
 static void told(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call =
-        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+    struct admin_call *call = admin__told(session, result);
+    if (call == NULL) { return; }
     const struct show *self = call->progress;
-    if (result->status != STATUS_OK) {
-        rpc_fail(call->call,
-                 &(struct rpc_error){.status = result->status, .message = result->detail});
-    } else if (take_page(call, result->payload) != STATUS_OK) {
+    if (take_page(call, result->payload) != STATUS_OK) {
         admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
     } else if (self->next.from.key.size == 0 || is_full(self) ||
-               loop_monotonic_ns() > self->until_ns ||
-               loop_post(node_loop(call->admin->node), &call->task) != STATUS_OK) {
+               loop_monotonic_ns() > self->until_ns) {
         reply(call);
+    } else {
+        admin__go_on(call, ask);
     }
 }
 
-static void ask(struct loop_task *task) {
-    struct admin_call *call =
-        (struct admin_call *)((char *)task - offsetof(struct admin_call, task));
+static void ask(struct admin_call *call) {
     const struct show *self = call->progress;
     struct err err;
     struct codec_writer w;
@@ -163,17 +120,22 @@ void admin__outbox_show(struct admin_call *call) {
     if (keyspace == NULL) { return; }
     struct show *self = admin__alloc(call, sizeof(*self));
     self->next =
-        (struct command_outbox){.topic = catalog_topic(keyspace, slice_from_string(request->topic)),
+        (struct command_outbox){.topic = admin__topic_of(call, keyspace, request->topic),
                                 .limit = request->limit == 0 ? EFFECTS_DEFAULT : request->limit,
                                 .ready = request->ready};
-    if (self->next.topic == 0) {
-        admin__fail(call, STATUS_NOT_FOUND, "topic", "no such topic");
+    if (self->next.topic == 0) { return; }
+    if (!take_range(call, keyspace->id, self)) { return; }
+    if (request->dead && request->ready) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "dead", "no dead letter is ready");
         return;
     }
-    if (!take_range(call, keyspace->id, self)) { return; }
+    if (request->ready && keyspace->settings[self->next.topic - 1].paused) {
+        rpc_reply(call->call, SLICE_EMPTY);
+        return;
+    }
+    if (request->dead) { self->next.topic |= COMMAND_TOPIC_DEAD; }
     self->until_ns = loop_monotonic_ns() + GATHER_NS;
     proto_writer_init(&self->w, &call->answer);
     call->progress = self;
-    call->task.run = ask;
-    ask(&call->task);
+    ask(call);
 }

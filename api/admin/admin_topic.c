@@ -1,14 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// Topics are created as keyspaces are: the answer waits until every node that can be heard knows.
+// Topics are created and altered as keyspaces are created: the answer waits until every node that
+// can be heard knows.
 #include "api/admin/admin_internal.h"
 
-static Lightcone__V1__Topic *topic_of(struct admin_call *call, const char *keyspace,
-                                      const char *name) {
+static Lightcone__V1__Topic *topic_of(struct admin_call *call,
+                                      const struct catalog_keyspace *keyspace, const char *name) {
+    const struct command_topic *settings =
+        &keyspace->settings[catalog_topic(keyspace, slice_from_string(name)) - 1];
     Lightcone__V1__Topic *topic = admin__alloc(call, sizeof(*topic));
     lightcone__v1__topic__init(topic);
-    topic->keyspace = admin__text(call, keyspace);
+    topic->keyspace = admin__text(call, keyspace->name);
     topic->name = admin__text(call, name);
+    topic->paused = settings->paused;
+    topic->refusals_max = settings->refusals_max;
+    topic->visibility_ms = settings->visibility_ms;
+    topic->bytes_max = settings->bytes_max;
     return topic;
+}
+
+uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                         const char *name) {
+    const uint32_t id = catalog_topic(keyspace, slice_from_string(name));
+    if (id == 0) { admin__fail(call, STATUS_NOT_FOUND, "topic", "no such topic"); }
+    return id;
 }
 
 // Returns the version at which this node's catalogue has the topic; 0 = it has not heard of it.
@@ -34,7 +48,7 @@ static void reply_created(struct admin_call *call) {
         return;
     }
     Lightcone__V1__TopicCreateResponse response = LIGHTCONE__V1__TOPIC_CREATE_RESPONSE__INIT;
-    response.topic = topic_of(call, request->keyspace, request->name);
+    response.topic = topic_of(call, admin__keyspace_of(call, request->keyspace, 0), request->name);
     admin__reply(call, &response.base);
 }
 
@@ -78,9 +92,69 @@ void admin__topic_list(struct admin_call *call) {
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = all ? catalog_keyspace_at(catalog, i) : named;
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {
-            response.topics[response.n_topics++] =
-                topic_of(call, keyspace->name, keyspace->topics[k]);
+            response.topics[response.n_topics++] = topic_of(call, keyspace, keyspace->topics[k]);
         }
     }
     admin__reply(call, &response.base);
+}
+
+// --- Settings ---
+
+static bool is_altered(struct admin_call *call) {
+    return node_core_all_hold(admin__core(call), call->version);
+}
+
+static void reply_altered(struct admin_call *call) {
+    const Lightcone__V1__TopicAlterRequest *request = (const void *)call->request;
+    if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
+        return;
+    }
+    Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
+    response.topic = topic_of(call, admin__keyspace_of(call, request->keyspace, 0), request->name);
+    admin__reply(call, &response.base);
+}
+
+static void altered(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call = admin__keyspace_changed(session, result);
+    if (call == NULL) { return; }
+    call->version = call->keyspace_id;  // what the result of this command names
+    admin__wait(call, is_altered, reply_altered);
+}
+
+void admin__topic_alter(struct admin_call *call) {
+    const Lightcone__V1__TopicAlterRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    if (keyspace == NULL) { return; }
+    struct catalog_alter_topic command = {keyspace->id,
+                                          catalog_topic(keyspace, slice_from_string(request->name)),
+                                          0, COMMAND_TOPIC_DEFAULT};
+    if (request->set_paused_case != 0) {
+        command.sets |= CATALOG_SET_PAUSED;
+        command.settings.paused = request->paused;
+    }
+    if (request->set_refusals_max_case != 0) {
+        command.sets |= CATALOG_SET_REFUSALS_MAX;
+        command.settings.refusals_max = request->refusals_max;
+    }
+    if (request->set_visibility_ms_case != 0) {
+        command.sets |= CATALOG_SET_VISIBILITY;
+        command.settings.visibility_ms = request->visibility_ms;
+    }
+    if (request->set_bytes_max_case != 0) {
+        command.sets |= CATALOG_SET_BYTES_MAX;
+        command.settings.bytes_max = request->bytes_max;
+    }
+    struct err err;
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_alter_topic_encode(&w, &command);
+    if (catalog_alter_topic_check(node_core_catalog(admin__core(call)), &command, &err) !=
+        STATUS_OK) {
+        admin__fail(call, err.status, NULL, err.message);
+    } else if (w.status != STATUS_OK) {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+    } else {
+        admin__propose(call, altered);
+    }
 }

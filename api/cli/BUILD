@@ -106,6 +106,8 @@ lightcone_cc_library(
         "command_node_list.c",
         "command_node_show.c",
         "command_node_skew.c",
+        "command_outbox_amend.c",
+        "command_outbox_list.c",
         "command_outbox_show.c",
         "command_outbox_topics.c",
         "command_shard_cancel.c",

@@ -153,3 +153,12 @@ json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace
     (void)json_object_set_new(object, "targets", targets);
     return object;
 }
+
+json_t *admin_json_topic(const Lightcone__V1__Topic *topic) {
+    json_t *object = json_pack("{s:s,s:s}", "keyspace", topic->keyspace, "name", topic->name);
+    cli_json_bool(object, "paused", topic->paused);
+    cli_json_u64(object, "refusals_max", topic->refusals_max);
+    cli_json_u64(object, "visibility_ms", topic->visibility_ms);
+    cli_json_u64(object, "bytes_max", topic->bytes_max);
+    return object;
+}

@@ -29,3 +29,4 @@ struct admin_json_range {
 };
 struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard);
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name);
+json_t *admin_json_topic(const Lightcone__V1__Topic *topic);

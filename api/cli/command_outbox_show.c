@@ -11,6 +11,7 @@ struct shown {
     json_t *effects;  // NULL = a table is wanted
     uint64_t left;
     bool more;
+    bool dead;
 };
 
 static struct slice slice_of(ProtobufCBinaryData bytes) {
@@ -29,12 +30,17 @@ static json_t *effect_json(const Lightcone__V1__WaitingEffect *waiting) {
     cli_json_string(object, "id", waiting->id);
     cli_json_timestamp(object, "timestamp", waiting->timestamp);
     if (effect->not_before != 0) { cli_json_timestamp(object, "not_before", effect->not_before); }
+    if (waiting->buried != 0) {
+        cli_json_timestamp(object, "buried", waiting->buried);
+        cli_json_string(object, "reason", waiting->reason);
+    }
     (void)json_object_set_new(object, "headers", headers);
     cli_json_bytes(object, "payload", slice_of(effect->payload));
     return object;
 }
 
 static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting) {
+    if (self->dead && waiting->buried == 0) { return; }  // an older node has ignored the wish
     self->more = self->left == 0;
     if (self->more) { return; }
     self->left--;
@@ -47,8 +53,9 @@ static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting)
     char text[TEXT_SIZE];
     table_cell_bytes(&self->table, slice_of(waiting->effect->key));
     table_cell(&self->table, "%s", waiting->position);
-    table_cell(&self->table, "%s", text_format_timestamp(due, text));
+    table_cell(&self->table, "%s", text_format_timestamp(self->dead ? waiting->buried : due, text));
     table_cell_bytes(&self->table, slice_of(waiting->effect->payload));
+    if (self->dead) { table_cell(&self->table, "%s", waiting->reason); }
 }
 
 static enum cli_exit gather(struct cli *cli, const struct range *range, struct shown *shown) {
@@ -63,7 +70,8 @@ static enum cli_exit gather(struct cli *cli, const struct range *range, struct s
     request.topic = (char *)(uintptr_t)args_operand(&cli->args, 1);
     request.start = (ProtobufCBinaryData){range->start.size, range->start.data};
     request.end = (ProtobufCBinaryData){range->end.size, range->end.data};
-    request.ready = args_flag(&cli->args, "ready");
+    request.dead = shown->dead;
+    request.ready = !shown->dead && args_flag(&cli->args, "ready");
     do {
         Lightcone__V1__OutboxShowResponse *before = page;
         request.limit = shown->left < PAGE_EFFECTS ? (uint32_t)shown->left + 1 : PAGE_EFFECTS;
@@ -82,22 +90,25 @@ static enum cli_exit gather(struct cli *cli, const struct range *range, struct s
 }
 
 static enum cli_exit run(struct cli *cli) {
-    static const struct table_column columns[] = {{.title = "KEY", .elastic = true},
-                                                  {.title = "POSITION"},
-                                                  {.title = "DUE"},
-                                                  {.title = "PAYLOAD", .elastic = true}};
+    const bool dead = cli->command == &commands_outbox_dead_list;
+    const struct table_column columns[] = {{.title = "KEY", .elastic = true},
+                                           {.title = "POSITION"},
+                                           {.title = dead ? "BURIED" : "DUE"},
+                                           {.title = "PAYLOAD", .elastic = true},
+                                           {.title = "REASON", .elastic = true}};
     struct range range;
     enum cli_exit exit = range_init(cli, &range);
     if (exit != CLI_OK) { return exit; }
     struct shown shown = {.effects = cli->format == CLI_JSON ? json_array() : NULL,
-                          .left = args_number(&cli->args, "limit")};
-    table_init(&shown.table, columns, 4);
+                          .left = args_number(&cli->args, "limit"),
+                          .dead = dead};
+    table_init(&shown.table, columns, dead ? 5 : 4);
     exit = gather(cli, &range, &shown);
     if (exit == CLI_OK && shown.effects != NULL) {
         cli_print_json(cli, json_pack("{s:O,s:b}", "effects", shown.effects, "more", shown.more));
     } else if (exit == CLI_OK) {
         table_print(&shown.table, cli->out, cli_style(cli));
-        if (shown.more) { cli_note(cli, "more effects wait; --limit or --start shows them"); }
+        if (shown.more) { cli_note(cli, "there are more; --limit or --start shows them"); }
     }
     json_decref(shown.effects);
     table_deinit(&shown.table);
@@ -123,12 +134,25 @@ const struct cli_command commands_outbox_show = {
     .operands = "KEYSPACE TOPIC",
     .summary = "the effects that wait in a topic",
     .details = "By key, and those of a key in the order of their commits. An effect stays until a\n"
-               "transaction consumes it by its position; of all that try, one commits. JSON also\n"
+               "consumer answers for it, or a transaction consumes it by its position. JSON also\n"
                "has ids and headers.",
     .examples = "  lightcone outbox show shop mail --ready\n"
                 "  echo 'consume mail order/7 6636a0c2b5e410000000' | lightcone txn run shop -\n",
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};
+
+const struct cli_command commands_outbox_dead_list = {
+    .noun = "outbox",
+    .verb = "dead list",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "the effects that were refused too often, and why",
+    .details = "A dead letter stays until `outbox dead back` or `outbox dead drop`.",
+    .examples = "  lightcone outbox dead list shop mail\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .options = {options + 1, sizeof(options) / sizeof(options[0]) - 1},  // without --ready
     .run = run,
 };

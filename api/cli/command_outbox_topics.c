@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics are entries of the catalogue: no shard is asked.
+#include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/session.h"
-
-static json_t *topic_json(const Lightcone__V1__Topic *topic) {
-    return json_pack("{s:s,s:s}", "keyspace", topic->keyspace, "name", topic->name);
-}
+#include "api/cli/text.h"
 
 static enum cli_exit run_create(struct cli *cli) {
     struct session session;
@@ -19,7 +17,7 @@ static enum cli_exit run_create(struct cli *cli) {
     if (lc_admin_topic_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:o}", "topic", topic_json(response->topic)));
+        cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
     } else {
         (void)fprintf(cli->out, "commits in %s may emit to %s\n", request.keyspace, request.name);
     }
@@ -42,52 +40,117 @@ const struct cli_command commands_outbox_topics_create = {
     .run = run_create,
 };
 
-static void print_json(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
-    json_t *topics = json_array();
-    for (size_t i = 0; i < list->n_topics; i++) {
-        (void)json_array_append_new(topics, topic_json(list->topics[i]));
-    }
-    cli_print_json(cli, json_pack("{s:o}", "topics", topics));
+// --- Settings ---
+
+static void print_settings(struct cli *cli, const Lightcone__V1__Topic *topic) {
+    char time[TEXT_SIZE];
+    char size[TEXT_SIZE];
+    (void)fprintf(cli->out, "%s is %s: refusals-max %u, visibility %s, bytes-max %s\n", topic->name,
+                  topic->paused ? "paused" : "delivered", topic->refusals_max,
+                  text_format_duration(topic->visibility_ms * UINT64_C(1000000), time),
+                  text_format_size(topic->bytes_max, size));
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
-    static const struct table_column columns[] = {{.title = "KEYSPACE"}, {.title = "TOPIC"}};
-    struct table table;
-    table_init(&table, columns, 2);
-    for (size_t i = 0; i < list->n_topics; i++) {
-        table_cell(&table, "%s", list->topics[i]->keyspace);
-        table_cell(&table, "%s", list->topics[i]->name);
-    }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
-}
-
-static enum cli_exit run_list(struct cli *cli) {
+static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *request) {
+    Lightcone__V1__TopicAlterResponse *response = NULL;
+    struct err err = {0};
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
-    Lightcone__V1__TopicListResponse *list = NULL;
-    struct err err = {0};
-    if (cli->args.operand_count > 0) {
-        request.keyspace = (char *)(uintptr_t)args_operand(&cli->args, 0);
-    }
-    if (lc_admin_topic_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
+    request->keyspace = cli->args.operands[0];
+    request->name = cli->args.operands[1];
+    if (lc_admin_topic_alter(session.client, 0, request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
+    } else if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
     } else {
-        (cli->format == CLI_JSON ? print_json : print_table)(cli, list);
+        print_settings(cli, response->topic);
     }
-    lightcone__v1__topic_list_response__free_unpacked(list, NULL);
+    lightcone__v1__topic_alter_response__free_unpacked(response, NULL);
     session_close(&session);
     return exit;
 }
 
-const struct cli_command commands_outbox_topics_list = {
+#define SETS(NAME) LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_##NAME##_##NAME
+
+static enum cli_exit run_alter(struct cli *cli) {
+    Lightcone__V1__TopicAlterRequest request = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
+    const char *visibility = args_text(&cli->args, "visibility");
+    uint64_t us = 0;
+    if (visibility != NULL &&
+        (text_parse_duration(visibility, &us) != STATUS_OK || us / 1000 > UINT32_MAX)) {
+        return cli_usage(cli, "--visibility: \"%.40s\" is no duration of 100ms to 12h", visibility);
+    }
+    if (visibility != NULL) { request.set_visibility_ms_case = SETS(VISIBILITY_MS); }
+    if (args_has(&cli->args, "refusals-max")) {
+        request.set_refusals_max_case = SETS(REFUSALS_MAX);
+    }
+    if (args_has(&cli->args, "bytes-max")) { request.set_bytes_max_case = SETS(BYTES_MAX); }
+    request.visibility_ms = (uint32_t)(us / 1000);
+    request.refusals_max = (uint32_t)args_number(&cli->args, "refusals-max");
+    request.bytes_max = args_number(&cli->args, "bytes-max");
+    return alter(cli, &request);
+}
+
+static enum cli_exit run_pause(struct cli *cli) {
+    Lightcone__V1__TopicAlterRequest request = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
+    request.set_paused_case = SETS(PAUSED);
+    request.paused = cli->command == &commands_outbox_pause;
+    return alter(cli, &request);
+}
+
+static const struct args_option settings[] = {
+    {.name = "refusals-max",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "so many refusals make a dead letter (10 at first); 0 = never",
+     .number_max = 1000},
+    {.name = "visibility",
+     .kind = ARGS_TEXT,
+     .placeholder = "DURATION",
+     .help = "an effect without an answer for so long is sent again (30s at first)"},
+    {.name = "bytes-max",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "a shard with more bytes of effects, of all topics, refuses emits to this one "
+             "(256 MiB at first)",
+     .number_min = 1,
+     .number_max = UINT64_C(1) << 50},
+};
+
+const struct cli_command commands_outbox_topics_alter = {
     .noun = "outbox",
-    .verb = "topics list",
-    .operands = "[KEYSPACE]",
-    .summary = "the topics of a keyspace, or of all",
-    .examples = "  lightcone outbox topics list shop\n",
-    .operand_max = 1,
-    .run = run_list,
+    .verb = "topics alter",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "change the settings of a topic",
+    .details = "Settings that are not named stay. Prints all of them.",
+    .examples = "  lightcone outbox topics alter shop mail --visibility 2m --bytes-max 1G\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .options = {settings, sizeof(settings) / sizeof(settings[0])},
+    .run = run_alter,
+};
+
+const struct cli_command commands_outbox_pause = {
+    .noun = "outbox",
+    .verb = "pause",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "stop the deliveries of a topic",
+    .details = "Commits may still emit, and consumers stay subscribed and answer for what\n"
+               "they have.",
+    .examples = "  lightcone outbox pause shop mail\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .run = run_pause,
+};
+
+const struct cli_command commands_outbox_resume = {
+    .noun = "outbox",
+    .verb = "resume",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "deliver a paused topic again",
+    .examples = "  lightcone outbox resume shop mail\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .run = run_pause,
 };

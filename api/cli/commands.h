@@ -85,7 +85,14 @@ bool commands_stands_alone(const char *noun);
     X(txn_status)            \
     X(outbox_topics_create)  \
     X(outbox_topics_list)    \
+    X(outbox_topics_alter)   \
     X(outbox_show)           \
+    X(outbox_pause)          \
+    X(outbox_resume)         \
+    X(outbox_skip)           \
+    X(outbox_dead_list)      \
+    X(outbox_dead_back)      \
+    X(outbox_dead_drop)      \
     X(history)               \
     X(trace)                 \
     X(shell)                 \

@@ -34,6 +34,7 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     X(KeyspaceCreate, keyspace_create)            \
     X(KeyspaceList, keyspace_list)                \
     X(TopicCreate, topic_create)                  \
+    X(TopicAlter, topic_alter)                    \
     X(TopicList, topic_list)                      \
     X(ShardList, shard_list)                      \
     X(ShardShow, shard_show)                      \

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "//api/node",
         "//api/proto:services_descriptor",
         "//api/rpc",
+        "//api/stream",
         "//dataplane/base",
         "//dataplane/obs",
         "//dataplane/transport",

@@ -10,6 +10,7 @@
 #include "api/admin/admin.h"
 #include "api/data/data.h"
 #include "api/proto/services.descriptor.h"
+#include "api/stream/stream.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -30,6 +31,7 @@ struct daemon {
     struct rpc_server *server;
     struct data *data;
     struct admin *admin;
+    struct streams streams;
     // Whether the node stands in the catalogue, and who waits for that.
     pthread_mutex_t mu;
     pthread_cond_t changed;
@@ -154,6 +156,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     self->data = data_create(&data);
     self->admin = admin_create(self->node, options->dev);
     admin_register(self->admin, self->server);
+    streams_register(&self->streams, self->node, self->server);
     return STATUS_OK;
 }
 

@@ -65,12 +65,15 @@ static uint8_t *proto_fixed64_write(uint8_t *at, uint64_t v) {
     return at;
 }
 
-void proto_put_uint(struct proto_writer *self, uint32_t field, uint64_t v) {
-    if (v == 0) { return; }
+void proto_put_uint_always(struct proto_writer *self, uint32_t field, uint64_t v) {
     uint8_t *at = proto_room(self, 2 * PROTO_VARINT_SIZE_MAX);
     if (at == NULL) { return; }
     at = proto_varint_write(at, proto_tag(field, PROTO_VARINT));
     proto_wrote(self, proto_varint_write(at, v));
+}
+
+void proto_put_uint(struct proto_writer *self, uint32_t field, uint64_t v) {
+    if (v != 0) { proto_put_uint_always(self, field, v); }
 }
 
 void proto_put_fixed64_always(struct proto_writer *self, uint32_t field, uint64_t v) {
@@ -233,4 +236,19 @@ uint64_t proto_get_fixed64(struct proto_reader *self, const struct proto_field *
 
 struct slice proto_get_bytes(struct proto_reader *self, const struct proto_field *field) {
     return proto_is(self, field, PROTO_BYTES) ? field->bytes : SLICE_EMPTY;
+}
+
+bool proto_fields_of(struct slice message, struct proto_fields *out) {
+    struct proto_reader r;
+    *out = (struct proto_fields){0};
+    proto_reader_init(&r, message);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number >= PROTO_FIELDS_END) { continue; }
+        if (field.type == PROTO_BYTES) {
+            out->bytes[field.number] = field.bytes;
+        } else {
+            out->values[field.number] = field.value;
+        }
+    }
+    return r.status == STATUS_OK;
 }

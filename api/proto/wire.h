@@ -26,6 +26,7 @@ void proto_put_bytes(struct proto_writer *self, uint32_t field, struct slice v);
 // Also when empty: members of a oneof, elements of a repeated field.
 void proto_put_bytes_always(struct proto_writer *self, uint32_t field, struct slice v);
 // Also when zero: members of a oneof.
+void proto_put_uint_always(struct proto_writer *self, uint32_t field, uint64_t v);
 void proto_put_fixed64_always(struct proto_writer *self, uint32_t field, uint64_t v);
 // Begins a nested message; its fields follow, then proto_close with what this returned. Messages
 // are closed in the reverse order. size_hint: about how long it will be; right guesses save a move.
@@ -60,6 +61,15 @@ uint32_t proto_get_uint32(struct proto_reader *self, const struct proto_field *f
 bool proto_get_bool(struct proto_reader *self, const struct proto_field *field);
 uint64_t proto_get_fixed64(struct proto_reader *self, const struct proto_field *field);
 struct slice proto_get_bytes(struct proto_reader *self, const struct proto_field *field);
+
+// The last occurrence of each field with a small number, for messages that a node has written.
+enum { PROTO_FIELDS_END = 8 };
+struct proto_fields {
+    uint64_t values[PROTO_FIELDS_END];
+    struct slice bytes[PROTO_FIELDS_END];
+};
+// Returns false for a corrupt message.
+bool proto_fields_of(struct slice message, struct proto_fields *out);
 
 // The numbers under which a request has the fields of its snapshot, and the client's clock.
 struct proto_snapshot_fields {

@@ -237,7 +237,7 @@ class HostileTest(unittest.TestCase):
         self.served(5)
 
     def test_every_method_refuses_what_is_no_protobuf(self):
-        methods = [f"/lightcone.v1.{service}/{method.name}" for service in ("Data", "Admin")
+        methods = [f"/lightcone.v1.{service}/{method.name}" for service in ("Data", "Outbox", "Admin")
                    for method in pb.DESCRIPTOR.services_by_name[service].methods if method.name not in ("Scan", "Batch")]
         bodies = {
             "a cut varint": b"\x08\xff", "a long varint": b"\x08" + b"\xff" * 11, "field 0": b"\x00\x01", "a group": b"\x0b\x0c",

@@ -115,3 +115,17 @@ test('the example moves money, many at once', async () => {
   assert.match(stdout, /^transferred by [0-9a-f]{32} at /);
   assert.deepStrictEqual([await value('source'), await value('\u007ftarget')], ['10', '90']);
 });
+
+test('the example subscribes, and gets the effects of a key one after the other', { timeout: 60000 }, async (t) => {
+  await promisify(execFile)(process.env.LIGHTCONE, ['--address', addresses[0], 'outbox', 'topics', 'create', 'n', 'mail']);
+  const mutations = ['1', '2', '3'].map((text) => ({ emit: { topic: 'mail', key: Buffer.from('k'), payload: Buffer.from(text) } }));
+  await call(0, 'Commit', { keyspace: 'n', mutations });
+  const child = execFile(process.execPath, [path.join(__dirname, 'subscribe.js'), addresses.join(), 'n', 'mail']);
+  t.after(() => child.kill());
+  let lines = '';
+  for await (const text of child.stdout) {
+    lines += text;
+    if (lines.includes(' 3\n')) break;
+  }
+  assert.match(lines, /^k \w{20} 1\nk \w{20} 2\nk \w{20} 3\n$/);
+});

@@ -4,8 +4,6 @@
 import concurrent.futures
 import json
 import os
-import pathlib
-import random
 import signal
 import subprocess
 import sys
@@ -16,56 +14,12 @@ import unittest
 import grpc
 
 from apart import ROWS, outrun, replica_of, roles
-from cluster import Cluster, cli, get, wait
+from cluster import Cluster, get, wait
 from stubs import pb, rpc
-
-WORKER = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/work_queue.py"
-
-
-def emit(key, payload=b"", topic="mail", **more):
-    return pb.Mutation(emit=pb.Effect(topic=topic, key=key, payload=payload, **more))
+from topic_case import TopicCase, consume, emit, put
 
 
-def consume(waiting):
-    return pb.Mutation(consume=pb.EffectRef(topic="mail", key=waiting.effect.key, position=waiting.position))
-
-
-def put(key, value=b"v"):
-    return pb.Mutation(put=pb.Put(key=key, value=value))
-
-
-class OutboxTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster()).found()
-
-    def setUp(self):
-        self.name = self._testMethodName[:63]
-        self.cluster.create(self.name, shards=3, splits=[b"h", b"p"])
-        self.cli("outbox", "topics", "create", self.name, "mail")
-
-    def node(self):
-        return random.choice(self.cluster.nodes)
-
-    def cli(self, *words, **more):
-        return cli(*words, address=self.node().rpc, **more)
-
-    def commit(self, *mutations, timeout=30, **more):
-        request = pb.CommitRequest(keyspace=self.name, mutations=mutations, **more)
-        return self.node().data_service.Commit(request, timeout=timeout)
-
-    def show(self, topic="mail", **more):
-        request, effects = pb.OutboxShowRequest(keyspace=self.name, topic=topic, **more), []
-        while True:
-            page = rpc.OutboxStub(self.node().channel).Show(request, timeout=30, wait_for_ready=True)
-            effects += page.effects
-            request.resume = page.resume
-            if not page.resume:
-                return effects
-
-    def payloads(self, **more):
-        return b"".join(waiting.effect.payload for waiting in self.show(**more))
-
+class OutboxTest(TopicCase):
     def test_effects_come_by_key_and_position(self):
         later = (time.time_ns() // 1000 + 3600 * 10**6) * 4096
         first = emit(b"a", b"1", headers={"to": "zoë", "empty": ""})
@@ -138,7 +92,7 @@ class OutboxTest(unittest.TestCase):
             self.assertIn(text, self.cli("outbox", "topics", "create", self.name, name, check=False).stderr)
 
     def test_the_command_is_a_work_queue(self):
-        self.assertEqual(self.cli("outbox", "topics", "list", self.name).stdout.split(), ["KEYSPACE", "TOPIC", self.name, "mail"])
+        self.assertRegex(self.cli("outbox", "topics", "list", self.name).stdout, rf"^KEYSPACE +TOPIC .*\n{self.name} +mail +0 +0 B +- +0 +0 +-\n$")
         self.cli("txn", "run", self.name, "-", stdin="emit mail z 'thank you' to=a=b\nput a paid\nemit mail z second\n")
         shown = json.loads(self.cli("outbox", "show", self.name, "mail", "--limit", "1", "--format", "json").stdout)
         effect, = shown["effects"]
@@ -151,7 +105,7 @@ class OutboxTest(unittest.TestCase):
         self.assertRegex(self.cli("outbox", "show", self.name, "mail").stdout, r"PAYLOAD\nz +[0-9a-f]{20} .* second\n$")
         self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
         complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"
-        self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list\n")
+        self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list alter\n")
 
     def test_a_replica_that_returns_by_a_snapshot_has_the_effects(self):
         with Cluster() as self.cluster:
@@ -171,14 +125,6 @@ class OutboxTest(unittest.TestCase):
             wait(lambda: self.cli("shard", "transfer", "16", "--to", to, check=False).returncode == 0, what="a transfer")
             self.assertEqual(self.payloads(), b"kept new")
 
-    def start_worker(self):
-        addresses = ",".join(node.rpc for node in random.sample(self.cluster.nodes, 3))
-        worker = subprocess.Popen([sys.executable, WORKER, addresses, self.name, "mail"], stderr=subprocess.DEVNULL,
-                                  env={**os.environ, "PYTHONPATH": os.path.dirname(pb.__file__)})
-        self.addCleanup(worker.wait)
-        self.addCleanup(worker.kill)
-        return worker
-
     def produce(self, key, stop):
         count = 0
         while not stop.wait(0.02):
@@ -195,7 +141,8 @@ class OutboxTest(unittest.TestCase):
 
     def test_work_is_done_once_while_nodes_and_workers_die(self):
         keys, stop = [b"a", b"i", b"x", b"y"], threading.Event()
-        workers = [self.start_worker() for _ in range(3)]
+        self.alter(visibility_ms=1000)
+        workers = [self.example("work_queue.py", "mail") for _ in range(3)]
 
         def progress(node):
             def total():
@@ -213,7 +160,7 @@ class OutboxTest(unittest.TestCase):
                     workers.pop(0).kill()
                     workers[0].send_signal(signal.SIGSTOP)
                     strike()
-                    workers.append(self.start_worker())
+                    workers.append(self.example("work_queue.py", "mail"))
                     progress(other)
                     workers[0].send_signal(signal.SIGCONT)
                     heal()

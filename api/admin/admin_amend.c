@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outbox.Amend: effects that follow one another in one shard go in one entry, entry after entry.
+#include "api/admin/admin_internal.h"
+#include "api/stream/effect_wire.h"
+
+#include <string.h>
+
+enum { EFFECTS_MAX = 1000 };
+
+struct amend {
+    enum command_act_kind kind;
+    uint32_t count;
+    uint32_t next;
+    struct slice locked;  // the key of the latest effect that met a lock
+    Lightcone__V1__OutboxAmendResponse response;
+    struct command_effect effects[EFFECTS_MAX];
+};
+
+static void ask(struct admin_call *call);
+
+static void told(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call = admin__told(session, result);
+    if (call == NULL) { return; }
+    struct amend *self = call->progress;
+    for (size_t i = 0; i < result->payload.size && self->next < self->count; i++, self->next++) {
+        const enum status st = result->payload.data[i];
+        self->response.amended += st == STATUS_OK;
+        self->response.absent += st == STATUS_NOT_FOUND;
+        self->response.locked += st == STATUS_ABORTED_RETRY;
+        if (st == STATUS_ABORTED_RETRY) { self->locked = self->effects[self->next].key; }
+    }
+    // Later letters of a locked key must not overtake.
+    for (; self->next < self->count && slice_equal(self->effects[self->next].key, self->locked);
+         self->next++) {
+        self->response.locked++;
+    }
+    admin__go_on(call, ask);
+}
+
+static void ask(struct admin_call *call) {
+    const struct amend *self = call->progress;
+    if (self->next == self->count) {
+        admin__reply(call, &self->response.base);
+        return;
+    }
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
+    const struct command_effect *first = &self->effects[self->next];
+    const struct command_effect *it = first;
+    struct codec_writer w;
+    buf_reset(&call->payload);
+    codec_writer_init(&w, &call->payload);
+    do {
+        command_act_encode(&w, &(struct command_act){self->kind, .effect = *it++});
+    } while (it < self->effects + self->count && it - first < COMMAND_BACKS_MAX &&
+             command_effect_before(it - 1, it) &&
+             shard_map_find(map, it->key) == shard_map_find(map, first->key));
+    if (w.status == STATUS_OK) {
+        admin__read(call, COMMAND_ACTS, first->key, told);
+    } else {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+    }
+}
+
+// False: the call has failed.
+static bool take_effect(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                        const Lightcone__V1__EffectRef *ref, struct command_effect *out) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    struct err err;
+    shard_keyspace_prefix(keyspace->id, key);
+    if (effect_wire_name(slice_make(ref->key.data, ref->key.len), slice_from_string(ref->position),
+                         key, out, &err) != STATUS_OK) {
+        admin__fail(call, err.status, "effects", err.message);
+        return false;
+    }
+    out->key.data = memcpy(admin__alloc(call, out->key.size), key, out->key.size);
+    out->topic = admin__topic_of(call, keyspace, ref->topic);
+    return out->topic != 0;
+}
+
+void admin__outbox_amend(struct admin_call *call) {
+    static const enum command_act_kind kinds[] = {COMMAND_SKIP, COMMAND_BACK, COMMAND_DROP};
+    const Lightcone__V1__OutboxAmendRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const uint32_t kind = (uint32_t)request->amendment - 1;
+    if (keyspace == NULL) { return; }
+    if (kind >= sizeof(kinds) / sizeof(kinds[0])) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "it is SKIP, BACK or DROP");
+        return;
+    }
+    if (request->n_effects > EFFECTS_MAX) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "effects", "at most 1000 effects a call");
+        return;
+    }
+    struct amend *self = call->progress = admin__alloc(call, sizeof(*self));
+    self->kind = kinds[kind];
+    lightcone__v1__outbox_amend_response__init(&self->response);
+    for (; self->count < request->n_effects; self->count++) {
+        if (!take_effect(call, keyspace, request->effects[self->count],
+                         &self->effects[self->count])) {
+            return;
+        }
+    }
+    ask(call);
+}

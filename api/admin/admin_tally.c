@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outbox.Tally: adds up the pages of one shard after the other.
+#include "api/admin/admin_internal.h"
+
+#include <string.h>
+
+enum { PAGE_RECORDS = 4096 };
+
+struct tally {
+    struct command_outbox next;
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    struct command_tally topics[COMMAND_TOPICS_MAX];
+};
+
+static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *name,
+                                          struct command_tally *from) {
+    const uint64_t wall_us = node_core_wall_us(admin__core(call));
+    const uint64_t oldest_us = hlc_wall_us(from->oldest);
+    Lightcone__V1__TopicTally *to = admin__alloc(call, sizeof(*to));
+    lightcone__v1__topic_tally__init(to);
+    to->topic = admin__text(call, name);
+    to->effects = from->sums[COMMAND_SUM_EFFECTS];
+    to->bytes = from->sums[COMMAND_SUM_BYTES];
+    to->dead = from->sums[COMMAND_SUM_DEAD];
+    to->keys_ready = from->sums[COMMAND_SUM_READY];
+    to->keys_sent = from->sums[COMMAND_SUM_SENT];
+    to->keys_parked = from->sums[COMMAND_SUM_PARKED];
+    to->keys_not_due = from->sums[COMMAND_SUM_NOT_DUE];
+    to->oldest_age_us = oldest_us != 0 && oldest_us < wall_us ? wall_us - oldest_us : 0;
+    to->consumers = from->consumers;
+    to->reason = from->reason;
+    return to;
+}
+
+static void reply(struct admin_call *call) {
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_of(call, "", (uint32_t)call->keyspace_id);
+    if (keyspace == NULL) { return; }
+    struct tally *self = call->progress;
+    Lightcone__V1__TopicTally *topics[COMMAND_TOPICS_MAX];
+    Lightcone__V1__OutboxTallyResponse response = LIGHTCONE__V1__OUTBOX_TALLY_RESPONSE__INIT;
+    for (uint32_t i = 0; i < keyspace->topic_count; i++) {
+        topics[response.n_topics++] = convert(call, keyspace->topics[i], &self->topics[i]);
+    }
+    response.topics = topics;
+    admin__reply(call, &response.base);
+}
+
+static void ask(struct admin_call *call);
+
+static void told(struct session_call *session, const struct session_result *result) {
+    struct admin_call *call = admin__told(session, result);
+    if (call == NULL) { return; }
+    struct tally *self = call->progress;
+    struct slice *key = &self->next.from.key;
+    if (command_tally_add(result->payload, self->topics, &self->next) != STATUS_OK) {
+        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+    } else if (key->size == 0) {
+        reply(call);
+    } else {
+        key->data = memcpy(self->key, key->data, key->size);
+        admin__go_on(call, ask);
+    }
+}
+
+static void ask(struct admin_call *call) {
+    const struct tally *self = call->progress;
+    struct codec_writer w;
+    buf_reset(&call->payload);
+    codec_writer_init(&w, &call->payload);
+    command_outbox_encode(&w, &self->next);
+    if (w.status == STATUS_OK) {
+        admin__read(call, COMMAND_TALLY, self->next.from.key, told);
+    } else {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+    }
+}
+
+void admin__outbox_tally(struct admin_call *call) {
+    const Lightcone__V1__OutboxTallyRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    if (keyspace == NULL) { return; }
+    struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
+    call->keyspace_id = keyspace->id;
+    shard_keyspace_prefix(keyspace->id, self->key);
+    self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
+    self->next.end = command_keyspace_end(self->next.from.key, self->end);
+    self->next.limit = PAGE_RECORDS;
+    ask(call);
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+// Skips an effect, and sends back or drops dead letters: one, those of a key, or all, page by page.
+#include "api/cli/commands.h"
+#include "api/cli/session.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+enum { PAGE_EFFECTS = 256, PAUSE_MS = 20 };
+
+struct amending {
+    struct cli *cli;
+    struct lc_client *client;
+    Lightcone__V1__OutboxAmendRequest request;
+    Lightcone__V1__EffectRef refs[PAGE_EFFECTS];
+    Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
+    uint64_t amended;
+    struct err err;
+};
+
+static void add(struct amending *self, ProtobufCBinaryData key, char *position) {
+    Lightcone__V1__EffectRef *ref = &self->refs[self->request.n_effects];
+    lightcone__v1__effect_ref__init(ref);
+    ref->topic = self->cli->args.operands[1];
+    ref->key = key;
+    ref->position = position;
+    self->list[self->request.n_effects++] = ref;
+}
+
+// Amends what was added, and waits for prepared transactions that are in the way.
+static enum status amend(struct amending *self) {
+    const struct lc_admin_call call = {"Outbox/Amend", &self->request.base,
+                                       .response =
+                                           &lightcone__v1__outbox_amend_response__descriptor};
+    for (uint32_t waited_ms = 0; waited_ms < self->cli->timeout_ms; waited_ms += PAUSE_MS) {
+        ProtobufCMessage *message = NULL;
+        const enum status st = lc_admin(self->client, &call, &message, &self->err);
+        if (st != STATUS_OK) { return st; }
+        const Lightcone__V1__OutboxAmendResponse response =
+            *(Lightcone__V1__OutboxAmendResponse *)message;
+        protobuf_c_message_free_unpacked(message, NULL);
+        self->amended += response.amended;
+        if (response.locked == 0) { return STATUS_OK; }
+        (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000}, NULL);
+    }
+    return err_set(&self->err, STATUS_ABORTED_RETRY,
+                   "a prepared transaction holds a key: `lightcone txn list` shows it");
+}
+
+// Amends the dead letters of a key; of all keys without one.
+static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) {
+    Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
+    Lightcone__V1__OutboxShowResponse *page = NULL;
+    enum status st = STATUS_OK;
+    request.keyspace = self->request.keyspace;
+    request.topic = self->cli->args.operands[1];
+    request.start = key;
+    request.limit = PAGE_EFFECTS;
+    request.dead = true;
+    do {
+        Lightcone__V1__OutboxShowResponse *before = page;
+        st = lc_outbox_show(self->client, &request, &page, &self->err);
+        if (st != STATUS_OK) { break; }
+        lightcone__v1__outbox_show_response__free_unpacked(before, NULL);
+        request.resume = page->resume;
+        self->request.n_effects = 0;
+        for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
+            const ProtobufCBinaryData its = page->effects[i]->effect->key;
+            if (key.len == 0 ||
+                slice_equal(slice_make(key.data, key.len), slice_make(its.data, its.len))) {
+                add(self, its, page->effects[i]->position);
+            } else {
+                request.resume.len = 0;
+            }
+        }
+        st = amend(self);
+    } while (st == STATUS_OK && request.resume.len > 0);
+    lightcone__v1__outbox_show_response__free_unpacked(page, NULL);
+    return st;
+}
+
+static enum cli_exit report(struct amending *self, enum status st) {
+    static const char *const verbs[] = {NULL, "skipped", "sent back", "dropped"};
+    struct cli *cli = self->cli;
+    const char *verb = verbs[self->request.amendment];
+    if (st == STATUS_OK && self->amended == 0 && cli->args.operand_count > 2) {
+        st = err_set(&self->err, STATUS_NOT_FOUND, "there is no such %s",
+                     cli->command == &commands_outbox_skip ? "effect" : "dead letter");
+    }
+    if (st != STATUS_OK) {
+        if (self->amended > 0) {
+            err_wrap(&self->err, "after %" PRIu64 " were %s", self->amended, verb);
+        }
+        return cli_fail_err(cli, &self->err, NULL);
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:I}", "count", (json_int_t)self->amended));
+    } else {
+        (void)fprintf(cli->out, "%" PRIu64 " %s\n", self->amended, verb);
+    }
+    return CLI_OK;
+}
+
+static enum cli_exit run_with(struct cli *cli, Lightcone__V1__Amendment amendment,
+                              ProtobufCBinaryData key) {
+    struct session session;
+    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    struct amending self = {cli, session.client,
+                            .request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT};
+    const bool one = cli->args.operand_count == 4;
+    self.request.keyspace = cli->args.operands[0];
+    self.request.amendment = amendment;
+    self.request.effects = self.list;
+    if (one) { add(&self, key, cli->args.operands[3]); }
+    const enum status st = one ? amend(&self) : amend_listed(&self, key);
+    session_close(&session);
+    return report(&self, st);
+}
+
+static enum cli_exit run(struct cli *cli, Lightcone__V1__Amendment amendment, bool all) {
+    const char *text = args_operand(&cli->args, 2);
+    if (all != (text == NULL)) {
+        return cli_usage(cli, "name a KEY or give --all, one of the two");
+    }
+    if (!all && text[0] == '\0') { return cli_usage(cli, "KEY is empty"); }
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    enum cli_exit exit =
+        all ? CLI_OK : session_key(cli, text, args_flag(&cli->args, "literal"), &key);
+    if (exit == CLI_OK) {
+        exit = run_with(cli, amendment, (ProtobufCBinaryData){key.size, key.data});
+    }
+    buf_deinit(&key);
+    return exit;
+}
+
+static enum cli_exit run_skip(struct cli *cli) {
+    return run(cli, LIGHTCONE__V1__AMENDMENT__AMENDMENT_SKIP, false);
+}
+
+static enum cli_exit run_back(struct cli *cli) {
+    return run(cli, LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK, args_flag(&cli->args, "all"));
+}
+
+static enum cli_exit run_drop(struct cli *cli) {
+    return run(cli, LIGHTCONE__V1__AMENDMENT__AMENDMENT_DROP, args_flag(&cli->args, "all"));
+}
+
+static const struct args_option skip_options[] = {SESSION_OPTION_LITERAL};
+static const struct args_option dead_options[] = {
+    {.name = "all", .kind = ARGS_FLAG, .help = "all dead letters of the topic"},
+    SESSION_OPTION_LITERAL,
+};
+
+const struct cli_command commands_outbox_skip = {
+    .noun = "outbox",
+    .verb = "skip",
+    .operands = "KEYSPACE TOPIC KEY POSITION",
+    .summary = "remove an effect that holds its key up",
+    .details = "The effect is gone for good; a consumer that has a copy may still act on it.\n"
+               "`outbox show` tells positions.",
+    .examples = "  lightcone outbox skip shop mail order/7 6636a0c2b5e410000000\n",
+    .operand_min = 4,
+    .operand_max = 4,
+    .options = {skip_options, sizeof(skip_options) / sizeof(skip_options[0])},
+    .run = run_skip,
+};
+
+const struct cli_command commands_outbox_dead_back = {
+    .noun = "outbox",
+    .verb = "dead back",
+    .operands = "KEYSPACE TOPIC [KEY [POSITION]]",
+    .summary = "deliver dead letters again",
+    .details = "Each keeps its id and gets a new position, behind all effects of its key.",
+    .examples = "  lightcone outbox dead back shop mail order/7\n"
+                "  lightcone outbox dead back shop mail --all\n",
+    .operand_min = 2,
+    .operand_max = 4,
+    .options = {dead_options, sizeof(dead_options) / sizeof(dead_options[0])},
+    .run = run_back,
+};
+
+const struct cli_command commands_outbox_dead_drop = {
+    .noun = "outbox",
+    .verb = "dead drop",
+    .operands = "KEYSPACE TOPIC [KEY [POSITION]]",
+    .summary = "remove dead letters for good",
+    .examples = "  lightcone outbox dead drop shop mail order/7\n",
+    .operand_min = 2,
+    .operand_max = 4,
+    .options = {dead_options, sizeof(dead_options) / sizeof(dead_options[0])},
+    .run = run_drop,
+};

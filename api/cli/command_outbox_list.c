@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+// The catalogue names the topics, and the leaders count what waits. Topics whose shards cannot
+// count are listed without figures.
+#include "api/cli/admin_json.h"
+#include "api/cli/commands.h"
+#include "api/cli/session.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static const struct table_column columns[] = {
+    {.title = "KEYSPACE"},
+    {.title = "TOPIC"},
+    {.title = "WAITING", .right = true},
+    {.title = "SIZE", .right = true},
+    {.title = "OLDEST", .right = true},
+    {.title = "DEAD", .right = true},
+    {.title = "CONSUMERS", .right = true},
+    {.title = "KEYS", .elastic = true},
+};
+enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
+
+static json_t *topic_json(const Lightcone__V1__Topic *topic, const Lightcone__V1__TopicTally *tally,
+                          const struct err *err) {
+    json_t *object = admin_json_topic(topic);
+    if (tally == NULL) {
+        cli_json_string(object, "not_counted", err->message);
+        return object;
+    }
+    cli_json_u64(object, "effects", tally->effects);
+    cli_json_u64(object, "bytes", tally->bytes);
+    cli_json_u64(object, "oldest_age_us", tally->oldest_age_us);
+    cli_json_u64(object, "dead", tally->dead);
+    cli_json_u64(object, "consumers", tally->consumers);
+    cli_json_u64(object, "keys_ready", tally->keys_ready);
+    cli_json_u64(object, "keys_sent", tally->keys_sent);
+    cli_json_u64(object, "keys_not_due", tally->keys_not_due);
+    cli_json_u64(object, "keys_parked", tally->keys_parked);
+    cli_json_string(object, "reason", tally->reason);
+    return object;
+}
+
+static void add_keys(struct buf *text, uint64_t count, const char *state) {
+    if (count > 0) {
+        text_addf(text, "%s%" PRIu64 " %s", text->size > 0 ? ", " : "", count, state);
+    }
+}
+
+static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
+                    const Lightcone__V1__TopicTally *tally) {
+    table_cell(table, "%s", topic->keyspace);
+    table_cell(table, "%s", topic->name);
+    for (uint32_t i = 2; tally == NULL && i < COLUMN_COUNT; i++) {
+        table_cell(table, "?");
+    }
+    if (tally == NULL) { return; }
+    char text[TEXT_SIZE];
+    table_cell(table, "%s", text_format_count(tally->effects, text));
+    table_cell(table, "%s", text_format_size(tally->bytes, text));
+    table_cell(table, "%s",
+               tally->effects == 0 ? "-" : text_format_duration(tally->oldest_age_us * 1000, text));
+    table_cell(table, "%s", text_format_count(tally->dead, text));
+    table_cell(table, "%u", tally->consumers);
+    struct buf keys;
+    buf_init(&keys, TEXT_BUF_MAX);
+    if (topic->paused) { text_add_string(&keys, "paused"); }
+    add_keys(&keys, tally->keys_ready, "ready");
+    add_keys(&keys, tally->keys_sent, "sent");
+    add_keys(&keys, tally->keys_not_due, "not due");
+    add_keys(&keys, tally->keys_parked, "parked");
+    if (tally->reason[0] != '\0') { text_addf(&keys, ": %s", tally->reason); }
+    table_cell_bytes(table, keys.size > 0 ? buf_slice(&keys) : SLICE_LITERAL("-"));
+    buf_deinit(&keys);
+}
+
+// NULL: err says why not.
+static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_client *client,
+                                                 char *keyspace, struct err *err) {
+    Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
+    const struct lc_admin_call call = {"Outbox/Tally", &request.base,
+                                       &lightcone__v1__outbox_tally_response__descriptor,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    request.keyspace = keyspace;
+    if (lc_admin(client, &call, &response, err) != STATUS_OK) {
+        cli_note(cli, "what waits in %s was not counted: %s", keyspace, err->message);
+    }
+    return (void *)response;
+}
+
+static void print(struct cli *cli, struct lc_client *client,
+                  const Lightcone__V1__TopicListResponse *list) {
+    Lightcone__V1__OutboxTallyResponse *tallies = NULL;
+    json_t *topics = json_array();
+    struct err err = {0};
+    struct table table;
+    table_init(&table, columns, COLUMN_COUNT);
+    // Both answers have the topics of a keyspace in the order of their creation.
+    for (size_t i = 0, place = 0; i < list->n_topics; i++, place++) {
+        const Lightcone__V1__Topic *topic = list->topics[i];
+        if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
+            lightcone__v1__outbox_tally_response__free_unpacked(tallies, NULL);
+            tallies = count(cli, client, topic->keyspace, &err);
+            place = 0;
+        }
+        const Lightcone__V1__TopicTally *tally =
+            tallies != NULL && place < tallies->n_topics ? tallies->topics[place] : NULL;
+        (void)json_array_append_new(topics, topic_json(topic, tally, &err));
+        add_row(&table, topic, tally);
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:O}", "topics", topics));
+    } else {
+        table_print(&table, cli->out, cli_style(cli));
+    }
+    lightcone__v1__outbox_tally_response__free_unpacked(tallies, NULL);
+    json_decref(topics);
+    table_deinit(&table);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct session session;
+    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    Lightcone__V1__TopicListResponse *list = NULL;
+    struct err err = {0};
+    if (cli->args.operand_count > 0) { request.keyspace = cli->args.operands[0]; }
+    if (lc_admin_topic_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else {
+        print(cli, session.client, list);
+    }
+    lightcone__v1__topic_list_response__free_unpacked(list, NULL);
+    session_close(&session);
+    return exit;
+}
+
+const struct cli_command commands_outbox_topics_list = {
+    .noun = "outbox",
+    .verb = "topics list",
+    .operands = "[KEYSPACE]",
+    .summary = "the topics, what waits in them, and why",
+    .details = "KEYS counts keys by their first effect: ready for a consumer, sent and not\n"
+               "answered, not due, or parked after a failure, with a recent reason. JSON\n"
+               "also has the settings. The leaders visit each effect.",
+    .examples = "  lightcone outbox topics list shop\n",
+    .operand_max = 1,
+    .run = run,
+};

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/client/follow.h"
+
+#include "dataplane/base/assert.h"
+
+#include <grpc/slice.h>
+
+enum {
+    SILENCE_MS_MIN = 3000,
+    UNSENT_SIZE_MAX = 256 << 10,  // fewer answers than a message may have
+    PAUSE_NS = 20000000,
+    PAUSES_MAX = 25,
+};
+
+static uint64_t patience_ns(const struct lc_follow *self) {
+    const uint32_t ms = self->client->timeout_ms;
+    return UINT64_C(1000000) * (ms > SILENCE_MS_MIN ? ms : SILENCE_MS_MIN);
+}
+
+// --- Batches ---
+
+static void start(struct lc_follow *self, enum lc_follow_tag tag, const grpc_op *ops,
+                  size_t count) {
+    self->pending[tag] = true;
+    const grpc_call_error error =
+        grpc_call_start_batch(self->call, ops, count, &self->pending[tag], NULL);
+    ASSERT(error == GRPC_CALL_OK);
+}
+
+// Returns whether the batch has ended.
+static bool await(struct lc_follow *self, enum lc_follow_tag tag, uint64_t until_ns) {
+    bool *pending = &self->pending[tag];
+    if (*pending) {
+        *pending =
+            grpc_completion_queue_pluck(self->cq, pending, lc__timespec(until_ns), NULL).type !=
+            GRPC_OP_COMPLETE;
+    }
+    return !*pending;
+}
+
+// Waits for the message before, and cancels a call that does not take it.
+static void await_sent(struct lc_follow *self) {
+    if (!await(self, LC_FOLLOW_SENT, lc__now_ns() + patience_ns(self))) {
+        (void)grpc_call_cancel(self->call, NULL);
+    }
+    (void)await(self, LC_FOLLOW_SENT, UINT64_MAX);
+    grpc_byte_buffer_destroy(self->out);
+    self->out = NULL;
+}
+
+static grpc_op message_op(struct lc_follow *self, struct slice message) {
+    self->out = lc__byte_buffer(message);
+    return (grpc_op){.op = GRPC_OP_SEND_MESSAGE, .data.send_message = {self->out}};
+}
+
+// Returns whether a message has come, or the end of them.
+static bool receive(struct lc_follow *self, uint64_t until_ns) {
+    if (!self->pending[LC_FOLLOW_RECEIVED]) {
+        grpc_byte_buffer_destroy(self->in);
+        self->in = NULL;
+        self->silent_ns = lc__now_ns() + patience_ns(self);
+        start(self, LC_FOLLOW_RECEIVED,
+              &(grpc_op){.op = GRPC_OP_RECV_MESSAGE, .data.recv_message = {&self->in}}, 1);
+    }
+    return await(self, LC_FOLLOW_RECEIVED, until_ns < self->silent_ns ? until_ns : self->silent_ns);
+}
+
+// --- Calls ---
+
+// Begins with the nearest node, and goes on through all in their order.
+static grpc_channel *next_channel(struct lc_follow *self) {
+    struct lc_client *client = self->client;
+    (void)pthread_mutex_lock(&client->mu);
+    for (uint32_t i = 0; self->calls == 0 && !client->via_gateway && i < client->node_count; i++) {
+        if (client->nodes[i]->distance < client->nodes[self->place]->distance) { self->place = i; }
+    }
+    grpc_channel *channel =
+        client->nodes[(self->place + self->calls++) % client->node_count]->channel;
+    if (self->calls > 1) {
+        client->map_wanted = true;
+        lc__wake_for(client, 0);
+    }
+    (void)pthread_mutex_unlock(&client->mu);
+    return channel;
+}
+
+static void dial(struct lc_follow *self) {
+    grpc_channel *channel = next_channel(self);
+    (void)pthread_mutex_lock(&self->mu);
+    self->details = grpc_empty_slice();
+    grpc_metadata_array_init(&self->initial_metadata);
+    grpc_metadata_array_init(&self->trailing_metadata);
+    self->call = grpc_channel_create_call(channel, NULL, 0, self->cq,
+                                          grpc_slice_from_static_string(self->path), NULL,
+                                          lc__timespec(UINT64_MAX), NULL);
+    const bool joined = buf_append(&self->unsent, buf_slice(&self->request)) == STATUS_OK;
+    const grpc_op sends[] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
+                             message_op(self, buf_slice(joined ? &self->unsent : &self->request)),
+                             {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}};
+    const grpc_op initial = {.op = GRPC_OP_RECV_INITIAL_METADATA,
+                             .data.recv_initial_metadata = {&self->initial_metadata}};
+    const grpc_op ended = {.op = GRPC_OP_RECV_STATUS_ON_CLIENT,
+                           .data.recv_status_on_client = {&self->trailing_metadata, &self->code,
+                                                          &self->details, NULL}};
+    buf_reset(&self->unsent);
+    start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
+    start(self, LC_FOLLOW_INITIAL, &initial, 1);
+    start(self, LC_FOLLOW_ENDED, &ended, 1);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+// Ends the call, and returns its status: UNAVAILABLE for all that another node may do better.
+static enum status hang_up(struct lc_follow *self, struct err *err) {
+    const bool over = !self->pending[LC_FOLLOW_RECEIVED] && self->in == NULL;
+    if (!over || !await(self, LC_FOLLOW_ENDED, self->silent_ns)) {
+        (void)grpc_call_cancel_with_status(self->call, GRPC_STATUS_UNAVAILABLE,
+                                           "the node is silent", NULL);
+    }
+    (void)pthread_mutex_lock(&self->mu);
+    await_sent(self);
+    for (enum lc_follow_tag tag = 0; tag < LC_FOLLOW_TAG_COUNT; tag++) {
+        (void)await(self, tag, UINT64_MAX);
+    }
+    struct lc_error error;
+    lc__error_of_call(&self->trailing_metadata, self->code, &self->details, &error);
+    enum status st = error.status;
+    if (lc__may_retry(st) || st == STATUS_CANCELLED || st == STATUS_DEADLINE_EXCEEDED) {
+        st = STATUS_UNAVAILABLE;
+    }
+    (void)err_set(err, st, "%.*s", (int)error.message.size, error.message.data);
+    grpc_metadata_array_destroy(&self->initial_metadata);
+    grpc_metadata_array_destroy(&self->trailing_metadata);
+    grpc_slice_unref(self->details);
+    grpc_call_unref(self->call);
+    self->call = NULL;
+    (void)pthread_mutex_unlock(&self->mu);
+    return st;
+}
+
+// Returns OK while the caller need not hear of it.
+static enum status broke(struct lc_follow *self, struct err *err) {
+    const enum status st = hang_up(self, err);
+    const uint64_t now_ns = lc__now_ns();
+    self->complete = st == STATUS_OK && !self->talks;
+    self->retry_ns = now_ns + self->failures * PAUSE_NS;
+    self->failures += self->failures < PAUSES_MAX;
+    if (self->failing_ns == 0) { self->failing_ns = now_ns; }
+    if (st == STATUS_UNAVAILABLE && now_ns - self->failing_ns < patience_ns(self)) {
+        return STATUS_OK;
+    }
+    self->failing_ns = now_ns;
+    return st;
+}
+
+enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
+                            struct err *err) {
+    ASSERT(!lc__is_own_thread(self->client));
+    enum status st = STATUS_OK;
+    *out = SLICE_EMPTY;
+    while (st == STATUS_OK && !self->complete) {
+        if (self->call == NULL) {
+            gpr_sleep_until(lc__timespec(until_ns < self->retry_ns ? until_ns : self->retry_ns));
+            if (lc__now_ns() < self->retry_ns) { break; }
+            dial(self);
+        }
+        const bool received = receive(self, until_ns);
+        if (received && self->in != NULL) {
+            grpc_slice_unref(self->message);
+            self->message = lc__flat(self->in);
+            self->failing_ns = self->failures = 0;
+            *out = lc__slice(&self->message);
+            break;
+        }
+        if (!received && lc__now_ns() < self->silent_ns) { break; }
+        st = broke(self, err);
+    }
+    return st;
+}
+
+void lc__follow_send(struct lc_follow *self, struct slice message) {
+    (void)pthread_mutex_lock(&self->mu);
+    if (self->call == NULL) {
+        (void)!buf_append(&self->unsent, message);
+    } else {
+        await_sent(self);
+        const grpc_op op = message_op(self, message);
+        start(self, LC_FOLLOW_SENT, &op, 1);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+// --- Life ---
+
+void lc__follow_init(struct lc_follow *self, struct lc_client *client, const char *path,
+                     bool talks) {
+    *self = (struct lc_follow){.client = client,
+                               .path = path,
+                               .talks = talks,
+                               .mu = PTHREAD_MUTEX_INITIALIZER,
+                               .cq = grpc_completion_queue_create_for_pluck(NULL),
+                               .message = grpc_empty_slice()};
+    buf_init(&self->request, LC_MESSAGE_SIZE_MAX);
+    buf_init(&self->unsent, UNSENT_SIZE_MAX);
+}
+
+bool lc__follow_deinit(struct lc_follow *self) {
+    if (self->unsent.size > 0) { dial(self); }
+    if (self->call != NULL && self->talks) {
+        const uint64_t until_ns = lc__now_ns() + patience_ns(self);
+        await_sent(self);
+        start(self, LC_FOLLOW_SENT, &(grpc_op){.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}, 1);
+        while (receive(self, until_ns) && self->in != NULL) {}
+    }
+    const bool ended_well =
+        self->call != NULL ? hang_up(self, NULL) == STATUS_OK : self->calls == 0;
+    grpc_byte_buffer_destroy(self->in);
+    grpc_slice_unref(self->message);
+    grpc_completion_queue_shutdown(self->cq);
+    grpc_completion_queue_destroy(self->cq);
+    buf_deinit(&self->request);
+    buf_deinit(&self->unsent);
+    (void)pthread_mutex_destroy(&self->mu);
+    return ended_well;
+}

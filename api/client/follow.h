@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// follow.h - a stream of messages that is opened anew, at the next node, whenever it breaks.
+// Invariants: while there is a call, its status and its initial metadata are being received.
+// Ownership:  owns its queue, its call and the latest message.
+// Thread:     one receives; any may send. `mu` guards `call` and `unsent`.
+// See:        api/client/lightcone_stream.h
+#pragma once
+
+#include "api/client/client_internal.h"
+
+enum lc_follow_tag {
+    LC_FOLLOW_SENT,
+    LC_FOLLOW_INITIAL,
+    LC_FOLLOW_RECEIVED,
+    LC_FOLLOW_ENDED,
+    LC_FOLLOW_TAG_COUNT
+};
+
+struct lc_follow {
+    struct buf request;  // the owner's: what each call begins with
+    uint32_t calls;      // read-only: begun so far
+    bool complete;       // read-only: a node has ended the call with OK
+    struct lc_client *client;
+    const char *path;
+    bool talks;  // the client sends further messages
+    pthread_mutex_t mu;
+    struct buf unsent;  // repeated fields that go with the next call's request
+    grpc_completion_queue *cq;
+    grpc_call *call;
+    bool pending[LC_FOLLOW_TAG_COUNT];  // their addresses are the tags
+    grpc_byte_buffer *out;
+    grpc_byte_buffer *in;
+    grpc_slice message;
+    grpc_metadata_array initial_metadata;
+    grpc_metadata_array trailing_metadata;
+    grpc_status_code code;
+    grpc_slice details;
+    uint32_t place;       // of the node among the client's
+    uint64_t silent_ns;   // the node counts as failed from then on
+    uint64_t retry_ns;    // no call begins earlier
+    uint64_t failing_ns;  // since when calls fail; 0 = they do not
+    uint32_t failures;
+};
+
+void lc__follow_init(struct lc_follow *self, struct lc_client *client, const char *path,
+                     bool talks);
+// Returns whether the node of a stream that talks has ended it with OK.
+bool lc__follow_deinit(struct lc_follow *self);
+// Waits for a message (until 0: not at all), which lives until the next call; *out is empty when
+// none came. Errors as those of lc_subscription_next.
+NODISCARD enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
+                                      struct err *err);
+void lc__follow_send(struct lc_follow *self, struct slice message);

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// lightcone_stream.h - liblightcone: calls that stay open, and go on at another node when theirs
+// fails.
+// Invariants: a node that is silent for the client's timeout, and 3 s at least, counts as failed.
+// Ownership:  options are copied. Close a stream before its client.
+// Thread:     the functions wait, so no callback may call them. One thread at a time uses a stream;
+//             lc_answer may come from any until the close.
+// See:        api/client/README.md; lightcone.proto
+#pragma once
+
+#include "api/client/lightcone.h"
+
+// --- Effects ---
+
+// See SubscribeRequest.
+struct lc_subscribe_options {
+    uint32_t keyspace;
+    const char *topic;
+    uint32_t room;
+    uint32_t room_bytes;
+};
+
+// See WaitingEffect. To consume it: {LC_CONSUME, key, position, .effect = effect}.
+struct lc_delivery {
+    struct lc_effect effect;
+    struct slice key;
+    struct slice payload;
+    struct slice position;
+    struct slice id;
+    uint64_t timestamp;
+    uint32_t tries;
+    uint32_t visibility_ms;
+};
+
+// By value as the fields of Answer.
+enum lc_answer_kind { LC_DONE = 2, LC_LATER, LC_REFUSED, LC_WORKING };
+struct lc_answer {
+    const struct lc_delivery *delivery;
+    enum lc_answer_kind kind;
+    uint32_t later_ms;   // LC_LATER; 0 = the leader backs off
+    const char *reason;  // LC_LATER, LC_REFUSED; may be NULL
+};
+
+struct lc_subscription;
+
+// Makes a consumer. It joins its topic at the first lc_subscription_next.
+struct lc_subscription *lc_subscribe(struct lc_client *client,
+                                     const struct lc_subscribe_options *options);
+// Waits up to wait_ms for a delivery, which is the caller's; *out is NULL when none came.
+// UNAVAILABLE: no node has served for the client's timeout, and the next call tries on. Other
+// errors are refusals, such as NOT_FOUND.
+NODISCARD enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
+                                           struct lc_delivery **out, struct err *err);
+// Sends answers, best many at once. If they are lost with their node, the effects come again.
+void lc_answer(struct lc_subscription *self, const struct lc_answer *answers, uint32_t count);
+void lc_delivery_free(struct lc_delivery *self);
+// Leaves the topic, and waits until the leaders have taken the answers that the present node got.
+// Returns false when they may not have. NULL is allowed.
+bool lc_subscription_close(struct lc_subscription *self);

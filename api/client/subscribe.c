@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// A delivery is one block: the struct, its headers, and a copy of its bytes from the wire.
+#include "api/client/follow.h"
+#include "api/client/lightcone_stream.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+enum { ANSWERS_OF_MESSAGE = 1024, ANSWER_OVERHEAD = 32 };
+
+struct lc_subscription {
+    struct lc_follow follow;
+    struct proto_reader effects;  // those left of the latest message
+    uint32_t visibility_ms;
+};
+
+struct lc_subscription *lc_subscribe(struct lc_client *client,
+                                     const struct lc_subscribe_options *options) {
+    struct lc_subscription *self = mem_alloc(sizeof(*self));
+    struct proto_writer w;
+    lc__follow_init(&self->follow, client, "/lightcone.v1.Outbox/Subscribe", true);
+    proto_reader_init(&self->effects, SLICE_EMPTY);
+    proto_writer_init(&w, &self->follow.request);
+    proto_put_uint(&w, 2, options->keyspace);
+    proto_put_uint(&w, 4, options->room);
+    proto_put_uint(&w, 5, options->room_bytes);
+    proto_put_bytes(&w, 3,
+                    slice_from_string(options->topic));  // last: a node refuses a cut request
+    return self;
+}
+
+bool lc_subscription_close(struct lc_subscription *self) {
+    const bool kept = self == NULL || lc__follow_deinit(&self->follow);
+    mem_free(self);
+    return kept;
+}
+
+// Counts the headers of an Effect; with `out` it lists them too.
+static uint32_t take_headers(struct slice effect, struct lc_header *out) {
+    struct proto_reader r;
+    uint32_t count = 0;
+    proto_reader_init(&r, effect);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        struct proto_fields header;
+        if (field.number != 4 || !proto_fields_of(proto_get_bytes(&r, &field), &header)) {
+            continue;
+        }
+        if (out != NULL) { out[count] = (struct lc_header){header.bytes[1], header.bytes[2]}; }
+        count++;
+    }
+    return count;
+}
+
+// NULL = it does not decode.
+static struct lc_delivery *delivery_of(struct slice message) {
+    struct proto_fields waiting;
+    struct proto_fields effect;
+    if (!proto_fields_of(message, &waiting) || !proto_fields_of(waiting.bytes[1], &effect) ||
+        effect.bytes[2].size == 0) {
+        return NULL;
+    }
+    const uint32_t count = take_headers(waiting.bytes[1], NULL);
+    struct lc_delivery *self =
+        mem_alloc(sizeof(*self) + count * sizeof(struct lc_header) + message.size);
+    struct lc_header *headers = (struct lc_header *)(self + 1);
+    message.data = memcpy(headers + count, message.data, message.size);
+    (void)proto_fields_of(message, &waiting);
+    (void)proto_fields_of(waiting.bytes[1], &effect);
+    *self = (struct lc_delivery){
+        .effect = {effect.bytes[1], headers, take_headers(waiting.bytes[1], headers),
+                   effect.values[5]},
+        .key = effect.bytes[2],
+        .payload = effect.bytes[3],
+        .position = waiting.bytes[2],
+        .id = waiting.bytes[3],
+        .timestamp = waiting.values[4],
+        .tries = (uint32_t)waiting.values[5],
+    };
+    return self;
+}
+
+enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
+                                 struct lc_delivery **out, struct err *err) {
+    const uint64_t until_ns = wait_ms == 0 ? 0 : lc__now_ns() + wait_ms * UINT64_C(1000000);
+    struct proto_field field = {0};
+    *out = NULL;
+    while (field.number != 1) {
+        if (proto_next(&self->effects, &field)) { continue; }
+        struct slice message;
+        struct proto_fields fields;
+        const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);
+        if (message.size == 0) { return st; }
+        if (!proto_fields_of(message, &fields)) { break; }
+        self->visibility_ms = (uint32_t)fields.values[2];
+        proto_reader_init(&self->effects, message);
+    }
+    if (field.number == 1) { *out = delivery_of(proto_get_bytes(&self->effects, &field)); }
+    if (*out == NULL) { return err_set(err, STATUS_CORRUPT, "a delivery does not decode"); }
+    (*out)->visibility_ms = self->visibility_ms;
+    return STATUS_OK;
+}
+
+void lc_delivery_free(struct lc_delivery *self) {
+    mem_free(self);
+}
+
+static void put_answer(struct proto_writer *w, const struct lc_answer *answer) {
+    const struct lc_delivery *delivery = answer->delivery;
+    const struct slice reason =
+        answer->reason == NULL
+            ? SLICE_EMPTY
+            : slice_make(answer->reason, strnlen(answer->reason, LC_TEXT_SIZE_MAX));
+    const size_t outer = proto_open(w, 6, delivery->key.size + ANSWER_OVERHEAD);
+    const size_t inner = proto_open(w, 1, delivery->key.size + ANSWER_OVERHEAD);
+    proto_put_bytes(w, 2, delivery->key);
+    proto_put_bytes(w, 3, delivery->position);
+    proto_close(w, inner);
+    if (answer->kind == LC_REFUSED) {
+        proto_put_bytes_always(w, LC_REFUSED, reason);
+    } else if (answer->kind == LC_LATER) {
+        proto_put_uint_always(w, LC_LATER, answer->later_ms);
+        proto_put_bytes(w, 6, reason);
+    } else {
+        proto_put_uint(w, answer->kind, true);
+    }
+    proto_close(w, outer);
+}
+
+void lc_answer(struct lc_subscription *self, const struct lc_answer *answers, uint32_t count) {
+    struct buf message;
+    buf_init(&message, LC_MESSAGE_SIZE_MAX);
+    for (uint32_t i = 0; i < count;) {
+        struct proto_writer w;
+        buf_reset(&message);
+        proto_writer_init(&w, &message);
+        do {
+            put_answer(&w, &answers[i++]);
+        } while (i < count && i % ANSWERS_OF_MESSAGE != 0);
+        if (w.status == STATUS_OK) { lc__follow_send(&self->follow, buf_slice(&message)); }
+    }
+    buf_deinit(&message);
+}

@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "stream",
+    srcs = [
+        "effect_wire.c",
+        "stream.c",
+        "stream_internal.h",
+        "stream_subscribe.c",
+    ],
+    hdrs = [
+        "effect_wire.h",
+        "stream.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//api/node",
+        "//api/node:node_core",
+        "//api/proto:wire",
+        "//api/rpc",
+        "//dataplane/base",
+        "//txn/command",
+    ],
+)

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pollers set bits, and the first one posts the stream's task. A beat each second sends a sign of
+// life, by which a client tells a frozen node from a quiet one.
+#include "api/stream/stream_internal.h"
+#include "dataplane/base/tables.h"
+
+enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8 };
+enum {
+    MESSAGE_FULL_SIZE = 1 << 20,
+    MESSAGE_SIZE_MAX = 4 << 20,
+    MESSAGES_MAX = 64,
+    BEAT_NS = 1000000000,
+    STALLS_MAX = 5
+};
+
+struct stream_message {
+    struct stream_message *prev, *next;
+    struct buf bytes;
+};
+
+// --- Messages ---
+
+static void drop_message(struct stream *self) {
+    struct stream_message *message = self->messages;
+    DL_DELETE(self->messages, message);
+    self->message_count--;
+    buf_deinit(&message->bytes);
+    mem_free(message);
+}
+
+struct buf *stream__out(struct stream *self) {
+    if (self->messages == NULL || self->messages->prev->bytes.size >= MESSAGE_FULL_SIZE) {
+        if (self->message_count == MESSAGES_MAX) { return NULL; }
+        struct stream_message *message = mem_alloc(sizeof(*message));
+        buf_init(&message->bytes, MESSAGE_SIZE_MAX);
+        DL_APPEND(self->messages, message);
+        self->message_count++;
+    }
+    return &self->messages->prev->bytes;
+}
+
+void stream__wake(void *stream) {
+    struct stream *self = stream;
+    if (!self->writing && !self->ended) {
+        timer_by(node_core_timers(self->core), &self->flush, TIMER_AT_ONCE);
+    }
+}
+
+static void flush(void *ctx) {
+    struct stream *self = ctx;
+    struct proto_writer w;
+    if (self->writing) { return; }
+    proto_writer_init(&w, self->messages != NULL ? &self->messages->bytes : stream__out(self));
+    if (self->kind->fill(self, &w) || self->owes_sign) {
+        if (w.status != STATUS_OK || rpc_gather(rpc_call_of(self), buf_slice(w.buf)) != STATUS_OK) {
+            stream__end(self, STATUS_OVERLOADED, "no memory for the answer");
+            return;
+        }
+        self->owes_sign = false;
+        self->writing = w.buf->size > 0;
+        rpc_flush(rpc_call_of(self));
+    }
+    drop_message(self);
+    if (self->complete) { stream__end(self, STATUS_OK, ""); }
+}
+
+static void beat(void *ctx) {
+    struct stream *self = ctx;
+    self->stalls = self->kind->is_stalled(self) ? self->stalls + 1 : 0;
+    if (self->stalls == STALLS_MAX) {
+        stream__end(self, STATUS_UNAVAILABLE, "shards of the keyspace do not answer this node");
+        return;
+    }
+    self->owes_sign = true;
+    stream__wake(self);
+    timer_by(node_core_timers(self->core), &self->beat, loop_monotonic_ns() + BEAT_NS);
+}
+
+// --- Requests ---
+
+void stream__end(struct stream *self, enum status st, const char *text) {
+    if (self->ended) { return; }
+    self->ended = true;
+    if (self->core != NULL) {
+        self->kind->end(self);
+        self->streams->count--;
+        timer_stop(node_core_timers(self->core), &self->flush);
+        timer_stop(node_core_timers(self->core), &self->beat);
+    }
+    while (self->messages != NULL) {
+        drop_message(self);
+    }
+    if (st == STATUS_OK) {
+        rpc_finish(rpc_call_of(self));
+    } else {
+        rpc_fail(rpc_call_of(self), &(struct rpc_error){st, .message = slice_from_string(text)});
+    }
+}
+
+enum status stream__keyspace(const struct stream *self, struct slice name, uint32_t id,
+                             const struct catalog_keyspace **out, struct err *err) {
+    const struct catalog *catalog = node_core_catalog(self->core);
+    *out = name.size > 0 ? catalog_keyspace_by_name(catalog, name)
+                         : catalog_keyspace_by_id(catalog, id);
+    return *out != NULL ? STATUS_OK : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
+}
+
+enum status stream__garbage(struct err *err) {
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the request is no valid protobuf message of its type");
+}
+
+static enum status admit(struct stream *self, struct err *err) {
+    struct node_core *core = node_core_get(self->streams->node);
+    if (core == NULL || !node_core_is_current(core)) {
+        return err_set(err, STATUS_UNAVAILABLE, "this node does not know the keyspaces yet");
+    }
+    if (node_core_cluster_version(core) < CLUSTER_VERSION_4) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this needs version 4 of the cluster: run `lightcone cluster upgrade`");
+    }
+    if (self->streams->count == STREAMS_MAX) {
+        return err_set(err, STATUS_OVERLOADED, "this node serves %d streams already", STREAMS_MAX);
+    }
+    self->streams->count++;
+    self->core = core;
+    self->flush = (struct timer){.fire = flush, .ctx = self};
+    self->beat = (struct timer){.fire = beat, .ctx = self};
+    timer_by(node_core_timers(core), &self->beat, TIMER_AT_ONCE);
+    return STATUS_OK;
+}
+
+static void take_request(struct stream *self) {
+    struct err err;
+    enum status st = self->core == NULL ? admit(self, &err) : STATUS_OK;
+    if (st == STATUS_OK) { st = self->kind->take(self, self->request, &err); }
+    if (st != STATUS_OK) {
+        stream__end(self, st, err.message);
+    } else if (self->kind->leave != NULL) {
+        rpc_read(rpc_call_of(self));
+    }
+}
+
+static void run(struct loop_task *task) {
+    struct stream *self = (struct stream *)task;
+    const unsigned events = atomic_exchange(&self->events, 0);
+    if ((events & REQUEST) != 0 && !self->ended) { take_request(self); }
+    if ((events & HALF_CLOSED) != 0 && !self->ended) { self->kind->leave(self); }
+    if ((events & END) != 0) { stream__end(self, STATUS_UNAVAILABLE, "the node is stopping"); }
+    if ((events & WRITABLE) != 0) {
+        self->writing = false;
+        stream__wake(self);
+    }
+    rpc_call_unref(rpc_call_of(self));
+}
+
+// --- On a poller ---
+
+static void post(struct streams *streams, struct rpc_call *call, unsigned event) {
+    struct stream *self = rpc_call_state(call);
+    if (atomic_fetch_or(&self->events, event) != 0) { return; }
+    rpc_call_ref(call);
+    self->task.run = run;
+    loop_post_completion(node_loop(streams->node), &self->task);
+}
+
+void stream__start(struct streams *streams, struct rpc_call *call, const struct stream_kind *kind,
+                   struct slice request) {
+    struct stream *self = rpc_call_state(call);
+    self->streams = streams;
+    self->kind = kind;
+    if (kind->leave != NULL) {
+        rpc_read(call);
+    } else {
+        stream__on_message(streams, call, request);
+    }
+}
+
+void stream__on_message(void *ctx, struct rpc_call *call, struct slice message) {
+    ((struct stream *)rpc_call_state(call))->request = message;
+    post(ctx, call, REQUEST);
+}
+
+void stream__on_half_closed(void *ctx, struct rpc_call *call) {
+    post(ctx, call, HALF_CLOSED);
+}
+
+void stream__on_writable(void *ctx, struct rpc_call *call) {
+    post(ctx, call, WRITABLE);
+}
+
+void stream__on_end(void *ctx, struct rpc_call *call) {
+    post(ctx, call, END);
+}
+
+void streams_register(struct streams *self, struct node *node, struct rpc_server *server) {
+    const struct rpc_method subscribe = stream__subscribe_method(self);
+    *self = (struct streams){.node = node};
+    rpc_register(server, &subscribe);
+}

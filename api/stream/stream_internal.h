@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// stream_internal.h - what the methods share: events on the loop, messages of a bounded size, signs
+// of life.
+// Invariants: a message goes to gRPC when the one before has been written, so none are joined.
+// Ownership:  a stream is the head of its call's state.
+// Thread:     the loop, but for `events` and `request`.
+// See:        api/stream/README.md
+#pragma once
+
+#include "api/node/node_core.h"
+#include "api/stream/stream.h"
+
+struct stream;
+
+struct stream_kind {
+    // Takes a request. Any other status than OK ends the call.
+    enum status (*take)(struct stream *self, struct slice request, struct err *err);
+    // Tells that the client sends no more; NULL for a method with one request.
+    void (*leave)(struct stream *self);
+    // Completes the message that is about to go. Returns false to send an empty one only as a sign
+    // of life.
+    bool (*fill)(struct stream *self, struct proto_writer *w);
+    bool (*is_stalled)(const struct stream *self);
+    // Gives back what `take` has opened.
+    void (*end)(struct stream *self);
+};
+
+struct stream {
+    struct loop_task task;  // first
+    const struct stream_kind *kind;
+    struct streams *streams;
+    struct node_core *core;  // NULL until the first request is taken
+    atomic_uint events;
+    struct slice request;
+    struct stream_message *messages;
+    uint32_t message_count;
+    struct timer flush;
+    struct timer beat;
+    uint32_t stalls;  // beats in a row
+    bool owes_sign;
+    bool writing;
+    bool complete;  // the call ends OK behind the message that `fill` has set this for
+    bool ended;
+};
+
+// Begins a call, on its poller.
+void stream__start(struct streams *streams, struct rpc_call *call, const struct stream_kind *kind,
+                   struct slice request);
+// Returns the buffer that takes the next item of a repeated field; NULL when the client lags too
+// far.
+struct buf *stream__out(struct stream *self);
+// Has `fill` called once the client can take a message. The argument is the stream.
+void stream__wake(void *stream);
+// Ends the call; `text` is for a status other than OK.
+void stream__end(struct stream *self, enum status st, const char *text);
+// Finds a keyspace by name, or without one by id. NOT_FOUND.
+NODISCARD enum status stream__keyspace(const struct stream *self, struct slice name, uint32_t id,
+                                       const struct catalog_keyspace **out, struct err *err);
+NODISCARD enum status stream__garbage(struct err *err);
+
+// The handlers that all methods share.
+void stream__on_message(void *ctx, struct rpc_call *call, struct slice message);
+void stream__on_half_closed(void *ctx, struct rpc_call *call);
+void stream__on_writable(void *ctx, struct rpc_call *call);
+void stream__on_end(void *ctx, struct rpc_call *call);
+#define STREAM_HANDLER(start)                                                                   \
+    {                                                                                           \
+        start, stream__on_message, stream__on_half_closed, stream__on_writable, stream__on_end, \
+            stream__on_end, NULL                                                                \
+    }
+
+struct rpc_method stream__subscribe_method(struct streams *streams);

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outbox.Subscribe: the first request opens a subscription, and each may bring answers.
+#include "api/stream/effect_wire.h"
+#include "api/stream/stream_internal.h"
+
+#include <string.h>
+
+enum { ROOM = 256, ROOM_SIZE = 4 << 20, ROOM_SIZE_MAX = 16 << 20, ANSWERS_MAX = 10000 };
+
+struct subscriber {
+    struct stream stream;  // first
+    struct subscription *subscription;
+    struct subscription_config config;
+    char topic[CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];
+};
+
+static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
+    struct subscriber *self = ctx;
+    struct buf *out = stream__out(&self->stream);
+    struct proto_writer w;
+    if (out != NULL) {
+        proto_writer_init(&w, out);
+        effect_wire_put(&w, self->topic, row, tries);
+    }
+    if (out != NULL && w.status == STATUS_OK) {
+        stream__wake(self);
+    } else {
+        stream__end(&self->stream, STATUS_OVERLOADED, "too many deliveries wait to be read");
+    }
+}
+
+static enum status subscribe(struct subscriber *self, struct slice request, struct err *err) {
+    struct subscription_config *config = &self->config;
+    const struct catalog_keyspace *keyspace;
+    struct slice name = SLICE_EMPTY;
+    struct slice topic = SLICE_EMPTY;
+    struct proto_reader r;
+    proto_reader_init(&r, request);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == 1) { name = proto_get_bytes(&r, &field); }
+        if (field.number == 2) { config->keyspace = proto_get_uint32(&r, &field); }
+        if (field.number == 3) { topic = proto_get_bytes(&r, &field); }
+        if (field.number == 4) { config->room = proto_get_uint32(&r, &field); }
+        if (field.number == 5) { config->room_size = proto_get_uint32(&r, &field); }
+    }
+    if (r.status != STATUS_OK) { return stream__garbage(err); }
+    if (config->room > COMMAND_TAKE_ROOM_MAX || config->room_size > ROOM_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "room is at most %d, and room_bytes %d",
+                       COMMAND_TAKE_ROOM_MAX, ROOM_SIZE_MAX);
+    }
+    const enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
+    if (st != STATUS_OK) { return st; }
+    *config = (struct subscription_config){keyspace->id,
+                                           catalog_topic(keyspace, topic),
+                                           config->room != 0 ? config->room : ROOM,
+                                           config->room_size != 0 ? config->room_size : ROOM_SIZE,
+                                           deliver,
+                                           self};
+    if (config->topic == 0) { return err_set(err, STATUS_NOT_FOUND, "no such topic"); }
+    memcpy(self->topic, keyspace->topics[config->topic - 1], sizeof(self->topic));
+    self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);
+    return STATUS_OK;
+}
+
+static enum status take(struct stream *stream, struct slice request, struct err *err) {
+    struct subscriber *self = (struct subscriber *)stream;
+    if (self->subscription == NULL && subscribe(self, request, err) != STATUS_OK) {
+        return err->status;
+    }
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    uint32_t count = 0;
+    struct proto_reader r;
+    shard_keyspace_prefix(self->config.keyspace, key);
+    proto_reader_init(&r, request);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        struct command_act act;
+        if (field.number != 6) { continue; }
+        if (effect_wire_answer(proto_get_bytes(&r, &field), self->topic, key, &act, err) !=
+            STATUS_OK) {
+            err_wrap(err, "answers[%u]", count);
+            return err->status;
+        }
+        if (++count > ANSWERS_MAX) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "answers: at most %d a message",
+                           ANSWERS_MAX);
+        }
+        act.effect.topic = self->config.topic;
+        subscription_answer(self->subscription, &act);
+    }
+    return r.status == STATUS_OK ? STATUS_OK : stream__garbage(err);
+}
+
+static void closed(void *ctx, bool kept) {
+    struct subscriber *self = ctx;
+    self->subscription = NULL;
+    stream__end(&self->stream, kept ? STATUS_OK : STATUS_UNAVAILABLE,
+                "some answers have reached no leader: their effects may come again");
+}
+
+static void leave(struct stream *stream) {
+    struct subscriber *self = (struct subscriber *)stream;
+    if (self->subscription != NULL) {
+        subscription_close(self->subscription, closed);
+    } else {
+        stream__end(stream, STATUS_INVALID_ARGUMENT, "the first message names keyspace and topic");
+    }
+}
+
+static bool fill(struct stream *stream, struct proto_writer *w) {
+    const struct subscription_config *config = &((struct subscriber *)stream)->config;
+    const struct catalog *catalog = node_core_catalog(stream->core);
+    const bool has_effects = w->buf->size > 0;
+    proto_put_uint(w, 2,
+                   catalog_topic_settings(catalog, config->keyspace, config->topic).visibility_ms);
+    return has_effects;
+}
+
+static bool is_stalled(const struct stream *stream) {
+    return subscription_is_stalled(((const struct subscriber *)stream)->subscription);
+}
+
+static void end(struct stream *stream) {
+    struct subscriber *self = (struct subscriber *)stream;
+    if (self->subscription != NULL) { subscription_close(self->subscription, NULL); }
+}
+
+static void start(void *ctx, struct rpc_call *call, struct slice request) {
+    static const struct stream_kind kind = {take, leave, fill, is_stalled, end};
+    stream__start(ctx, call, &kind, request);
+}
+
+struct rpc_method stream__subscribe_method(struct streams *streams) {
+    static const struct rpc_handler handler = STREAM_HANDLER(start);
+    return (struct rpc_method){"/lightcone.v1.Outbox/Subscribe", RPC_BIDI_STREAM,
+                               .state_size = sizeof(struct subscriber), .handler = &handler,
+                               .ctx = streams};
+}
