@@ -87,6 +87,7 @@ bool commands_stands_alone(const char *noun);
     X(outbox_topics_list)    \
     X(outbox_topics_alter)   \
     X(outbox_show)           \
+    X(outbox_send)           \
     X(outbox_pause)          \
     X(outbox_resume)         \
     X(outbox_skip)           \

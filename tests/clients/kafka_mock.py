@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The mock cluster of librdkafka in this process, and a reader of its topic."""
+import ctypes
+from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
+from typing import Any
+
+LIBRARY = ctypes.CDLL("librdkafka.so.1")
+PARTITIONS, BROKERS, PRODUCE, BEGINNING = 4, 3, 0, -2
+
+
+class Message(ctypes.Structure):
+    _fields_ = [("error", c_int), ("topic", c_void_p), ("partition", c_int), ("value", c_void_p), ("size", c_size_t),
+                ("key", c_void_p), ("key_size", c_size_t)]
+
+
+def call(name: str, *arguments: Any, returns: Any = POINTER(c_int)) -> Any:
+    function = LIBRARY["rd_kafka_" + name]
+    function.restype = returns
+    return function(*arguments)
+
+
+def header(message: Any, name: bytes) -> bytes:
+    headers, value, size = c_void_p(), c_void_p(), c_size_t()
+    call("message_headers", message, byref(headers))
+    call("header_get_last", headers, name, byref(value), byref(size))
+    return ctypes.string_at(value, size.value)
+
+
+class Kafka:
+    def __init__(self) -> None:
+        settings = call("conf_new")
+        for name, value in ((b"test.mock.num.brokers", b"%d" % BROKERS), (b"log_level", b"0"), (b"fetch.wait.max.ms", b"10")):
+            call("conf_set", settings, name, value, None, c_size_t(0))
+        self.consumer = call("new", 1, settings, None, c_size_t(0))
+        self.cluster = call("handle_mock_cluster", self.consumer)
+        self.target = call("mock_cluster_bootstraps", self.cluster, returns=c_char_p).decode() + "/orders"
+        call("mock_topic_create", self.cluster, b"orders", PARTITIONS, BROKERS)
+        self.topic = call("topic_new", self.consumer, b"orders", None)
+        for partition in range(PARTITIONS):
+            call("consume_start", self.topic, partition, c_int64(BEGINNING))
+        self.received: list[tuple[bytes, bytes, bytes]] = []
+
+    def fail_next(self, error: int) -> None:
+        call("mock_push_request_errors_array", self.cluster, PRODUCE, c_size_t(1), byref(c_int(error)))
+
+    def bounce(self, broker: int) -> None:
+        call("mock_broker_set_down", self.cluster, broker)
+        call("mock_broker_set_up", self.cluster, broker)
+
+    def read(self) -> list[tuple[bytes, bytes, bytes]]:
+        """Returns key, position and value of all messages so far."""
+        for partition in range(PARTITIONS):
+            while message := call("consume", self.topic, partition, 0, returns=POINTER(Message)):
+                it = message.contents
+                if it.error == 0:
+                    key, value = ctypes.string_at(it.key, it.key_size), ctypes.string_at(it.value, it.size)
+                    self.received.append((key, header(message, b"lightcone-position"), value))
+                call("message_destroy", message)
+        return self.received
+
+    def close(self) -> None:
+        for partition in range(PARTITIONS):
+            call("consume_stop", self.topic, partition)
+        call("topic_destroy", self.topic)
+        call("destroy", self.consumer)

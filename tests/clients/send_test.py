@@ -1,0 +1,214 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""`lightcone outbox send` to a web server, a file and a mock of Kafka, all of this test's own."""
+import base64
+import collections
+import hmac
+import http.server
+import json
+import os
+import ssl
+import subprocess
+import threading
+import time
+import unittest
+
+from cluster import wait
+from kafka_mock import Kafka
+from topic_case import TopicCase, emit
+
+SECRET = os.urandom(32)
+TEXT = base64.b64encode(SECRET).decode()
+KEYS = [b"%c%d" % (first, number) for first in b"aiz" for number in range(10)]
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["content-length"]))
+        self.server.posts.append((self.headers, body))
+        self.send_response(self.server.judge(body))
+        self.send_header("location", "/elsewhere")
+        if body == b"429":
+            self.send_header("retry-after", "600")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def signature(secret, headers, body):
+    content = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + body
+    return "v1," + base64.b64encode(hmac.digest(secret, content, "sha256")).decode()
+
+
+def accepted(received):
+    """What a receiver that compares positions takes of each key."""
+    last, taken = {}, collections.defaultdict(list)
+    for key, position, payload in received:
+        if key not in last or last[key] < position:
+            last[key] = position
+            taken[key].append(int(payload))
+    return list(taken.values())
+
+
+class SendTest(TopicCase):
+    def serve(self, judge=lambda body: 204, tls=None):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
+        server.socket.listen(128)
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+        server.posts, server.judge = [], judge
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}/hook?token=hidden"
+        return server
+
+    def send(self, *words):
+        return self.command("outbox", "send", self.name, "mail", *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def saved(self, content):
+        path = self.folder / os.urandom(4).hex()
+        path.write_bytes(content)
+        return path
+
+    def hook(self, *words, secret=TEXT.encode()):
+        return self.send("--webhook", self.url, "--secret-file", self.saved(secret), *words)
+
+    def stop(self, sender):
+        sender.terminate()
+        out, err = sender.communicate(timeout=60)
+        self.assertEqual(sender.returncode, 0, err)
+        self.assertFalse(TEXT in err or "hidden" in err)
+        return out, err
+
+    def listed(self):
+        return self.cli("outbox", "topics", "list", self.name).stdout
+
+    def drained(self):
+        wait(lambda: not self.show(), 120, "an empty topic")
+
+    def test_requests_are_signed_however_the_secret_was_saved(self):
+        server, other = self.serve(), os.urandom(24)
+        for payload, kind, secret in (
+                (b"", "octet-stream", f"whsec_{TEXT}".encode()), (b'{"a":1}', "json", f" {TEXT} \r\n\r\n".encode("utf-8-sig")),
+                (os.urandom(256 << 10), "octet-stream", f"# old\r\n{TEXT}\r\nwhsec_{base64.b64encode(other).decode()}".encode("utf-16"))):
+            self.commit(emit(b"a/\xff\r\n", payload, headers={"host": "x\r\ny: ü", "traceparent": "00-a=b", "none": ""}))
+            waiting, = self.show()
+            sender = self.hook(secret=secret)
+            self.drained()
+            self.assertEqual(self.stop(sender)[0], "1 done, 0 later, 0 refused\n")
+            headers, body = server.posts.pop()
+            self.assertEqual(headers["webhook-signature"].split()[0], signature(SECRET, headers, payload))
+            self.assertLessEqual({
+                "webhook-id": waiting.id, "lightcone-position": waiting.position, "lightcone-key": "a%2F%FF%0D%0A", "traceparent": "00-a=b",
+                "lightcone-header-host": "x%0D%0Ay%3A%20%C3%BC", "lightcone-header-none": "", "content-type": "application/" + kind}.items(),
+                dict(headers).items())
+            self.assertTrue(body == payload)
+        self.assertEqual(headers["webhook-signature"].split()[1], signature(other, headers, body))
+
+    def test_statuses_decide(self):
+        self.alter(refusals_max=1)
+        server = self.serve(int)
+        self.commit(*(emit(code, code) for code in b"200 307 400 408 425 429 500".split()))
+        sender = self.hook()
+        wait(lambda: [body for _, body in server.posts].count(b"500") >= 2)
+        self.stop(sender)
+        self.assertEqual(self.payloads(), b"408425429500")
+        self.assertEqual([it.reason for it in self.show(dead=True)], ["HTTP 307: redirects are not followed", "HTTP 400"])
+        self.assertEqual(sorted(body for _, body in server.posts if body in (b"307", b"429")), [b"307", b"429"])
+
+    def test_a_slow_request_keeps_its_effect(self):
+        self.alter(visibility_ms=2000)
+        server = self.serve(lambda body: time.sleep(4) or 200)
+        self.commit(emit(b"a"))
+        self.hook()
+        self.drained()
+        self.assertEqual(len(server.posts), 1)
+
+    def test_a_receiver_that_is_down_is_probed_not_flooded(self):
+        server = self.serve(lambda body: 503)
+        self.commit(*(emit(b"%d" % number) for number in range(500)))
+        sender = self.hook("--concurrency", 8)
+        next(line for line in sender.stderr if "again in 2 s" in line)
+        self.assertLess(len(server.posts), 20)
+        server.judge = lambda body: 200
+        self.drained()
+        self.assertIn("the receiver is back", self.stop(sender)[1])
+
+    def test_certificates_are_checked(self):
+        key, certificate = self.folder / "key", self.folder / "certificate"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-keyout", key, "-out", certificate], check=True, capture_output=True)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        server = self.serve(tls=tls)
+        self.commit(emit(b"a"))
+        sender = self.hook()
+        wait(lambda: "parked: SSL peer certificate" in self.listed())
+        self.stop(sender)
+        self.assertEqual(server.posts, [])
+        self.hook("--ca-file", certificate)
+        self.drained()
+
+    def test_wrong_options_are_named_and_no_secret_is(self):
+        self.serve()
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+        hook, settings = ["--webhook", self.url, "--secret-file"], ["--kafka", kafka.target, "--kafka-config"]
+        for text, *words in (
+                ("one of",), ("go together", *hook[:2]), ("No such file", *hook, "hidden"), ("holds no secret", *hook, self.saved(b"\n")),
+                ("line 2: a secret is 16", *hook, self.saved(b"\r\nhidden")), ("is one line", *hook, self.saved(base64.encodebytes(bytes(90)))),
+                ("https://", "--webhook", "hidden", "--secret-file", "x"), ("no regular file", "--file", self.folder),
+                ("No such file", "--file", self.folder / "a/b"), ("/TOPIC", "--kafka", "orders"),
+                ("line 1: librdkafka does not", *settings, self.saved(b"acks=hidden")), ("acks", *settings, self.saved(b"acks = 1\r\n"))):
+            sender = self.send(*words)
+            error = sender.communicate(timeout=30)[1]
+            self.assertTrue(text in error and "hidden" not in error and sender.returncode in (1, 2), error)
+        self.assertIn("no such topic", self.cli("outbox", "send", self.name, "post", "--file", self.folder / "f", check=False).stderr)
+
+    def send_while_killing(self, words, received, strike=lambda turn: None):
+        senders = [self.send(*words) for _ in range(2)]
+        for turn in range(6):
+            before = len(received())
+            self.commit(*(emit(key, b"%d" % (100 * turn + number)) for number in range(100) for key in KEYS))
+            wait(lambda: len(received()) > before, 60)
+            senders.pop(0).kill()
+            senders.append(self.send(*words))
+            strike(turn)
+            if turn == 2:
+                self.cluster.nodes[0].kill()
+                self.cluster.nodes[0].start()
+                self.cluster.wait_until_whole()
+        self.drained()
+        wait(lambda: accepted(received()) == [list(range(600))] * len(KEYS), 60, "all effects, in order")
+        return senders
+
+    def test_senders_share_a_file_while_they_die(self):
+        path = self.saved(b'{"topic":"mail","key":"tor')
+
+        def received():
+            return [(it["key"], it["position"], it["payload"]) for it in map(json.loads, path.read_text().split("\n")[:-1])]
+        senders = self.send_while_killing(["--file", path], received)
+        path.write_text("a note")
+        wait(lambda: self.listed().endswith(" 2  -\n"))
+        self.commit(*(emit(b"%d" % number, b"\xff", headers={"to": "zoë"}) for number in range(2000)))
+        self.drained()
+        self.assertTrue(all(int(self.stop(sender)[0].split()[0]) > 0 for sender in senders))
+        self.assertRegex(path.read_text()[:500], r'^a note\n{"topic":"mail",.*"headers":{"to":"zoë"},"payload_base64":"/w=="}\n')
+
+    def test_kafka_has_every_effect_after_kills(self):
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+
+        def strike(turn):
+            kafka.bounce(turn % 3 + 1)
+            kafka.fail_next((19, 7, 45)[turn % 3])  # too few replicas, a time-out, and a sequence number that ends the producer
+        self.send_while_killing(["--kafka", kafka.target, "--kafka-config", self.saved(b"message.max.bytes=9000")], kafka.read, strike)
+        self.alter(refusals_max=1)
+        self.commit(emit(b"a", bytes(10000)))
+        self.drained()
+        self.assertIn("too large", self.show(dead=True)[0].reason)
+
+
+if __name__ == "__main__":
+    unittest.main()
