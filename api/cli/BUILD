@@ -124,6 +124,7 @@ lightcone_cc_library(
         "command_txn_run.c",
         "command_txn_status.c",
         "command_txn_why.c",
+        "command_watch.c",
         "commands.c",
         "dev_ask.c",
         "gather.c",

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // cli.h - one run of the `lightcone` command: streams, what the line asked for, how to report.
 // Invariants: results go to out, everything else to err; with --format json, out carries one JSON
-//             value and nothing else; the exit code says what became of the request.
+//             value (of watch: one a line) and nothing else; the exit code says what became of the
+//             request.
 // Ownership:  streams are borrowed; the rest belongs to cli_run.
 // Thread:     one, from start to end.
 // See:        api/cli/README.md; tests/unit/api/cli/cli_test.c

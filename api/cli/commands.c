@@ -45,6 +45,7 @@ const struct commands_noun commands_nouns[] = {
     {"kv", "keys and values"},
     {"txn", "transactions"},
     {"outbox", "effects that commits ask for"},
+    {"watch", "changes as they are committed"},
     {"history", "the versions of a key"},
     {"shell", "statements and commands, one after the other"},
     {"trace", "how a transaction went over the nodes"},

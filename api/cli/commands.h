@@ -94,6 +94,7 @@ bool commands_stands_alone(const char *noun);
     X(outbox_dead_list)      \
     X(outbox_dead_back)      \
     X(outbox_dead_drop)      \
+    X(watch)                 \
     X(history)               \
     X(trace)                 \
     X(shell)                 \

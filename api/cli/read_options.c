@@ -24,7 +24,7 @@ static enum lc_consistency consistency_of(const char *word) {
     return (enum lc_consistency)i;
 }
 
-static enum cli_exit take_timestamp(struct cli *cli, const char *name, uint64_t *out) {
+enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t *out) {
     const char *text = args_text(&cli->args, name);
     *out = 0;
     if (text != NULL && text_parse_timestamp(text, out) != STATUS_OK) {
@@ -77,9 +77,9 @@ enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out) {
     uint64_t token = 0;
     *out = (struct lc_snapshot){.consistency = LC_STRONG};
     enum cli_exit exit = choose(cli, &out->consistency);
-    if (exit == CLI_OK) { exit = take_timestamp(cli, "at", &out->at); }
-    if (exit == CLI_OK) { exit = take_timestamp(cli, "at-least", &out->at_least); }
-    if (exit == CLI_OK) { exit = take_timestamp(cli, "session", &token); }
+    if (exit == CLI_OK) { exit = read_options_timestamp(cli, "at", &out->at); }
+    if (exit == CLI_OK) { exit = read_options_timestamp(cli, "at-least", &out->at_least); }
+    if (exit == CLI_OK) { exit = read_options_timestamp(cli, "session", &token); }
     if (exit == CLI_OK) { exit = take_staleness(cli, &out->max_staleness_us); }
     if (token > out->at_least) { out->at_least = token; }
     return exit;

@@ -10,6 +10,8 @@
 
 // Reads --consistency and what belongs to it.
 NODISCARD enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out);
+// Reads an option that is a timestamp; 0 = not given.
+NODISCARD enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t *out);
 // --verbose: the certificate in full; --show-token: the session token, also with --quiet.
 void read_options_note(struct cli *cli, const struct session *session,
                        const struct lc_certificate *certificate);

@@ -24,6 +24,7 @@ lightcone_cc_library(
         "txn_stream.c",
         "unary.c",
         "wait.c",
+        "watch.c",
     ],
     hdrs = [
         "admin.h",

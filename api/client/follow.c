@@ -141,7 +141,6 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
 static enum status broke(struct lc_follow *self, struct err *err) {
     const enum status st = hang_up(self, err);
     const uint64_t now_ns = lc__now_ns();
-    self->complete = st == STATUS_OK && !self->talks;
     self->retry_ns = now_ns + self->failures * PAUSE_NS;
     self->failures += self->failures < PAUSES_MAX;
     if (self->failing_ns == 0) { self->failing_ns = now_ns; }
@@ -157,7 +156,7 @@ enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct sl
     ASSERT(!lc__is_own_thread(self->client));
     enum status st = STATUS_OK;
     *out = SLICE_EMPTY;
-    while (st == STATUS_OK && !self->complete) {
+    while (st == STATUS_OK) {
         if (self->call == NULL) {
             gpr_sleep_until(lc__timespec(until_ns < self->retry_ns ? until_ns : self->retry_ns));
             if (lc__now_ns() < self->retry_ns) { break; }

@@ -19,7 +19,6 @@ enum lc_follow_tag {
 struct lc_follow {
     struct buf request;  // the owner's: what each call begins with
     uint32_t calls;      // read-only: begun so far
-    bool complete;       // read-only: a node has ended the call with OK
     struct lc_client *client;
     const char *path;
     bool talks;  // the client sends further messages
@@ -46,8 +45,14 @@ void lc__follow_init(struct lc_follow *self, struct lc_client *client, const cha
                      bool talks);
 // Returns whether the node of a stream that talks has ended it with OK.
 bool lc__follow_deinit(struct lc_follow *self);
-// Waits for a message (until 0: not at all), which lives until the next call; *out is empty when
+// Waits for a message, which lives until the next call; *out is empty when
 // none came. Errors as those of lc_subscription_next.
 NODISCARD enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
                                       struct err *err);
 void lc__follow_send(struct lc_follow *self, struct slice message);
+
+// Returns the end of a wait. gRPC rounds the present up to a millisecond, so that of 0 ms lies in
+// the past.
+static inline uint64_t lc__follow_until(uint32_t wait_ms) {
+    return wait_ms == 0 ? 0 : lc__now_ns() + wait_ms * UINT64_C(1000000);
+}

@@ -57,3 +57,38 @@ void lc_delivery_free(struct lc_delivery *self);
 // Leaves the topic, and waits until the leaders have taken the answers that the present node got.
 // Returns false when they may not have. NULL is allowed.
 bool lc_subscription_close(struct lc_subscription *self);
+
+// --- Changes ---
+
+// See WatchRequest.
+struct lc_watch_options {
+    uint32_t keyspace;
+    struct slice start;
+    struct slice end;
+    uint64_t after;
+    bool old_values;
+    uint32_t resolved_interval_ms;
+};
+
+struct lc_change {
+    struct lc_row row;  // not found = deleted; the version is the commit's timestamp
+    struct lc_row old;  // with old_values
+};
+
+// All changes above the last `resolved` up to this one: whole commits, each once.
+struct lc_changes {
+    const struct lc_change *items;
+    uint32_t count;
+    uint64_t resolved;  // the first that is not 0 comes without changes, and tells where they begin
+};
+
+struct lc_watch;
+
+// Makes a watch. It begins at the first lc_watch_next.
+struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options);
+// Waits up to wait_ms for more to be resolved. The changes live until the next call. Errors as
+// those of lc_subscription_next.
+NODISCARD enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_changes *out,
+                                    struct err *err);
+// NULL is allowed.
+void lc_watch_close(struct lc_watch *self);

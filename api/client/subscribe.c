@@ -81,7 +81,7 @@ static struct lc_delivery *delivery_of(struct slice message) {
 
 enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
                                  struct lc_delivery **out, struct err *err) {
-    const uint64_t until_ns = wait_ms == 0 ? 0 : lc__now_ns() + wait_ms * UINT64_C(1000000);
+    const uint64_t until_ns = lc__follow_until(wait_ms);
     struct proto_field field = {0};
     *out = NULL;
     while (field.number != 1) {

@@ -36,12 +36,14 @@ lightcone_cc_library(
         "//storage/mvcc",
         "//storage/raftlog",
         "//txn/apply",
+        "//txn/changes",
         "//txn/command",
         "//txn/dispatch",
         "//txn/gateway",
         "//txn/session",
         "//txn/subscription",
         "//txn/trace",
+        "//txn/watch",
     ],
 )
 

@@ -46,6 +46,7 @@ void node_core_config_defaults(struct node_core_config *config) {
         .digest_interval_ns = 10000000000,
         .digest_bytes_per_s = REPLICA_DIGEST_BYTES_PER_S,
         .dispatch = DISPATCH_LIMITS,
+        .changes = CHANGES_LIMITS,
     };
 }
 
@@ -343,6 +344,10 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return dispatch_on_take(self->dispatch, from, body);
     case PEER_EFFECTS:
         return subscriptions_on_page(&self->subscriptions, from, body);
+    case PEER_WATCH:
+        return changes_on_watch(self->changes, from, body);
+    case PEER_CHANGES:
+        return watches_on_page(&self->range_watches, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
     case PEER_MESSAGE_TYPE_COUNT:

@@ -17,10 +17,12 @@
 #include "dataplane/replica/replica_table.h"
 #include "storage/raftlog/raftlog.h"
 #include "txn/apply/apply.h"
+#include "txn/changes/changes.h"
 #include "txn/gateway/gateway.h"
 #include "txn/session/session.h"
 #include "txn/subscription/subscription.h"
 #include "txn/trace/trace.h"
+#include "txn/watch/watch.h"
 
 struct node_core;
 
@@ -63,6 +65,7 @@ struct node_core_config {
     struct hlc_ts clock_floor;         // timestamps up to here may have been used; HLC_ZERO = none
     struct node_watchdog_config disk;  // thresholds of syncs of the raft log; 0 = the defaults
     struct dispatch_limits dispatch;
+    struct changes_limits changes;
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.
     void (*catalog_changed)(void *ctx);
     void *ctx;
@@ -141,6 +144,7 @@ struct session *node_core_session(struct node_core *self);
 struct gateway *node_core_gateway(struct node_core *self);
 // From cluster version 4 on.
 struct subscriptions *node_core_subscriptions(struct node_core *self);
+struct watches *node_core_watches(struct node_core *self);
 // Returns the timers that each turn fires (timers.h).
 struct heap *node_core_timers(struct node_core *self);
 struct catalog *node_core_catalog(struct node_core *self);

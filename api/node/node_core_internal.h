@@ -69,7 +69,9 @@ struct node_core {
     struct node_letter *letters;  // from this node to itself
     struct timer letter_timer;
     struct dispatch *dispatch;
+    struct changes *changes;
     struct subscriptions subscriptions;
+    struct watches range_watches;
 
     struct node_watchdog watchdog;
     enum node_disk_state disk;  // what was acted upon

@@ -61,6 +61,14 @@ void node_core__sources_create(struct node_core *self) {
     self->streams_env = self->env;
     self->streams_env.send = send_anywhere;
     self->streams_env.crowded = is_crowded;
+    self->changes = changes_create(&(struct changes_config){
+        .env = &self->streams_env,
+        .timers = &self->timers,
+        .table = self->table,
+        .apply = self->apply,
+        .engine = self->config.data,
+        .limits = self->config.changes,
+    });
     self->dispatch = dispatch_create(&(struct dispatch_config){
         .env = &self->streams_env,
         .timers = &self->timers,
@@ -74,6 +82,7 @@ void node_core__sources_create(struct node_core *self) {
 }
 
 void node_core__sources_destroy(struct node_core *self) {
+    changes_destroy(self->changes);
     dispatch_destroy(self->dispatch);
     while (self->letters != NULL) {
         drop_letter(self);
@@ -82,6 +91,14 @@ void node_core__sources_destroy(struct node_core *self) {
 }
 
 void node_core__streams_init(struct node_core *self) {
+    self->range_watches = (struct watches){
+        .self = self->config.self.id,
+        .env = &self->streams_env,
+        .timers = &self->timers,
+        .hlc = &self->hlc,
+        .session = self->session,
+        .map = catalog_shard_map(self->catalog),
+    };
     self->subscriptions = (struct subscriptions){
         .env = &self->streams_env,
         .timers = &self->timers,
@@ -91,11 +108,16 @@ void node_core__streams_init(struct node_core *self) {
 }
 
 void node_core__streams_deinit(struct node_core *self) {
+    watches_deinit(&self->range_watches);
     subscriptions_deinit(&self->subscriptions);
 }
 
 struct subscriptions *node_core_subscriptions(struct node_core *self) {
     return &self->subscriptions;
+}
+
+struct watches *node_core_watches(struct node_core *self) {
+    return &self->range_watches;
 }
 
 struct heap *node_core_timers(struct node_core *self) {

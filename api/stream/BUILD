@@ -8,6 +8,7 @@ lightcone_cc_library(
         "stream.c",
         "stream_internal.h",
         "stream_subscribe.c",
+        "stream_watch.c",
     ],
     hdrs = [
         "effect_wire.h",

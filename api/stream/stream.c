@@ -51,7 +51,7 @@ static void flush(void *ctx) {
     struct proto_writer w;
     if (self->writing) { return; }
     proto_writer_init(&w, self->messages != NULL ? &self->messages->bytes : stream__out(self));
-    if (self->kind->fill(self, &w) || self->owes_sign) {
+    if (self->kind->fill(self, &w) || self->owes_sign || w.status != STATUS_OK) {
         if (w.status != STATUS_OK || rpc_gather(rpc_call_of(self), buf_slice(w.buf)) != STATUS_OK) {
             stream__end(self, STATUS_OVERLOADED, "no memory for the answer");
             return;
@@ -61,7 +61,6 @@ static void flush(void *ctx) {
         rpc_flush(rpc_call_of(self));
     }
     drop_message(self);
-    if (self->complete) { stream__end(self, STATUS_OK, ""); }
 }
 
 static void beat(void *ctx) {
@@ -195,6 +194,8 @@ void stream__on_end(void *ctx, struct rpc_call *call) {
 
 void streams_register(struct streams *self, struct node *node, struct rpc_server *server) {
     const struct rpc_method subscribe = stream__subscribe_method(self);
+    const struct rpc_method watch = stream__watch_method(self);
     *self = (struct streams){.node = node};
     rpc_register(server, &subscribe);
+    rpc_register(server, &watch);
 }

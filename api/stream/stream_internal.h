@@ -39,7 +39,6 @@ struct stream {
     uint32_t stalls;  // beats in a row
     bool owes_sign;
     bool writing;
-    bool complete;  // the call ends OK behind the message that `fill` has set this for
     bool ended;
 };
 
@@ -63,10 +62,8 @@ void stream__on_message(void *ctx, struct rpc_call *call, struct slice message);
 void stream__on_half_closed(void *ctx, struct rpc_call *call);
 void stream__on_writable(void *ctx, struct rpc_call *call);
 void stream__on_end(void *ctx, struct rpc_call *call);
-#define STREAM_HANDLER(start)                                                                   \
-    {                                                                                           \
-        start, stream__on_message, stream__on_half_closed, stream__on_writable, stream__on_end, \
-            stream__on_end, NULL                                                                \
-    }
+#define STREAM_HANDLERS \
+    .writable = stream__on_writable, .cancelled = stream__on_end, .drain = stream__on_end
 
 struct rpc_method stream__subscribe_method(struct streams *streams);
+struct rpc_method stream__watch_method(struct streams *streams);

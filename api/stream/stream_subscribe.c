@@ -130,7 +130,8 @@ static void start(void *ctx, struct rpc_call *call, struct slice request) {
 }
 
 struct rpc_method stream__subscribe_method(struct streams *streams) {
-    static const struct rpc_handler handler = STREAM_HANDLER(start);
+    static const struct rpc_handler handler = {start, stream__on_message, stream__on_half_closed,
+                                               STREAM_HANDLERS};
     return (struct rpc_method){"/lightcone.v1.Outbox/Subscribe", RPC_BIDI_STREAM,
                                .state_size = sizeof(struct subscriber), .handler = &handler,
                                .ctx = streams};

@@ -113,6 +113,14 @@
     X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
     X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \
     X(LOST_REMOVAL_KEPT, 46, "a leader relies on a removal that missed its log")               \
+    X(WATCH_PAST_PREPARED, 26, "changes are told beyond the closed timestamp")                 \
+    X(NOTES_HIDE_LOSS, 46, "notes that were dropped count as no changes")                      \
+    X(NOTES_OUTLIVE_STATE, 46, "notes are believed over a snapshot")                           \
+    X(WALK_CLAIMS_ALL, 46, "a walk that was full counts as complete")                          \
+    X(RESOLVED_SPLITS, 47, "a timestamp is resolved before its last change")                   \
+    X(STALE_PAGE_TAKEN, 47, "a late page of changes is taken")                                 \
+    X(IDLE_NOT_RENEWED, 46, "an idle shard holds the changes of others up")                    \
+    X(ORIGIN_NOT_CLOSED, 46, "a watch from now begins where commits may still come")           \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

@@ -30,6 +30,8 @@ enum peer_message_type {
     PEER_ADDRESSES,       // where nodes are, and how far their directories are; older nodes skip it
     PEER_TAKE,            // a gateway asks for effects; from version 4 on, as is all below
     PEER_EFFECTS,         // the page that answers it
+    PEER_WATCH,           // a gateway asks a replica for changes
+    PEER_CHANGES,         // the page that answers it
     PEER_MESSAGE_TYPE_COUNT
 };
 

@@ -186,6 +186,8 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
     case PEER_ADDRESSES:
     case PEER_TAKE:
     case PEER_EFFECTS:
+    case PEER_WATCH:
+    case PEER_CHANGES:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }

@@ -37,6 +37,8 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_ADDRESSES:
     case PEER_TAKE:
     case PEER_EFFECTS:
+    case PEER_WATCH:
+    case PEER_CHANGES:
         return true;
     case PEER_REQUEST:
     case PEER_RESPONSE:

@@ -146,4 +146,12 @@ MUTANTS = (
     Mutant("WOKEN", 46, 300, (10,), TXN + "dispatch/dispatch_test"),
     Mutant("STALE_CURSOR", 46, 300, (10,), TXN + "dispatch/dispatch_test"),
     Mutant("LOST_REMOVAL_KEPT", 46, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("WATCH_PAST_PREPARED", 26, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("NOTES_HIDE_LOSS", 46, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("NOTES_OUTLIVE_STATE", 46, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("WALK_CLAIMS_ALL", 46, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("RESOLVED_SPLITS", 47, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("STALE_PAGE_TAKEN", 47, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("IDLE_NOT_RENEWED", 46, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("ORIGIN_NOT_CLOSED", 46, 300, (10,), TXN + "watch/watch_test"),
 )

@@ -25,7 +25,8 @@ struct message {
 static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
     "support_request", "support_reply", "leads",     "raft",   "frontier", "request",
     "response",        "catalog",       "join",      "status", "snapshot", "snapshot_reply",
-    "digest",          "version",       "addresses", "take",   "effects",
+    "digest",          "version",       "addresses", "take",   "effects",  "watch",
+    "changes",
 };
 
 void sim_net_init(struct sim_net *self, struct sim_world *world) {

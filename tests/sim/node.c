@@ -413,6 +413,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                            ? DISPATCH_LIMITS
                            : (struct dispatch_limits){1 + self->position, 500, 8, 2, 0};
     config->dispatch.backoff_ns = 50000000;
+    if (self->position % 3 != 0) { config->changes = (struct changes_limits){8000, 7}; }
     sim_node_describe(self, &config->self);
     config->boot = self->boot;
     config->member_count = plan->member_count;

@@ -203,6 +203,7 @@ static void world_deinit(struct sim_world *self) {
     sim_ids_deinit(&self->ids);
     sim_effects_deinit(self);
     sim_deliveries_deinit(self);
+    sim_watches_deinit(self);
     sim_actor_deinit(&self->counts.actor);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -372,7 +373,10 @@ static void load(struct sim_world *self) {
     sim_txn_start(&self->txns);
     sim_ids_start(&self->ids);
     sim_effects_start(self);
-    if (self->plan.streams) { sim_deliveries_start(self); }
+    if (self->plan.streams) {
+        sim_deliveries_start(self);
+        sim_watches_start(self);
+    }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     (void)sim_world_until(self, self->plan.warm_ns, never);
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
@@ -465,6 +469,7 @@ static void settle(struct sim_world *self) {
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     if (self->plan.streams) {
         sim_deliveries_finish(self);
+        sim_watches_finish(self);
         if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     }
     sim_checks_equality(&self->checks);

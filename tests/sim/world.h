@@ -14,6 +14,7 @@
 #include "tests/sim/clients_effects.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_txn.h"
+#include "tests/sim/clients_watches.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
 #include "tests/sim/net.h"
@@ -49,6 +50,7 @@ struct sim_world {
     struct sim_ids ids;
     struct sim_effects effects;
     struct sim_deliveries deliveries;
+    struct sim_watches watches;
     struct sim_counts counts;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones

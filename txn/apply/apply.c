@@ -38,6 +38,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     ASSERT(!shard->hollow);
     ASSERT(entry->index == shard->applied + 1);
     *out = (struct apply_result){.status = STATUS_OK, .payload = SLICE_EMPTY};
+    self->applying = id;
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
     // Only now: if evaluating wrote the batch, the store must say that this entry is still to come.
     shard->applied = entry->index;
@@ -71,6 +72,23 @@ void apply_on_resolved(struct apply *self,
                        void *ctx) {
     self->on_resolved = resolved;
     self->on_resolved_ctx = ctx;
+}
+
+void apply_on_version(struct apply *self, apply_version_fn written, void *ctx) {
+    self->on_version = written;
+    self->on_version_ctx = ctx;
+}
+
+struct hlc_ts apply_latest(struct apply *self, struct shard_id shard) {
+    return apply__shard(self, shard)->timestamp;
+}
+
+void apply__forget(struct apply *self, struct apply_shard *shard) {
+    outbox_index_destroy(shard->effects);
+    shard->effects = NULL;
+    if (self->on_version != NULL) {
+        self->on_version(self->on_version_ctx, shard->id, SLICE_EMPTY, HLC_ZERO);
+    }
 }
 
 void apply__resolved(struct apply *self, struct shard_id shard, struct txn_id txn) {

@@ -22,6 +22,8 @@
 struct apply;
 typedef void (*apply_effect_fn)(void *ctx, struct shard_id shard,
                                 const struct command_effect *effect, bool there);
+typedef void (*apply_version_fn)(void *ctx, struct shard_id shard, struct slice key,
+                                 struct hlc_ts ts);
 
 // How long an outcome is kept, in the shard's own commit timestamps. A repeat that comes later is
 // a new transaction.
@@ -63,6 +65,11 @@ const struct lock_table *apply_locks(struct apply *self, struct shard_id shard);
 void apply_on_resolved(struct apply *self,
                        void (*resolved)(void *ctx, struct shard_id shard, struct txn_id txn),
                        void *ctx);
+// Calls `written` for each version that an entry writes, in the middle of the entry; and without a
+// key when a shard's state is dropped or gets another range. NULL ends that.
+void apply_on_version(struct apply *self, apply_version_fn written, void *ctx);
+// Returns a timestamp at or above all versions of a shard.
+struct hlc_ts apply_latest(struct apply *self, struct shard_id shard);
 // Where what is applied is noted; NULL = nowhere.
 void apply_set_trace(struct apply *self, struct trace *trace);
 // How long outcomes and records are kept; the same on all replicas, before anything is applied.

@@ -17,6 +17,13 @@
 
 enum { SPACE_KEY = 1 };
 
+static void note_written(struct apply *self, struct slice key, struct hlc_ts ts) {
+    apply_touched_add(&self->touched, SPACE_KEY, key);
+    if (self->on_version != NULL) {
+        self->on_version(self->on_version_ctx, self->applying, key, ts);
+    }
+}
+
 // The keys of one range delete: counted first, deleted in a second pass over the same view.
 struct range_pass {
     struct apply *apply;
@@ -33,7 +40,7 @@ static bool range_visit(void *ctx, struct slice key, const struct mvcc_version *
     pass->count++;
     if (pass->deletes) {
         mvcc_delete(pass->apply->batch, key, pass->timestamp, pass->prepared);
-        apply_touched_add(&pass->apply->touched, SPACE_KEY, key);
+        note_written(pass->apply, key, pass->timestamp);
     }
     return pass->count <= COMMAND_OPS_MAX;
 }
@@ -233,7 +240,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         ASSERT(false);
         return;
     }
-    apply_touched_add(&self->touched, SPACE_KEY, mutation->key);
+    note_written(self, mutation->key, ts);
     // Merges that follow in this turn look there, not in the store.
     if (mutation->kind != COMMAND_MERGE && apply_merged_has(&self->merged, mutation->key)) {
         const struct mvcc_version version = {

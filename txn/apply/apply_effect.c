@@ -68,11 +68,6 @@ void apply_on_effect(struct apply *self, apply_effect_fn changed, void *ctx) {
     self->on_effect_ctx = ctx;
 }
 
-void apply__forget_effects(struct apply_shard *shard) {
-    outbox_index_destroy(shard->effects);
-    shard->effects = NULL;
-}
-
 struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
     apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);

@@ -55,6 +55,9 @@ struct apply {
     void *on_resolved_ctx;
     apply_effect_fn on_effect;
     void *on_effect_ctx;
+    apply_version_fn on_version;
+    void *on_version_ctx;
+    struct shard_id applying;    // of the present entry
     struct trace *trace;         // may be NULL
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
@@ -89,6 +92,8 @@ struct apply_shard {
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
+// Drops what memory holds of a shard's records, which change in another way than by entries.
+void apply__forget(struct apply *self, struct apply_shard *shard);
 void apply__shards_destroy(struct apply *self);
 void apply__mark_dirty(struct apply *self, struct apply_shard *shard);
 // Writes the gathered batch with the applied indexes, if there is anything to write.
@@ -182,8 +187,6 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
 
 // Tells whether the effect that a consume names is there. Not in the middle of an entry.
 bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
-// Drops the index of a shard whose records change in another way than by entries.
-void apply__forget_effects(struct apply_shard *shard);
 // Adds a record of two parts to the batch; without a tail, its removal.
 void apply__set_effect(struct apply *self, const struct apply_shard *shard,
                        const struct command_effect *effect, struct slice head, struct slice tail);

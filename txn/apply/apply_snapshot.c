@@ -226,7 +226,7 @@ static void become_hollow(struct apply *self, struct apply_shard *shard) {
     shard->written = 0;
     shard->timestamp = (struct hlc_ts){0};
     apply__locks_clear(shard);
-    apply__forget_effects(shard);
+    apply__forget(self, shard);
 }
 
 // Ends the ingest under way; begins another one unless range is NULL.

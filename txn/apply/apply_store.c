@@ -130,7 +130,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.move_next);
     snapshot_ingest_destroy(node->shard.ingest);
     lock_table_destroy(node->shard.locks);
-    apply__forget_effects(&node->shard);
+    apply__forget(self, &node->shard);
     mem_free(node);
 }
 
@@ -149,7 +149,7 @@ void apply_set_range(struct apply *self, struct shard_id shard, struct slice sta
                       slice_equal(bytes_slice(state->range_start), start) &&
                       slice_equal(bytes_slice(state->range_end), end);
     if (same) { return; }
-    apply__forget_effects(state);
+    apply__forget(self, state);
     if (state->digest != NULL) { apply__digest_stale(state->digest); }
     bytes_unref(state->range_start);
     bytes_unref(state->range_end);
@@ -408,7 +408,7 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     apply__write_batch(self);
     snapshot_ingest_destroy(shard->ingest);
     apply__locks_clear(shard);
-    apply__forget_effects(shard);
+    apply__forget(self, shard);
     // What this node was told of the shard is no part of the replica: another one, that was told of
     // before this one went, may be opened next.
     *shard = (struct apply_shard){.id = id,

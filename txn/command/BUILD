@@ -18,6 +18,7 @@ lightcone_cc_library(
         "command_topic.c",
         "command_txn.c",
         "command_versions.c",
+        "command_watch.c",
     ],
     hdrs = [
         "command.h",
@@ -31,6 +32,7 @@ lightcone_cc_library(
         "command_topic.h",
         "command_txn.h",
         "command_versions.h",
+        "command_watch.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

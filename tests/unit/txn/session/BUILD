@@ -14,10 +14,12 @@ lightcone_cc_library(
         "//tests/lib:fake_log",
         "//tests/sim/disk",
         "//txn/apply",
+        "//txn/changes",
         "//txn/command",
         "//txn/lock",
         "//txn/session",
         "//txn/subscription",
+        "//txn/watch",
     ],
 )
 

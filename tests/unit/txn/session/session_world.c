@@ -216,9 +216,15 @@ static void create_session(struct world_node *node) {
     node->session = session_create(&config);
     node->subscriptions =
         (struct subscriptions){&node->env, &node->timers, node->session, node->map, NULL};
+    node->changes = changes_create(&(struct changes_config){
+        &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4}});
+    node->watches = (struct watches){node->id,   &node->env,    &node->timers,
+                                     &node->hlc, node->session, .map = node->map};
 }
 
 static void destroy_session(struct world_node *node) {
+    watches_deinit(&node->watches);
+    changes_destroy(node->changes);
     subscriptions_deinit(&node->subscriptions);
     session_destroy(node->session);
     node->session = NULL;
@@ -334,6 +340,10 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
         return dispatch_on_take(to->dispatch, letter->from, body);
     case PEER_EFFECTS:
         return subscriptions_on_page(&to->subscriptions, letter->from, body);
+    case PEER_WATCH:
+        return changes_on_watch(to->changes, letter->from, body);
+    case PEER_CHANGES:
+        return watches_on_page(&to->watches, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);
     }

@@ -11,9 +11,11 @@
 #include "dataplane/base/prng.h"
 #include "tests/lib/fake_log.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "txn/changes/changes.h"
 #include "txn/command/command_hold.h"
 #include "txn/session/session.h"
 #include "txn/subscription/subscription.h"
+#include "txn/watch/watch.h"
 
 enum { WORLD_NODES = 4, WORLD_REPLICAS = 3, WORLD_QUEUE_MAX = 8192, WORLD_EPOCH = 2 };
 
@@ -39,6 +41,8 @@ struct world_node {
     struct heap timers;
     struct dispatch *dispatch;
     struct subscriptions subscriptions;
+    struct changes *changes;  // with room for some 20 notes a shard, in pages of 4
+    struct watches watches;
     struct state_machine catalog;  // answers ALREADY_EXISTS to "again", else echoes
     uint64_t catalog_applied;
     int64_t wall_offset_us;

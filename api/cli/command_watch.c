@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+// Opens the watch before the scan, whose timestamp it tells. Each batch of changes is flushed at
+// once.
+#include "api/cli/commands.h"
+#include "api/cli/interrupt.h"
+#include "api/cli/range.h"
+#include "api/cli/text.h"
+#include "api/client/lightcone_stream.h"
+
+enum { WAIT_MS = 100, UNTIL_INTERVAL_MS = 500 };
+
+struct watching {
+    struct cli *cli;
+    struct session session;
+    struct range range;
+    struct lc_watch_options options;
+    uint64_t until;
+    uint64_t resolved;  // all up to here is printed
+};
+
+static json_t *event_json(const char *kind, uint64_t timestamp) {
+    json_t *object = json_pack("{s:s}", "kind", kind);
+    cli_json_timestamp(object, "timestamp", timestamp);
+    return object;
+}
+
+static void print_json(struct cli *cli, json_t *object) {
+    (void)json_dumpf(object, cli->out, JSON_COMPACT);
+    (void)fputc('\n', cli->out);
+    json_decref(object);
+}
+
+static void add_column(struct buf *line, struct slice bytes) {
+    text_add_string(line, "\t");
+    text_escape(line, bytes, TEXT_LINE);
+}
+
+static void print(struct cli *cli, const char *kind, const struct lc_change *change) {
+    const struct lc_row *row = &change->row;
+    if (cli->format == CLI_JSON) {
+        json_t *object = event_json(kind, row->version);
+        cli_json_bytes(object, "key", row->key);
+        if (row->found) { cli_json_bytes(object, "value", row->value); }
+        if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
+        print_json(cli, object);
+        return;
+    }
+    char time[TEXT_SIZE];
+    struct buf line;
+    buf_init(&line, TEXT_BUF_MAX);
+    text_addf(&line, "%s\t%s", text_format_timestamp(row->version, time), kind);
+    add_column(&line, row->key);
+    if (row->found || change->old.found) { add_column(&line, row->value); }
+    if (change->old.found) { add_column(&line, change->old.value); }
+    text_add_string(&line, "\n");
+    (void)fwrite(line.data, 1, line.size, cli->out);
+    buf_deinit(&line);
+}
+
+static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
+    print(ctx, "row", &(struct lc_change){.row = *row});
+    if (interrupt_came()) {
+        return cli_fail(ctx,
+                        &(struct cli_error){STATUS_CANCELLED, .message = "the scan is incomplete"});
+    }
+    return cli_is_broken(ctx) ? CLI_FAILED : CLI_OK;
+}
+
+static enum cli_exit begin(struct watching *self, uint64_t origin) {
+    char time[TEXT_SIZE];
+    struct range_walk walk = {.read = {LC_AT, .at = origin}, .row = print_row, .ctx = self->cli};
+    if (origin > self->until) {
+        return cli_usage(self->cli, "--until lies before the start: --after names an earlier one");
+    }
+    cli_note(self->cli, "changes after %s", text_format_timestamp(origin, time));
+    return args_flag(&self->cli->args, "scan")
+               ? range_walk(self->cli, &self->session, &self->range, &walk)
+               : CLI_OK;
+}
+
+static enum cli_exit take(struct watching *self, const struct lc_changes *changes) {
+    struct cli *cli = self->cli;
+    const enum cli_exit exit = self->resolved == 0 ? begin(self, changes->resolved) : CLI_OK;
+    if (exit != CLI_OK) { return exit; }
+    self->resolved = changes->resolved < self->until ? changes->resolved : self->until;
+    for (uint32_t i = 0; i < changes->count && changes->items[i].row.version <= self->until; i++) {
+        print(cli, changes->items[i].row.found ? "put" : "delete", &changes->items[i]);
+    }
+    if (cli->format == CLI_JSON) { print_json(cli, event_json("resolved", self->resolved)); }
+    (void)fflush(cli->out);
+    return cli_is_broken(cli) ? CLI_FAILED : CLI_OK;
+}
+
+static enum cli_exit follow(struct watching *self) {
+    struct lc_watch *watch = lc_watch_open(self->session.client, &self->options);
+    enum cli_exit exit = CLI_OK;
+    interrupt_catch();
+    while (exit == CLI_OK && self->resolved < self->until && !interrupt_came()) {
+        struct lc_changes changes;
+        struct err err = {0};
+        const enum status st = lc_watch_next(watch, WAIT_MS, &changes, &err);
+        if (st == STATUS_UNAVAILABLE) {
+            cli_note(self->cli, "no node serves the range, trying on: %s", err.message);
+        } else if (st != STATUS_OK) {
+            exit = cli_fail_err(self->cli, &err, NULL);
+        } else if (changes.resolved > self->resolved) {
+            exit = take(self, &changes);
+        }
+    }
+    interrupt_release();
+    lc_watch_close(watch);
+    char time[TEXT_SIZE];
+    if (exit != CLI_OK) { return exit; }
+    if (self->resolved != 0) {
+        cli_note(self->cli, "to go on: --after %s", text_format_timestamp(self->resolved, time));
+    }
+    if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
+    return cli_fail(self->cli,
+                    &(struct cli_error){STATUS_CANCELLED, .message = "interrupted before --until"});
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct watching self = {.cli = cli};
+    uint64_t after = 0;
+    const bool ends = args_has(&cli->args, "until");
+    enum cli_exit exit = read_options_timestamp(cli, "after", &after);
+    if (exit == CLI_OK) { exit = read_options_timestamp(cli, "until", &self.until); }
+    if (exit == CLI_OK) { exit = range_init(cli, &self.range); }
+    if (exit != CLI_OK) { return exit; }
+    if (!ends) { self.until = UINT64_MAX; }
+    exit = session_open(cli, &(struct session_options){.keyspace = cli->args.operands[0]},
+                        &self.session);
+    if (exit == CLI_OK) {
+        self.options = (struct lc_watch_options){
+            .keyspace = self.session.keyspace,
+            .start = buf_slice(&self.range.start),
+            .end = buf_slice(&self.range.end),
+            .after = after == 0 && args_has(&cli->args, "after") ? 1 : after,
+            .old_values = args_flag(&cli->args, "old"),
+            .resolved_interval_ms = ends ? UNTIL_INTERVAL_MS : 0,
+        };
+        exit = follow(&self);
+        session_close(&self.session);
+    }
+    range_deinit(&self.range);
+    return exit;
+}
+
+static const struct args_option options[] = {
+    RANGE_OPTIONS,
+    {.name = "after",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIMESTAMP",
+     .help = "begin behind this timestamp, not now; 0 = with the first change"},
+    {.name = "until",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIMESTAMP",
+     .help = "end when all changes up to this timestamp are printed"},
+    {.name = "scan", .kind = ARGS_FLAG, .help = "first print the rows that are there at the start"},
+    {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
+};
+
+const struct cli_command commands_watch = {
+    .noun = "watch",
+    .operands = "KEYSPACE",
+    .summary = "print the changes of a range in the order of their commits",
+    .details = "A line has timestamp, kind (put, delete, or row of the scan), key, value and\n"
+               "old value, with tabs between them. Each change comes once, also when nodes\n"
+               "fail. JSON is one object a line, and has a kind \"resolved\" too: all changes\n"
+               "up to its timestamp are printed.",
+    .examples = "  lightcone watch shop --prefix seat/ --scan\n"
+                "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds changes back until they are resolved: those of a stream that breaks come again in the next.
+#include "api/client/follow.h"
+#include "api/client/lightcone_stream.h"
+#include "dataplane/base/mem.h"
+
+struct lc_watch {
+    struct lc_follow follow;
+    struct buf options;  // encoded, without `after`
+    uint64_t resolved;
+    uint32_t call;     // that `held` came by
+    struct buf held;   // changes as on the wire
+    struct buf given;  // those that the caller has
+    struct buf items;  // of lc_change
+    enum status broken;
+};
+
+static enum status resume_from(struct lc_watch *self, uint64_t after) {
+    struct proto_writer w;
+    buf_reset(&self->follow.request);
+    proto_writer_init(&w, &self->follow.request);
+    proto_put_fixed64(&w, 5, after);
+    return w.status != STATUS_OK ? w.status : buf_append(w.buf, buf_slice(&self->options));
+}
+
+struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options) {
+    struct lc_watch *self = mem_alloc(sizeof(*self));
+    struct proto_writer w;
+    lc__follow_init(&self->follow, client, "/lightcone.v1.Data/Watch", false);
+    buf_init(&self->options, LC_MESSAGE_SIZE_MAX);
+    buf_init(&self->held, BYTES_SIZE_MAX);
+    self->given = self->items = self->held;
+    proto_writer_init(&w, &self->options);
+    proto_put_uint(&w, 2, options->keyspace);
+    proto_put_bytes(&w, 3, options->start);
+    proto_put_bytes(&w, 4, options->end);
+    proto_put_uint(&w, 6, options->old_values);
+    proto_put_uint(&w, 7, options->resolved_interval_ms);
+    self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
+    return self;
+}
+
+void lc_watch_close(struct lc_watch *self) {
+    if (self == NULL) { return; }
+    (void)lc__follow_deinit(&self->follow);
+    buf_deinit(&self->options);
+    buf_deinit(&self->held);
+    buf_deinit(&self->given);
+    buf_deinit(&self->items);
+    mem_free(self);
+}
+
+// Makes items of the changes up to a timestamp, and holds the others on.
+static enum status release(struct lc_watch *self, uint64_t resolved) {
+    const struct buf all = self->held;
+    struct proto_reader r;
+    struct proto_writer w;
+    self->held = self->given;
+    self->given = all;
+    buf_reset(&self->held);
+    proto_writer_init(&w, &self->held);
+    proto_reader_init(&r, buf_slice(&all));
+    for (struct proto_field field; proto_next(&r, &field);) {
+        struct proto_fields change;
+        struct proto_fields old;
+        if (field.number != 1) { continue; }
+        if (!proto_fields_of(proto_get_bytes(&r, &field), &change) ||
+            !proto_fields_of(change.bytes[5], &old)) {
+            return STATUS_CORRUPT;
+        }
+        const struct lc_change item = {
+            {change.values[3] == 0, change.bytes[1], change.bytes[4], change.values[2]},
+            {old.values[1] != 0, change.bytes[1], old.bytes[2], old.values[3]}};
+        if (item.row.version > resolved) {
+            proto_put_bytes(&w, 1, field.bytes);
+        } else if (buf_append(&self->items, slice_make(&item, sizeof(item))) != STATUS_OK) {
+            return STATUS_RESOURCE_EXHAUSTED;
+        }
+    }
+    return r.status != STATUS_OK ? r.status : w.status;
+}
+
+static enum status take(struct lc_watch *self, struct slice message) {
+    struct proto_fields fields;
+    if (!proto_fields_of(message, &fields)) { return STATUS_CORRUPT; }
+    if (self->call != self->follow.calls) { buf_reset(&self->held); }
+    self->call = self->follow.calls;
+    const uint64_t resolved = fields.values[2];
+    enum status st = fields.bytes[1].size > 0 ? buf_append(&self->held, message) : STATUS_OK;
+    if (st != STATUS_OK || resolved <= self->resolved) { return st; }
+    st = release(self, resolved);
+    if (st == STATUS_OK) { st = resume_from(self, resolved); }
+    if (st == STATUS_OK) { self->resolved = resolved; }
+    return st;
+}
+
+enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_changes *out,
+                          struct err *err) {
+    const uint64_t until_ns = lc__follow_until(wait_ms);
+    *out = (struct lc_changes){.resolved = self->resolved};
+    buf_reset(&self->items);
+    while (self->broken == STATUS_OK && self->resolved == out->resolved) {
+        struct slice message;
+        const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);
+        if (message.size == 0) { return st; }
+        self->broken = take(self, message);
+    }
+    if (self->broken != STATUS_OK) {
+        return err_set(err, self->broken, "the changes of one timestamp %s",
+                       self->broken == STATUS_CORRUPT ? "do not decode"
+                                                      : "exceed memory, or 1 GiB");
+    }
+    *out = (struct lc_changes){(void *)self->items.data,
+                               (uint32_t)(self->items.size / sizeof(struct lc_change)),
+                               self->resolved};
+    return STATUS_OK;
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// Data.Watch: takes changes from its watch whenever the client can take a message.
+#include "api/stream/stream_internal.h"
+
+#include <string.h>
+
+enum { INTERVAL_MS = 10000, INTERVAL_MS_MIN = 200, CHANGE_OVERHEAD = 32 };
+
+struct watcher {
+    struct stream stream;  // first
+    struct watch *watch;
+    bool old_values;
+    struct hlc_ts resolved;  // as the client was told
+};
+
+struct request {
+    struct slice name;
+    uint32_t keyspace;
+    uint32_t interval_ms;
+    struct watch_config config;
+};
+
+static enum status decode(struct slice message, struct request *out, struct err *err) {
+    struct watch_config *config = &out->config;
+    struct proto_reader r;
+    proto_reader_init(&r, message);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == 1) { out->name = proto_get_bytes(&r, &field); }
+        if (field.number == 2) { out->keyspace = proto_get_uint32(&r, &field); }
+        if (field.number == 3) { config->start = proto_get_bytes(&r, &field); }
+        if (field.number == 4) { config->end = proto_get_bytes(&r, &field); }
+        if (field.number == 5) { config->after.v = proto_get_fixed64(&r, &field); }
+        if (field.number == 6) { config->old_values = proto_get_bool(&r, &field); }
+        if (field.number == 7) { out->interval_ms = proto_get_uint32(&r, &field); }
+    }
+    if (r.status != STATUS_OK) { return stream__garbage(err); }
+    if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
+        config->end.size > SHARD_USER_KEY_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "start and end have at most %d bytes",
+                       SHARD_USER_KEY_SIZE_MAX);
+    }
+    if (config->end.size > 0 && slice_compare(config->start, config->end) >= 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the start of the range must lie before its end");
+    }
+    if (out->interval_ms == 0) { out->interval_ms = INTERVAL_MS; }
+    if (out->interval_ms < INTERVAL_MS_MIN) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "resolved_interval_ms is at least %d",
+                       INTERVAL_MS_MIN);
+    }
+    config->interval_ns = out->interval_ms * UINT64_C(1000000);
+    return STATUS_OK;
+}
+
+static struct slice full_key(uint32_t keyspace, struct slice key, uint8_t out[SHARD_KEY_SIZE_MAX]) {
+    shard_keyspace_prefix(keyspace, out);
+    if (key.size > 0) { memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
+    return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
+}
+
+static enum status take(struct stream *stream, struct slice message, struct err *err) {
+    struct watcher *self = (struct watcher *)stream;
+    struct request request = {.config = {.wake = stream__wake, .ctx = self}};
+    struct watch_config *config = &request.config;
+    const struct catalog_keyspace *keyspace = NULL;
+    enum status st = decode(message, &request, err);
+    if (st == STATUS_OK) {
+        st = stream__keyspace(stream, request.name, request.keyspace, &keyspace, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    const struct hlc_clock *hlc = node_core_hlc(stream->core);
+    if (hlc_before(hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max),
+                   config->after)) {
+        return err_set(err, STATUS_CLOCK_AHEAD, "after: the timestamp lies in this node's future");
+    }
+    uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
+    config->start = full_key(keyspace->id, config->start, bounds[0]);
+    config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
+    self->old_values = config->old_values;
+    self->watch = watch_open(node_core_watches(stream->core), config);
+    return STATUS_OK;
+}
+
+static void put_change(struct proto_writer *w, const struct command_change *change, bool with_old) {
+    const size_t mark = proto_open(
+        w, 1, change->key.size + change->now.value.size + change->old.value.size + CHANGE_OVERHEAD);
+    proto_put_bytes(w, 1, shard_user_key(change->key));
+    proto_put_fixed64(w, 2, change->now.version.v);
+    proto_put_uint(w, 3, !change->now.found);
+    proto_put_bytes(w, 4, change->now.value);
+    if (with_old) {
+        const size_t old = proto_open(w, 5, change->old.value.size);
+        proto_put_uint(w, 1, change->old.found);
+        proto_put_bytes(w, 2, change->old.value);
+        proto_put_fixed64(w, 3, change->old.version.v);
+        proto_close(w, old);
+    }
+    proto_close(w, mark);
+}
+
+static bool fill(struct stream *stream, struct proto_writer *w) {
+    struct watcher *self = (struct watcher *)stream;
+    const struct hlc_ts before = self->resolved;
+    struct command_change change;
+    while (before.v != 0 && w->buf->size < COMMAND_WATCH_PAGE_SIZE &&
+           watch_next(self->watch, &change)) {
+        put_change(w, &change, self->old_values);
+    }
+    self->resolved = (before.v == 0 ? watch_origin : watch_resolved)(self->watch);
+    const bool has_news = w->buf->size > 0 || !hlc_equal(before, self->resolved);
+    proto_put_fixed64(w, 2, self->resolved.v);
+    return has_news;
+}
+
+static bool is_stalled(const struct stream *stream) {
+    return watch_is_stalled(((const struct watcher *)stream)->watch);
+}
+
+static void end(struct stream *stream) {
+    struct watcher *self = (struct watcher *)stream;
+    if (self->watch != NULL) { watch_close(self->watch); }
+}
+
+static void start(void *ctx, struct rpc_call *call, struct slice request) {
+    static const struct stream_kind kind = {take, NULL, fill, is_stalled, end};
+    stream__start(ctx, call, &kind, request);
+}
+
+struct rpc_method stream__watch_method(struct streams *streams) {
+    static const struct rpc_handler handler = {start, STREAM_HANDLERS};
+    return (struct rpc_method){"/lightcone.v1.Data/Watch", RPC_SERVER_STREAM,
+                               .state_size = sizeof(struct watcher), .handler = &handler,
+                               .ctx = streams};
+}

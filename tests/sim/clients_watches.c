@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+// One watcher has all shards from the beginning of time; the other begins now, inside the first
+// shard. Both take their changes late at times, and resume from what is resolved.
+#include "tests/sim/clients_watches.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "tests/sim/world.h"
+
+enum { MS = 1000000 };
+#define INTERVAL_NS UINT64_C(8000000000)
+#define FINISH_NS   UINT64_C(200000000000)
+
+static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
+    return hash64(row->value, hash64_u64(seed + row->found) + row->version.v);
+}
+
+// --- Watchers ---
+
+static void resolve(struct sim_watcher *self) {
+    const struct hlc_ts resolved = watch_resolved(self->watch);
+    if (hlc_before(resolved, self->resolved)) {
+        sim_fail(self->stream.world, "watch: resolved runs back");
+    }
+    self->resolved = resolved;
+    if (hlc_before(resolved, self->latest)) { return; }
+    self->sum += self->open_sum;
+    self->open_sum = 0;
+}
+
+static void on_take(struct sim_world *world, struct sim_event *event) {
+    struct sim_watcher *self =
+        (struct sim_watcher *)((char *)event - offsetof(struct sim_watcher, take));
+    if (!sim_stream_is_open(&self->stream)) { return; }
+    if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }
+    resolve(self);
+    for (struct command_change change; watch_next(self->watch, &change); resolve(self)) {
+        if (change.now.version.v != self->resolved.v + 1) {
+            sim_fail(world, "watch: a change is out of order");
+        }
+        self->latest = change.now.version;
+        self->open_sum += hash_row(&change.old, hash_row(&change.now, hash64(change.key, 0)));
+    }
+    sim_node_touch(self->stream.node);
+}
+
+static void wake(void *ctx) {
+    struct sim_watcher *self = ctx;
+    struct sim_world *world = self->stream.world;
+    const uint64_t most =
+        !world->clients_stop && prng_chance(&self->stream.prng, 1, 40) ? 500 * MS : MS;
+    if (heap_has(&self->take.heap)) { return; }
+    sim_world_put(world, &self->take, world->now_ns + prng_between(&self->stream.prng, 1, most));
+}
+
+static void open_watch(struct sim_stream *stream) {
+    struct sim_watcher *self = (struct sim_watcher *)stream;
+    self->open_sum = 0;
+    self->watch = watch_open(node_core_watches(stream->node->core),
+                             &(struct watch_config){self->start, self->end, self->resolved, true,
+                                                    INTERVAL_NS, wake, self});
+}
+
+static void close_watch(struct sim_stream *stream) {
+    watch_close(((struct sim_watcher *)stream)->watch);
+}
+
+void sim_watches_start(struct sim_world *world) {
+    for (uint32_t i = 0; i < SIM_WATCHERS; i++) {
+        struct sim_watcher *self = &world->watches.watchers[i];
+        *self = (struct sim_watcher){
+            {.open = open_watch, .close = close_watch}, {.fire = on_take}, .resolved = {i == 0}};
+        self->start = i == 0 ? sim_shard_start(world, 0, self->bounds[0])
+                             : sim_load_key(world, 0, 'K', 0, self->bounds[0]);
+        self->end = sim_shard_start(world, world->plan.shard_count, self->bounds[1]);
+        sim_stream_start(&self->stream, world, "watcher", i);
+    }
+}
+
+void sim_watches_deinit(struct sim_world *world) {
+    for (uint32_t i = 0; i < SIM_WATCHERS; i++) {
+        sim_world_cancel(world, &world->watches.watchers[i].stream.step);
+        sim_world_cancel(world, &world->watches.watchers[i].take);
+    }
+}
+
+// --- The judge ---
+
+static uint64_t hash_version(struct apply *state, struct slice key, struct hlc_ts ts,
+                             uint64_t seed) {
+    struct mvcc_version version = {0};
+    const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
+    return hash_row(&(struct command_row){found, .value = version.value, .version = version.ts},
+                    seed);
+}
+
+// Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.
+static uint64_t history_of(struct sim_world *world, const struct sim_watcher *self,
+                           uint32_t shard) {
+    uint8_t bounds[2][SIM_KEY_SIZE];
+    uint8_t space[MVCC_KEY_SIZE_MAX];
+    const struct slice start = shard == 0 ? self->start : sim_shard_start(world, shard, bounds[0]);
+    const struct slice end = sim_shard_start(world, shard + 1, bounds[1]);
+    struct shard_id id;
+    struct apply *state = sim_state_of(world, start, &id);
+    struct engine_cursor *cursor =
+        engine_cursor_create(sim_checks_holder(&world->checks, id)->data_engine, ENGINE_VERSION);
+    uint64_t sum = 0;
+    engine_cursor_seek(cursor, slice_make(space, mvcc_key_encode(start, HLC_MAX, space)));
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        struct slice key = {space, 0};
+        struct hlc_ts ts;
+        const enum status st = mvcc_key_decode(engine_cursor_key(cursor), space, &key.size, &ts);
+        ASSERT(st == STATUS_OK);
+        if (slice_compare(key, end) >= 0) { break; }
+        world->watches.goal = hlc_larger(world->watches.goal, ts);
+        if (!hlc_before(self->origin, ts) || hlc_before(self->resolved, ts)) { continue; }
+        sum += hash_version(state, key, (struct hlc_ts){ts.v - 1},
+                            hash_version(state, key, ts, hash64(key, 0)));
+    }
+    engine_cursor_destroy(cursor);
+    return sum;
+}
+
+static void judge(struct sim_world *world) {
+    for (uint32_t i = 0; i < SIM_WATCHERS && !world->failed; i++) {
+        const struct sim_watcher *self = &world->watches.watchers[i];
+        uint64_t sum = 0;
+        for (uint32_t shard = 0; shard < world->plan.shard_count; shard++) {
+            sum += history_of(world, self, shard);
+        }
+        if (sum != self->sum) { sim_fail(world, "watch: stream %u differs from the versions", i); }
+    }
+}
+
+static bool have_all(struct sim_world *world) {
+    for (uint32_t i = 0; i < SIM_WATCHERS; i++) {
+        if (hlc_before(world->watches.watchers[i].resolved, world->watches.goal)) { return false; }
+    }
+    return true;
+}
+
+void sim_watches_finish(struct sim_world *world) {
+    judge(world);
+    if (!sim_world_until(world, FINISH_NS, have_all)) {
+        sim_fail(world, "watch: changes never come");
+    }
+    judge(world);
+}

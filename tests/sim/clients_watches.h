@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// clients_watches.h - watchers of what all other loads write.
+// Invariants: over all its gateways, a watcher gets exactly the versions of its range, in the order
+//             of their timestamps.
+// Ownership:  the world owns the load.
+// Thread:     confined to the world.
+// See:        tests/sim/README.md; docs/protocols/watch.md
+#pragma once
+
+#include "tests/sim/actor.h"
+
+enum { SIM_WATCHERS = 2 };
+
+struct sim_watcher {
+    struct sim_stream stream;  // first
+    struct sim_event take;
+    struct watch *watch;
+    uint8_t bounds[2][SIM_KEY_SIZE];
+    struct slice start;
+    struct slice end;
+    struct hlc_ts origin;
+    struct hlc_ts resolved;
+    struct hlc_ts latest;  // of the changes of the present stream
+    // Sums of the hashes of changes: those up to `resolved`, and those above.
+    uint64_t sum;
+    uint64_t open_sum;
+};
+
+struct sim_watches {
+    struct sim_watcher watchers[SIM_WATCHERS];
+    struct hlc_ts goal;
+};
+
+void sim_watches_start(struct sim_world *world);
+void sim_watches_deinit(struct sim_world *world);
+// Runs a world that is at rest until the watchers have all, and judges; fails the world.
+void sim_watches_finish(struct sim_world *world);

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+lightcone_cc_test(
+    name = "watch_test",
+    srcs = ["watch_test.c"],
+    deps = [
+        "//tests/unit/txn/session:session_world",
+        "//txn/watch",
+    ],
+)

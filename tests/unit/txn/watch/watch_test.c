@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replicas of two shards and a gateway with a watch. Each change shows as its value, a delete as
+// "-" and the old value.
+#include "dataplane/base/mark.h"
+#include "tests/unit/txn/session/session_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static const char LETTERS[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+static struct world *world;
+static struct watch *watch;
+static struct hlc_ts resolved;
+static uint64_t commits;
+
+static int setup(void **state) {
+    (void)state;
+    world = world_create_led();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    world_destroy(world);
+    return 0;
+}
+
+static void wake(void *ctx) {
+    (void)ctx;
+}
+
+static void open_at(uint32_t node, uint64_t after) {
+    watch = watch_open(
+        &world_node(world, node)->watches,
+        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL});
+    for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
+        assert_true(ms < 100);
+        world_run(world, 1);
+    }
+}
+
+// Returns the changes of the next milliseconds.
+static const char *within(uint32_t ms) {
+    static char text[256];
+    char *at = text;
+    for (; ms > 0; ms--) {
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {
+            assert_true(hlc_before(resolved, change.now.version) && at + 2 < text + sizeof(text));
+            if (!change.now.found) { *at++ = '-'; }
+            *at++ = (char)(change.now.found ? change.now : change.old).value.data[0];
+        }
+        resolved = watch_resolved(watch);
+    }
+    *at = '\0';
+    return text;
+}
+
+static uint64_t mutate(struct command_mutation mutation) {
+    struct world_call call;
+    world_commit(world_node(world, 1), &call, ++commits, 3000,
+                 &(struct command_commit){.mutation_count = 1, .mutations = &mutation});
+    world_run(world, 1);
+    assert_int_equal(call.status, STATUS_OK);
+    world_call_deinit(&call);
+    return call.certificate.timestamp.v;
+}
+
+static uint64_t put(struct slice key, const char *letter) {
+    return mutate((struct command_mutation){COMMAND_PUT, key, slice_make(letter, 1)});
+}
+
+static enum peer_message_type lost_type;
+static uint8_t lost[256];  // the latest such message
+static size_t lost_size;
+
+static bool lose_type(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    if (letter->type != lost_type) { return false; }
+    lost_size = letter->body->size;
+    assert_true(lost_size <= sizeof(lost));
+    memcpy(lost, letter->body->data, lost_size);
+    return true;
+}
+
+static void test_a_change_passes_an_idle_shard_and_an_idle_watch_costs_nothing(void **state) {
+    (void)state;
+    (void)put(KEY("c"), "0");
+    open_at(4, 0);
+    assert_string_equal(within(2000), "");
+    struct replica *replica = replica_table_find(world_node(world, 1)->table, WORLD_LEFT);
+    const uint64_t mark = replica_mark(replica);
+    assert_string_equal(within(70000), "");
+    assert_int_equal(replica_mark(replica), mark);
+    assert_false(watch_is_stalled(watch));
+    (void)put(KEY("a"), "outside");
+    assert_string_equal(within(1000), "");
+    assert_int_equal(mark_count("changes.read") + mark_count("changes.walk"), 0);
+    const uint64_t at = put(KEY("c"), "1");
+    assert_string_equal(within(60), "1");
+    assert_true(resolved.v >= at);
+}
+
+static void test_what_is_prepared_holds_later_changes_back(void **state) {
+    (void)state;
+    const struct world_part part = {1000, 1, world_node(world, 1)->hlc.last, KEY("c"),
+                                    .value = SLICE_LITERAL("1")};
+    struct world_call calls[2];
+    open_at(3, 0);
+    world_prepare(world_node(world, 1), &calls[0], &part, 1000);
+    (void)put(KEY("d"), "2");
+    (void)put(KEY("x"), "3");
+    assert_string_equal(within(700), "");
+    world_resolve(world_node(world, 1), &calls[1], &part, COMMAND_DECIDE_COMMIT,
+                  world_answer(&calls[0]).timestamp);
+    assert_string_equal(within(60), "123");
+    world_call_deinit(&calls[0]);
+    world_call_deinit(&calls[1]);
+}
+
+static void test_walks_find_what_the_notes_have_lost(void **state) {
+    (void)state;
+    const struct slice keys[] = {KEY("e"), KEY("c"), KEY("x"), KEY("c"), KEY("b")};
+    uint64_t times[sizeof(LETTERS)];
+    open_at(1, 0);
+    for (size_t i = 0; i < strlen(LETTERS); i++) {
+        times[i] = put(keys[i % 5], LETTERS + i);
+    }
+    assert_string_equal(within(300), LETTERS);
+    assert_true(mark_count("changes.walk") > 0);
+    for (size_t i = 0; i < strlen(LETTERS); i += 7) {
+        open_at(2, times[i]);
+        assert_string_equal(within(300), LETTERS + i + 1);
+    }
+}
+
+static void test_a_commit_of_several_pages_is_resolved_behind_the_last(void **state) {
+    (void)state;
+    for (uint8_t letter = 'a'; letter < 'k'; letter++) {
+        (void)put(slice_make((uint8_t[]){0, 0, 0, 1, letter}, 5), (char *)&letter);
+    }
+    open_at(4, 0);
+    (void)mutate((struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), KEY("l")});
+    assert_string_equal(within(100), "-b-c-d-e-f-g-h-i-j");
+}
+
+static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is_behind(
+    void **state) {
+    (void)state;
+    world_run(world, 1000);
+    world_node(world, 4)->wall_offset_us = 200000;
+    watch = watch_open(
+        &world_node(world, 4)->watches,
+        &(struct watch_config){KEY("b"), KEY("y"), .interval_ns = UINT32_MAX, .wake = wake});
+    lost_type = PEER_REQUEST;
+    world->lose = lose_type;
+    world_run(world, 20);
+    assert_int_equal(watch_origin(watch).v, 0);
+    world->lose = NULL;
+    assert_string_equal(within(1000), "");
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(100), "1");
+}
+
+static void test_a_lost_page_is_asked_for_again_and_counts_once(void **state) {
+    (void)state;
+    open_at(4, 0);
+    lost_type = PEER_CHANGES;
+    world->lose = lose_type;
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(100), "");
+    world->lose = NULL;
+    assert_string_equal(within(1200), "1");
+    assert_int_equal(watches_on_page(&world_node(world, 4)->watches, slice_make(lost, lost_size)),
+                     STATUS_OK);
+    assert_string_equal(within(100), "");
+}
+
+static bool starve_node_3(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    return letter->to.v == 3 && letter->type < PEER_REQUEST;
+}
+
+static void test_a_replica_without_a_leader_is_left_for_another(void **state) {
+    (void)state;
+    open_at(3, 0);
+    world->lose = starve_node_3;
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(5000), "1");
+    assert_false(watch_is_stalled(watch));
+    world->cut = 3;
+    assert_string_equal(within(5000), "");
+    assert_true(watch_is_stalled(watch));
+}
+
+static void test_notes_end_with_the_state_that_they_are_of(void **state) {
+    (void)state;
+    open_at(3, 0);
+    const uint64_t at = put(KEY("c"), "1");
+    assert_string_equal(within(100), "1");
+    apply_set_range(world_node(world, 3)->apply, WORLD_LEFT, KEY(""), KEY("m"));
+    open_at(3, at - 1);
+    assert_string_equal(within(100), "1");
+    assert_int_equal(mark_count("changes.walk"), 1);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_a_change_passes_an_idle_shard_and_an_idle_watch_costs_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_what_is_prepared_holds_later_changes_back, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_walks_find_what_the_notes_have_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_commit_of_several_pages_is_resolved_behind_the_last,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is_behind, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(test_a_lost_page_is_asked_for_again_and_counts_once, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_replica_without_a_leader_is_left_for_another, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_notes_end_with_the_state_that_they_are_of, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps notes of the shards that were asked for within the last minute, and wakes their readers.
+// The replica does not tell when `closed` moves: while a reader needs that, the shard is polled.
+#include "txn/changes/changes.h"
+
+#include "dataplane/base/mutant.h"
+#include "txn/changes/changes_internal.h"
+
+enum { POLL_NS = 2000000, SHARES_MIN = 8 };
+#define KEPT_NS UINT64_C(60000000000)  // notes, and what a walk has found
+#define GONE_NS UINT64_C(3000000000)   // a reader with nothing to keep
+
+static void reader_destroy(struct changes_reader *reader) {
+    changes__drop_walk(reader);
+    HASH_DEL(reader->shard->readers, reader);
+    bytes_unref(reader->asked);
+    mem_free(reader);
+}
+
+static void shard_destroy(struct changes *self, struct changes_shard *shard) {
+    while (shard->readers != NULL) {
+        reader_destroy(shard->readers);
+    }
+    changes_list_clear(&shard->notes);
+    timer_stop(self->config.timers, &shard->timer);
+    HASH_DEL(self->shards, shard);
+    mem_free(shard);
+    if (self->shards == NULL) { apply_on_version(self->config.apply, NULL, NULL); }
+}
+
+static struct changes_shard *find_shard(const struct changes *self, struct shard_id id) {
+    struct changes_shard *shard;
+    HASH_FIND(hh, self->shards, &id, sizeof(id), shard);
+    return shard;
+}
+
+// NULL = this node has no whole copy.
+static struct replica *replica_of(const struct changes *self, struct shard_id id) {
+    struct replica *replica = replica_table_find(self->config.table, id);
+    return replica != NULL && replica_health(replica) == RAFT_WHOLE ? replica : NULL;
+}
+
+// --- Notes ---
+
+static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts) {
+    struct changes *self = ctx;
+    struct changes_shard *shard = find_shard(self, id);
+    if (shard == NULL) { return; }
+    if (key.size == 0) {
+        if (!MUTANT(NOTES_OUTLIVE_STATE)) { shard_destroy(self, shard); }
+        return;
+    }
+    const uint32_t count = HASH_COUNT(self->shards);
+    const size_t share = self->config.limits.size_max / (count > SHARES_MIN ? count : SHARES_MIN);
+    if (hlc_before(shard->floor, ts)) {
+        changes_list_add(&shard->notes, (struct command_place){ts, key});
+    }
+    while (shard->notes.size > share) {
+        const struct hlc_ts gone = changes_list_trim(&shard->notes);
+        if (!MUTANT(NOTES_HIDE_LOSS)) { shard->floor = gone; }
+    }
+    if (shard->awaited && !shard->urgent) {
+        shard->urgent = true;
+        timer_by(self->config.timers, &shard->timer, env_now(self->config.env) + POLL_NS / 2);
+    }
+}
+
+// Follows the replica's closed timestamp. Returns whether it knows a leader.
+static bool follow(struct changes_shard *shard, struct replica *replica) {
+    struct replica_frontiers frontiers;
+    // Has a leader close what it can, which also keeps the shard from going idle.
+    if (shard->urgent) { (void)!replica_read_closed(replica, &(struct replica_read){0}); }
+    replica_frontiers(replica, &frontiers);
+    if (MUTANT(WATCH_PAST_PREPARED)) {
+        frontiers.closed =
+            hlc_larger(frontiers.closed, apply_latest(shard->changes->config.apply, shard->id));
+    }
+    if (hlc_before(shard->closed, frontiers.closed)) {
+        shard->closed = frontiers.closed;
+        changes_list_settle(&shard->notes, shard->closed);
+    }
+    return frontiers.leader.v != 0;
+}
+
+// --- Readers ---
+
+// Returns when the reader is to be looked at again.
+static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
+    struct changes_shard *shard = reader->shard;
+    const uint64_t due_ns = reader->asked_ns + COMMAND_WATCH_HOLD_NS;
+    if (reader->waits) {
+        changes__serve(reader, led ? COMMAND_CHANGES_SERVED : COMMAND_CHANGES_UNLED,
+                       now_ns >= due_ns);
+    }
+    if (reader->waits) {
+        shard->awaited = true;
+        shard->urgent = shard->urgent || shard->notes.sorted < shard->notes.count ||
+                        hlc_before(shard->closed, hlc_larger(shard->floor, reader->request.need));
+        return shard->urgent ? now_ns + POLL_NS : due_ns;
+    }
+    const uint64_t end_ns =
+        reader->asked_ns + (reader->walk != NULL && reader->walk->ended ? KEPT_NS : GONE_NS);
+    if (now_ns < end_ns) { return end_ns; }
+    reader_destroy(reader);
+    return UINT64_MAX;
+}
+
+static void on_timer(void *ctx) {
+    struct changes_shard *shard = ctx;
+    struct changes *self = shard->changes;
+    struct replica *replica = replica_of(self, shard->id);
+    const uint64_t now_ns = env_now(self->config.env);
+    if (replica == NULL || now_ns >= shard->asked_ns + KEPT_NS) {
+        shard_destroy(self, shard);
+        return;
+    }
+    const bool led = follow(shard, replica);
+    shard->urgent = false;
+    shard->awaited = false;
+    timer_by(self->config.timers, &shard->timer, shard->asked_ns + KEPT_NS);
+    for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
+        next = reader->hh.next;
+        timer_by(self->config.timers, &shard->timer, tend(reader, led, now_ns));
+    }
+}
+
+static struct changes_shard *shard_for(struct changes *self, struct shard_id id) {
+    struct changes_shard *shard = find_shard(self, id);
+    if (shard == NULL) {
+        const struct hlc_ts floor = apply_latest(self->config.apply, id);
+        shard = mem_alloc(sizeof(*shard));
+        *shard = (struct changes_shard){self, id, .floor = floor, .first_floor = floor,
+                                        .timer = {.fire = on_timer, .ctx = shard}};
+        HASH_ADD(hh, self->shards, id, sizeof(id), shard);
+        apply_on_version(self->config.apply, on_version, self);
+    }
+    shard->asked_ns = env_now(self->config.env);
+    timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
+    return shard;
+}
+
+static struct changes_reader *reader_for(struct changes_shard *shard, struct node_id from,
+                                         uint64_t feed) {
+    const uint64_t name[] = {from.v, feed};
+    struct changes_reader *reader;
+    HASH_FIND(hh, shard->readers, name, sizeof(name), reader);
+    if (reader == NULL) {
+        reader = mem_alloc(sizeof(*reader));
+        *reader = (struct changes_reader){{from.v, feed}, .shard = shard};
+        HASH_ADD(hh, shard->readers, name, sizeof(name), reader);
+    }
+    return reader;
+}
+
+enum status changes_on_watch(struct changes *self, struct node_id from, struct slice body) {
+    struct command_watch request;
+    if (command_watch_decode(body, &request) != STATUS_OK) { return STATUS_CORRUPT; }
+    const struct replica *replica = replica_of(self, request.shard);
+    if (replica == NULL ||
+        !shard_descriptor_covers(replica_descriptor(replica), request.start, request.end)) {
+        changes__send(self, from,
+                      &(struct command_changes){request.feed, request.number,
+                                                .state = COMMAND_CHANGES_REFUSED});
+        return STATUS_OK;
+    }
+    struct changes_shard *shard = shard_for(self, request.shard);
+    if (hlc_equal(request.after.ts, HLC_MAX)) {
+        changes__send(
+            self, from,
+            &(struct command_changes){request.feed, request.number, .next = {.ts = shard->floor}});
+        return STATUS_OK;
+    }
+    struct changes_reader *reader = reader_for(shard, from, request.feed);
+    if (request.number <= reader->request.number) {
+        reader->request.need = hlc_larger(reader->request.need, request.need);
+        return STATUS_OK;
+    }
+    bytes_unref(reader->asked);
+    reader->asked = bytes_copy(body);
+    reader->asked_ns = shard->asked_ns;
+    reader->waits = true;
+    return command_watch_decode(bytes_slice(reader->asked), &reader->request);
+}
+
+// --- Life ---
+
+struct changes *changes_create(const struct changes_config *config) {
+    struct changes *self = mem_alloc(sizeof(*self));
+    *self = (struct changes){*config, .walk_timer = {.fire = changes__walk, .ctx = self}};
+    buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
+    buf_init(&self->message, COMMAND_PAYLOAD_SIZE_MAX);
+    return self;
+}
+
+void changes_destroy(struct changes *self) {
+    if (self == NULL) { return; }
+    while (self->shards != NULL) {
+        shard_destroy(self, self->shards);
+    }
+    timer_stop(self->config.timers, &self->walk_timer);
+    buf_deinit(&self->rows);
+    buf_deinit(&self->message);
+    mem_free(self);
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+// changes.h - tells gateways what has changed in the shards that this node has a replica of.
+// Invariants: answers only up to the replica's closed timestamp; reads nothing of the store while
+//             nothing changes.
+// Ownership:  borrows what the configuration names.
+// Thread:     the shard loop.
+// See:        txn/changes/README.md; docs/protocols/watch.md
+#pragma once
+
+#include "dataplane/base/timers.h"
+#include "dataplane/replica/replica_table.h"
+#include "txn/apply/apply.h"
+
+struct changes;
+
+struct changes_limits {
+    size_t size_max;  // of all notes, and again of all that walks have found; one gets an eighth
+    uint32_t slice;   // versions that a walk looks at in one go, and changes of a page
+};
+#define CHANGES_LIMITS ((struct changes_limits){64 << 20, 2048})
+
+struct changes_config {
+    const struct env *env;  // sends to this node too
+    struct heap *timers;    // fired between the turns of the table
+    struct replica_table *table;
+    struct apply *apply;
+    struct engine *engine;
+    struct changes_limits limits;
+};
+
+struct changes *changes_create(const struct changes_config *config);
+// NULL is allowed.
+void changes_destroy(struct changes *self);
+// Takes a PEER_WATCH. STATUS_CORRUPT.
+NODISCARD enum status changes_on_watch(struct changes *self, struct node_id from,
+                                       struct slice body);

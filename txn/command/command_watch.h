@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// command_watch.h - how a gateway gets the changes of a range from a replica: PEER_WATCH and
+// PEER_CHANGES.
+// Invariants: a page has all changes behind the place asked for, up to its `next`, in the order of
+//             places.
+// Ownership:  decoded structs hold views into their input.
+// Thread:     pure.
+// See:        docs/protocols/watch.md
+#pragma once
+
+#include "txn/command/command.h"
+
+enum {
+    COMMAND_WATCH_PAGE_SIZE = 1 << 20,
+    COMMAND_WATCH_HOLD_NS =
+        500000000,  // a request that finds nothing gets an empty page after this
+};
+
+// Changes sort by timestamp, then by key.
+struct command_place {
+    struct hlc_ts ts;
+    struct slice key;  // empty = behind all keys
+};
+int command_place_compare(struct command_place a, struct command_place b);
+
+// A further request of the same number raises the `need` of the one before.
+struct command_watch {
+    uint64_t feed;
+    uint64_t number;
+    struct shard_id shard;
+    struct slice start;
+    struct slice end;
+    // HLC_MAX asks from when on the replica has notes: `next` tells it.
+    struct command_place after;
+    struct hlc_ts need;  // answer as soon as this is closed; zero = only changes are urgent
+    uint32_t page_size;  // the change that passes it is the page's last
+    bool old_values;
+};
+void command_watch_encode(struct codec_writer *w, const struct command_watch *self);
+NODISCARD enum status command_watch_decode(struct slice encoded, struct command_watch *out);
+
+enum command_changes_state {
+    COMMAND_CHANGES_SERVED,
+    COMMAND_CHANGES_WALKING,  // the replica is looking through its versions
+    COMMAND_CHANGES_UNLED,    // it knows of no leader, so its silence means nothing
+    COMMAND_CHANGES_REFUSED,  // it has no whole copy of the range
+    COMMAND_CHANGES_STATE_COUNT
+};
+
+struct command_changes {
+    uint64_t feed;
+    uint64_t number;
+    enum command_changes_state state;
+    struct command_place next;
+    struct slice rows;
+    struct hlc_ts latest;  // of the rows; decoding finds it
+};
+void command_changes_encode(struct codec_writer *w, const struct command_changes *self);
+// Verifies the rows too.
+NODISCARD enum status command_changes_decode(struct slice encoded, struct command_changes *out);
+
+// A row is the key as a slice, and two rows of a read.
+struct command_change {
+    struct slice key;
+    struct command_row now;
+    struct command_row old;  // not found, unless old values were asked for
+};
+// Returns false behind the last row, and when the reader has failed.
+bool command_change_next(struct codec_reader *rows, struct command_change *out);

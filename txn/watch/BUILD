@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "watch",
+    srcs = [
+        "watch.c",
+        "watch_feed.c",
+        "watch_internal.h",
+    ],
+    hdrs = ["watch.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+        "//txn/session",
+    ],
+)

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// A change goes out when its feed is the first in the order. A watch from now has the replicas
+// begin their notes before it chooses its origin, so that it needs no walk.
+#include "txn/watch/watch.h"
+
+#include "dataplane/base/mutant.h"
+#include "txn/watch/watch_internal.h"
+
+enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX };
+#define STALLED_NS UINT64_C(3000000000)
+
+static struct hlc_ts clock_of(const struct watch *self) {
+    return hlc_peek(self->table->hlc, env_wall_us(self->table->env));
+}
+
+static void choose_origin(struct watch *self) {
+    struct hlc_ts origin = clock_of(self);
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        origin = hlc_larger(origin, feed->after);
+    }
+    if (hlc_equal(origin, HLC_MAX)) { return; }
+    for (struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        watch__feed_move(feed, (struct command_place){.ts = origin});
+    }
+    self->origin = origin;
+    self->need.v = origin.v + 1;
+    self->phase = WATCH_CLOSING;
+}
+
+// A leader whose clock is behind could still commit at or below the origin.
+static void open_when_closed(struct watch *self) {
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (hlc_equal(feed->after, self->origin) && !MUTANT(ORIGIN_NOT_CLOSED)) { return; }
+    }
+    self->phase = WATCH_OPEN;
+    self->config.wake(self->config.ctx);
+}
+
+static void on_timer(void *ctx) {
+    struct watch *self = ctx;
+    const uint64_t now_ns = env_now(self->table->env);
+    if (self->phase == WATCH_NOTING) { choose_origin(self); }
+    if (self->phase == WATCH_CLOSING) { open_when_closed(self); }
+    if (now_ns >= self->tick_ns) {
+        self->need = hlc_larger(self->need, clock_of(self));
+        self->tick_ns = now_ns + self->config.interval_ns;
+    }
+    timer_by(self->table->timers, &self->timer, self->tick_ns);
+    for (struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (self->phase != WATCH_NOTING || hlc_equal(feed->after, HLC_MAX)) {
+            watch__feed_tend(feed, now_ns);
+        }
+    }
+}
+
+struct hlc_ts watch_origin(const struct watch *self) {
+    return self->phase == WATCH_OPEN ? self->origin : HLC_ZERO;
+}
+
+bool watch_next(struct watch *self, struct command_change *out) {
+    struct watch_feed *feed = (struct watch_feed *)heap_peek(&self->order);
+    if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }
+    *out = feed->head;
+    watch__feed_step(feed);
+    return true;
+}
+
+struct hlc_ts watch_resolved(const struct watch *self) {
+    return (struct hlc_ts){self->phase == WATCH_OPEN ? heap_peek(&self->order)->key - 1 : 0};
+}
+
+bool watch_is_stalled(const struct watch *self) {
+    const uint64_t now_ns = env_now(self->table->env);
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (feed->page == NULL && now_ns - feed->good_ns > STALLED_NS) { return true; }
+    }
+    return false;
+}
+
+struct watch *watch_open(struct watches *table, const struct watch_config *config) {
+    const bool from_now = config->after.v == 0;
+    struct watch *self = mem_alloc(sizeof(*self));
+    *self = (struct watch){table, *config, .phase = from_now ? WATCH_NOTING : WATCH_OPEN,
+                           .origin = config->after, .timer = {.fire = on_timer, .ctx = self}};
+    heap_init(&self->order);
+    buf_init(&self->message, MESSAGE_SIZE_MAX);
+    self->feeds =
+        watch__feed_create(self, config->start, config->end,
+                           (struct command_place){.ts = from_now ? HLC_MAX : config->after});
+    return self;
+}
+
+void watch_close(struct watch *self) {
+    for (struct watch_feed *next, *feed = self->feeds; feed != NULL; feed = next) {
+        next = feed->next;
+        watch__feed_destroy(feed);
+    }
+    timer_stop(self->table->timers, &self->timer);
+    heap_deinit(&self->order);
+    buf_deinit(&self->message);
+    mem_free(self);
+}
+
+void watches_deinit(struct watches *self) {
+    while (self->feeds != NULL) {
+        watch_close(self->feeds->watch);
+    }
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// watch.h - the changes of a range at a gateway, over all its shards, in the order of their
+// commits.
+// Invariants: each version above the start comes once; a shard is asked again when its page has
+//             been taken.
+// Ownership:  the table owns its watches until they are closed.
+// Thread:     the shard loop.
+// See:        txn/watch/README.md; docs/protocols/watch.md
+#pragma once
+
+#include "txn/command/command_watch.h"
+#include "txn/session/session.h"
+
+struct watch;
+
+// The watches of a node.
+struct watches {
+    struct node_id self;
+    const struct env *env;  // sends to this node too
+    struct heap *timers;    // fired between the turns of the replicas
+    struct hlc_clock *hlc;
+    struct session *session;
+    const struct shard_map *map;
+    // Private; zero at first.
+    struct watch_feed *feeds;
+    size_t size;  // of all pages
+};
+// Closes all, before the session ends.
+void watches_deinit(struct watches *self);
+// Takes a PEER_CHANGES. STATUS_CORRUPT.
+NODISCARD enum status watches_on_page(struct watches *self, struct slice body);
+
+struct watch_config {
+    struct slice start;  // bounds in one keyspace, copied
+    struct slice end;
+    struct hlc_ts after;  // zero = now
+    bool old_values;
+    uint64_t interval_ns;  // idle shards are resolved so often
+    // Tells that there may be changes to take, or more is resolved. Must not call the watch.
+    void (*wake)(void *ctx);
+    void *ctx;
+};
+struct watch *watch_open(struct watches *table, const struct watch_config *config);
+void watch_close(struct watch *self);
+// Returns the timestamp behind which the changes begin. Of a watch from now it is zero until all
+// later commits lie above.
+struct hlc_ts watch_origin(const struct watch *self);
+// Takes the next change, if none can come before it. Views live until the timers fire.
+bool watch_next(struct watch *self, struct command_change *out);
+// Returns the timestamp up to which all changes have been taken; zero without an origin.
+struct hlc_ts watch_resolved(const struct watch *self);
+// Tells whether some shard has given nothing of use for seconds: another gateway may do better.
+bool watch_is_stalled(const struct watch *self);

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+// A feed stays with its replica while that is of use, since another one has no notes yet. It begins
+// with this node's own.
+#include "dataplane/base/mutant.h"
+#include "txn/watch/watch_internal.h"
+
+enum {
+    OVERDUE_NS = COMMAND_WATCH_HOLD_NS + 600000000,
+    SWITCH_NS = 2000000000,
+    PAUSE_NS = 100000000,  // after a refusal, and between renewals
+    RENEWAL_NS = 2000000000,
+    WATCH_SIZE = 64 << 20,  // of the pages of a watch
+    NODE_SIZE = 256 << 20,  // of all watches; beyond it a page has one change
+};
+
+static struct command_place place_of(const struct watch_feed *feed) {
+    return (struct command_place){feed->after, bytes_slice(feed->after_key)};
+}
+
+static bool lacks(const struct watch_feed *feed, struct hlc_ts ts) {
+    return command_place_compare(place_of(feed), (struct command_place){.ts = ts}) < 0;
+}
+
+// --- Pages ---
+
+void watch__feed_step(struct watch_feed *feed) {
+    struct watch *watch = feed->watch;
+    const bool whole = !lacks(feed, feed->after) || MUTANT(RESOLVED_SPLITS);
+    feed->has_head = command_change_next(&feed->rows, &feed->head);
+    heap_put(&watch->order, &feed->order,
+             feed->has_head ? feed->head.now.version.v : feed->after.v + whole);
+    if (!feed->has_head) { timer_by(watch->table->timers, &watch->timer, TIMER_AT_ONCE); }
+}
+
+static void set_page(struct watch_feed *feed, struct slice rows) {
+    feed->watch->table->size += rows.size - bytes_slice(feed->page).size;
+    bytes_unref(feed->page);
+    feed->page = rows.size > 0 ? bytes_copy(rows) : NULL;
+    codec_reader_init(&feed->rows, bytes_slice(feed->page));
+}
+
+void watch__feed_move(struct watch_feed *feed, struct command_place after) {
+    bytes_unref(feed->after_key);
+    feed->after = after.ts;
+    feed->after_key = after.key.size > 0 ? bytes_copy(after.key) : NULL;
+    feed->first_number = feed->number + 1;
+    feed->ask_ns = 0;
+    watch__feed_step(feed);
+}
+
+enum status watches_on_page(struct watches *table, struct slice body) {
+    struct command_changes page;
+    struct watch_feed *feed;
+    if (command_changes_decode(body, &page) != STATUS_OK) { return STATUS_CORRUPT; }
+    HASH_FIND(hh, table->feeds, &page.feed, sizeof(page.feed), feed);
+    if (feed == NULL || (page.number < feed->first_number && !MUTANT(STALE_PAGE_TAKEN))) {
+        return STATUS_OK;
+    }
+    struct watch *watch = feed->watch;
+    const uint64_t now_ns = env_now(table->env);
+    timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
+    if (page.state == COMMAND_CHANGES_REFUSED) {
+        feed->refused = page.number == feed->number;
+        if (feed->refused) { feed->ask_ns = now_ns + PAUSE_NS; }
+        return STATUS_OK;
+    }
+    if (command_place_compare(page.next, place_of(feed)) != 0 ||
+        page.state == COMMAND_CHANGES_WALKING ||
+        (page.state == COMMAND_CHANGES_SERVED && feed->need.v == 0)) {
+        feed->good_ns = now_ns;
+    }
+    set_page(feed, page.rows);
+    watch__feed_move(feed, page.next);
+    watch->need = hlc_larger(watch->need, page.latest);
+    watch->config.wake(watch->config.ctx);
+    return STATUS_OK;
+}
+
+// --- Asking ---
+
+// Leaves what lies beyond the shard to a feed of its own.
+static void cut(struct watch_feed *feed, const struct shard_descriptor *shard) {
+    if (shard_descriptor_covers(shard, bytes_slice(feed->start), bytes_slice(feed->end))) {
+        return;
+    }
+    struct watch_feed *rest = watch__feed_create(feed->watch, bytes_slice(shard->end),
+                                                 bytes_slice(feed->end), place_of(feed));
+    rest->next = feed->next;
+    feed->next = rest;
+    bytes_unref(feed->end);
+    feed->end = bytes_ref(shard->end);
+    feed->first_number = feed->number + 1;
+    feed->ask_ns = 0;
+}
+
+static void choose(struct watch_feed *feed, const struct shard_descriptor *shard, uint64_t now_ns) {
+    const struct shard_replica *present = shard_descriptor_replica(shard, feed->node);
+    const bool useless = feed->refused || (now_ns > feed->good_ns + SWITCH_NS &&
+                                           now_ns > feed->chosen_ns + SWITCH_NS);
+    if ((present != NULL && !useless) || shard->replica_count == 0) { return; }
+    const uint64_t place = present != NULL ? (uint64_t)(present - shard->replicas) + 1 : feed->id;
+    feed->node = shard->replicas[place % shard->replica_count].node;
+    feed->chosen_ns = now_ns;
+    feed->refused = false;
+}
+
+static void ask(struct watch_feed *feed, struct shard_id shard) {
+    struct watch *watch = feed->watch;
+    const uint32_t share = watch->table->size < NODE_SIZE ? WATCH_SIZE / watch->order.count : 0;
+    struct codec_writer w;
+    feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
+    buf_reset(&watch->message);
+    codec_writer_init(&w, &watch->message);
+    command_watch_encode(
+        &w, &(struct command_watch){
+                .feed = feed->id,
+                .number = feed->number,
+                .shard = shard,
+                .start = bytes_slice(feed->start),
+                .end = bytes_slice(feed->end),
+                .after = place_of(feed),
+                .need = feed->need,
+                .page_size = share < COMMAND_WATCH_PAGE_SIZE ? share : COMMAND_WATCH_PAGE_SIZE,
+                .old_values = watch->config.old_values,
+            });
+    if (w.status == STATUS_OK) {
+        env_send(watch->table->env, feed->node, PEER_WATCH, buf_slice(&watch->message));
+    }
+}
+
+static void on_renewed(struct session_call *call, const struct session_result *result) {
+    struct watch_feed *feed =
+        (struct watch_feed *)((char *)call - offsetof(struct watch_feed, renewal));
+    struct watch *watch = feed->watch;
+    (void)result;
+    feed->renew_ns = env_now(watch->table->env) + PAUSE_NS;
+    timer_by(watch->table->timers, &watch->timer, feed->renew_ns);
+}
+
+// An idle shard closes nothing by itself. The call carries this node's clock to the leader, and the
+// answer brings back that of a leader whose changes lie above it.
+static void renew(struct watch_feed *feed, uint64_t now_ns) {
+    const struct watches *table = feed->watch->table;
+    const bool wanted = feed->has_head
+                            ? hlc_before(hlc_peek(table->hlc, env_wall_us(table->env)), feed->after)
+                            : lacks(feed, feed->watch->need);
+    if (!wanted || MUTANT(IDLE_NOT_RENEWED)) { return; }
+    if (now_ns < feed->renew_ns) {
+        timer_by(table->timers, &feed->watch->timer, feed->renew_ns);
+        return;
+    }
+    feed->renew_ns = UINT64_MAX;
+    feed->renewal = (struct session_call){COMMAND_RENEW, bytes_slice(feed->start),
+                                          .deadline_ns = now_ns + RENEWAL_NS, .done = on_renewed};
+    session_start(table->session, &feed->renewal);
+}
+
+void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
+    struct watch *watch = feed->watch;
+    renew(feed, now_ns);
+    if (feed->has_head) { return; }
+    if (feed->page != NULL) {
+        set_page(feed, SLICE_EMPTY);
+        feed->good_ns = now_ns;  // the time since was the client's
+    }
+    if (now_ns >= feed->ask_ns || (feed->need.v == 0 && lacks(feed, watch->need))) {
+        const struct shard_descriptor *shard =
+            shard_map_find(watch->table->map, bytes_slice(feed->start));
+        if (shard == NULL) {
+            timer_by(watch->table->timers, &watch->timer, now_ns + PAUSE_NS);
+            return;
+        }
+        cut(feed, shard);
+        if (now_ns >= feed->ask_ns) {
+            choose(feed, shard, now_ns);
+            feed->number++;
+            feed->ask_ns = now_ns + OVERDUE_NS;
+        }
+        ask(feed, shard->id);
+    }
+    timer_by(watch->table->timers, &watch->timer, feed->ask_ns);
+}
+
+// --- Life ---
+
+struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, struct slice end,
+                                      struct command_place after) {
+    struct watches *table = watch->table;
+    struct watch_feed *feed = mem_alloc(sizeof(*feed));
+    *feed = (struct watch_feed){.id = env_random(table->env),
+                                .watch = watch,
+                                .start = bytes_copy(start),
+                                .end = bytes_copy(end),
+                                .node = table->self,
+                                .good_ns = env_now(table->env)};
+    HASH_ADD(hh, table->feeds, id, sizeof(feed->id), feed);
+    set_page(feed, SLICE_EMPTY);
+    watch__feed_move(feed, after);
+    return feed;
+}
+
+void watch__feed_destroy(struct watch_feed *feed) {
+    struct watches *table = feed->watch->table;
+    if (feed->renew_ns == UINT64_MAX) { session_cancel(table->session, &feed->renewal); }
+    HASH_DEL(table->feeds, feed);
+    heap_remove(&feed->watch->order, &feed->order);
+    set_page(feed, SLICE_EMPTY);
+    bytes_unref(feed->after_key);
+    bytes_unref(feed->start);
+    bytes_unref(feed->end);
+    mem_free(feed);
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// watch_internal.h - a watch and its feeds, one for each shard.
+// Invariants: a feed's key in `order` is the smallest timestamp that its next change can have.
+// Ownership:  a watch owns its feeds.
+// Thread:     the shard loop.
+// See:        txn/watch/README.md
+#pragma once
+
+#include "dataplane/base/tables.h"
+#include "txn/watch/watch.h"
+
+struct watch_feed {
+    struct heap_node order;  // first
+    uint64_t id;
+    struct watch *watch;
+    struct watch_feed *next;
+    struct bytes *start;
+    struct bytes *end;
+    struct hlc_ts after;  // with after_key: the place at which the latest page ends
+    struct bytes *after_key;
+    struct bytes *page;
+    struct codec_reader rows;
+    struct command_change head;
+    bool has_head;
+    // Asking.
+    struct node_id node;
+    uint64_t number;        // of the latest request
+    uint64_t first_number;  // the first that asked from this place
+    struct hlc_ts need;     // that it has named
+    uint64_t ask_ns;        // when the next request is due
+    uint64_t good_ns;       // of the latest answer that was of use
+    uint64_t chosen_ns;     // of the node
+    bool refused;           // by the node
+    struct session_call renewal;
+    uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
+    UT_hash_handle hh;
+};
+
+struct watch {
+    struct watches *table;
+    struct watch_config config;
+    struct watch_feed *feeds;
+    struct heap order;
+    // WATCH_NOTING: the replicas begin their notes; WATCH_CLOSING: they close the origin.
+    enum { WATCH_NOTING, WATCH_CLOSING, WATCH_OPEN } phase;
+    struct hlc_ts origin;
+    struct hlc_ts need;  // all shards are to close this
+    uint64_t tick_ns;    // when that is raised to the present
+    struct timer timer;
+    struct buf message;
+};
+
+// watch_feed.c
+struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, struct slice end,
+                                      struct command_place after);
+void watch__feed_destroy(struct watch_feed *feed);
+// Sets the place from which the feed asks.
+void watch__feed_move(struct watch_feed *feed, struct command_place after);
+// Goes to the page's next change.
+void watch__feed_step(struct watch_feed *feed);
+// Asks and renews as far as that is due, and sets the watch's timer.
+void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns);
