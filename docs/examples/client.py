@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the examples need of a client: calls and streams that go on at the next node. transact.py says how the stubs are made."""
+import math
 import os
 import queue
 import random
 import sys
 import threading
 import time
-from typing import Any, Callable, Iterator, Optional
+from typing import Any, Callable, Iterator, Optional, Sequence
 
 import grpc
 import lightcone_pb2 as pb
@@ -47,8 +48,9 @@ def messages(call: Any) -> Iterator[Any]:
 
 
 class Client:
-    def __init__(self, addresses: str, keyspace: str) -> None:
-        self.addresses, self.keyspace = addresses.split(","), keyspace
+    def __init__(self, addresses: str, keyspace: str, patience: float = math.inf) -> None:
+        """Gives a call up after `patience` seconds, with its last error: the outcome of a commit is unknown then."""
+        self.addresses, self.keyspace, self.patience = addresses.split(","), keyspace, patience
         random.shuffle(self.addresses)
         self.channel = grpc.insecure_channel(self.addresses[0])
 
@@ -62,19 +64,22 @@ class Client:
         time.sleep(0.1)
 
     def call(self, ask: Callable[[rpc.DataStub], Any]) -> Any:
+        end = time.monotonic() + self.patience
         while True:
             try:
                 return ask(rpc.DataStub(self.channel))
             except grpc.RpcError as error:
+                if time.monotonic() > end:
+                    raise
                 self.failed(error)
 
     def get(self, key: bytes) -> bytes:
         request = pb.ReadRequest(keyspace=self.keyspace, keys=[key])
         return self.call(lambda data: data.Read(request, timeout=TIMEOUT)).rows[0].value
 
-    def commit(self, *mutations: pb.Mutation, when: Optional[pb.Condition] = None, txn_id: bytes = b"") -> int:
+    def commit(self, *mutations: pb.Mutation, when: Sequence[pb.Condition] = (), txn_id: bytes = b"") -> int:
         """Repeats the commit under one id until a node tells its outcome. Returns its timestamp, or 0 if a condition failed."""
-        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id or os.urandom(16), mutations=mutations, conditions=[when] if when else [])
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id or os.urandom(16), mutations=mutations, conditions=when)
         answer = self.call(lambda data: data.Commit(request, timeout=TIMEOUT))
         return answer.timestamp if answer.result == pb.COMMIT_RESULT_COMMITTED else 0
 
@@ -96,3 +101,22 @@ class Client:
                 self.failed(error)
             finally:
                 requests.put(None)
+
+    def scan(self, prefix: bytes, at: int = 0) -> list[pb.ScanRow]:
+        """Returns the rows under a prefix at one snapshot: the present one, or that of a timestamp."""
+        request = pb.ScanRequest(keyspace=self.keyspace, start=prefix, end=prefix + b"\xff", at=at, one_snapshot=True)
+        return self.call(lambda data: [row for page in data.Scan(request, timeout=TIMEOUT) for row in page.rows])
+
+    def watch(self, prefix: bytes, after: int = 0) -> Iterator[tuple[list[pb.Change], int]]:
+        """Yields changes of whole commits, each once, with the timestamp that they reach. The first list is empty."""
+        while True:
+            held: list[pb.Change] = []
+            request = pb.WatchRequest(keyspace=self.keyspace, start=prefix, end=prefix + b"\xff", after=after)
+            try:
+                for message in messages(rpc.DataStub(self.channel).Watch(request)):
+                    held += message.changes
+                    after = message.resolved
+                    yield [change for change in held if change.timestamp <= after], after
+                    held = [change for change in held if change.timestamp > after]
+            except grpc.RpcError as error:
+                self.failed(error)

@@ -110,3 +110,15 @@ lightcone_cc_binary(
         "//deploy/bazel/sys:pthread",
     ],
 )
+
+# Deliveries and changes, for streams.py.
+lightcone_cc_binary(
+    name = "stream_load",
+    srcs = ["stream_load.c"],
+    deps = [
+        ":program",
+        "//api/client",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
+)

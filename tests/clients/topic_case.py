@@ -15,6 +15,8 @@ from stubs import pb, rpc
 EXAMPLES = ROOT / "docs/examples"
 sys.path.append(str(EXAMPLES))
 
+from client import Client  # noqa: E402
+
 
 def emit(key: bytes, payload: bytes = b"", topic: str = "mail", **more: Any) -> Any:
     return pb.Mutation(emit=pb.Effect(topic=topic, key=key, payload=payload, **more))
@@ -44,6 +46,9 @@ class TopicCase(unittest.TestCase):
 
     def node(self) -> Node:
         return random.choice([node for node in self.cluster.nodes if node.alive])
+
+    def client(self) -> Client:
+        return Client(self.cluster.addresses, self.name, patience=120)
 
     def cli(self, *words: Any, **more: Any) -> Any:
         return cli(*map(str, words), address=self.node().rpc, **more)

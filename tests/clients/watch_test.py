@@ -14,7 +14,7 @@ from cluster import wait
 from stubs import pb
 from topic_case import TopicCase, emit, put
 
-from client import Client, add
+from client import add
 
 
 def until(call, timestamp):
@@ -76,7 +76,7 @@ class WatchTest(TopicCase):
         self.assertIn("before the start", self.cli("watch", self.name, "--until", "2020-01-01T00:00:00Z", check=False).stderr)
 
     def test_scan_and_changes_have_each_commit_once_while_nodes_fail(self):
-        db, path, keys, times = Client(self.cluster.addresses, self.name), self.folder / "out", [b"a", b"i", b"x"], []
+        db, path, keys, times = self.client(), self.folder / "out", [b"a", b"i", b"x"], []
 
         def events():
             return [json.loads(line) for line in path.read_text().split("\n")[:-1]]
