@@ -121,6 +121,7 @@
     X(STALE_PAGE_TAKEN, 47, "a late page of changes is taken")                                 \
     X(IDLE_NOT_RENEWED, 46, "an idle shard holds the changes of others up")                    \
     X(ORIGIN_NOT_CLOSED, 46, "a watch from now begins where commits may still come")           \
+    X(STRAY_FORGOTTEN, 47, "a key without a line is taken for one without effects")            \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

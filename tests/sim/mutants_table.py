@@ -154,4 +154,5 @@ MUTANTS = (
     Mutant("STALE_PAGE_TAKEN", 47, 300, (10,), TXN + "watch/watch_test"),
     Mutant("IDLE_NOT_RENEWED", 46, 300, (10,), TXN + "watch/watch_test"),
     Mutant("ORIGIN_NOT_CLOSED", 46, 300, (10,), TXN + "watch/watch_test"),
+    Mutant("STRAY_FORGOTTEN", 47, 300, (10,), TXN + "dispatch/dispatch_test"),
 )

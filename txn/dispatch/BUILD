@@ -10,6 +10,7 @@ lightcone_cc_library(
         "dispatch_line.c",
         "dispatch_parked.c",
         "dispatch_size.c",
+        "dispatch_stray.c",
         "dispatch_take.c",
         "dispatch_tally.c",
         "dispatch_walk.c",

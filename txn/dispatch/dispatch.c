@@ -186,7 +186,7 @@ static void survey(void *ctx) {
 struct dispatch *dispatch_create(const struct dispatch_config *config) {
     struct dispatch *self = mem_alloc(sizeof(*self));
     *self = (struct dispatch){*config, .parked = {.capacity_max = config->limits.parked_max},
-                              .survey = {.fire = survey, .ctx = self}};
+                              .era = 1, .survey = {.fire = survey, .ctx = self}};
     buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
     buf_init(&self->message, COMMAND_PAYLOAD_SIZE_MAX);
     apply_on_effect(config->apply, dispatch__on_effect, self);
@@ -204,6 +204,7 @@ void dispatch_destroy(struct dispatch *self) {
     }
     timer_stop(self->config.timers, &self->survey);
     dispatch_parked_clear(&self->parked);
+    dispatch__strays_clear(self);
     buf_deinit(&self->rows);
     buf_deinit(&self->message);
     mem_free(self);

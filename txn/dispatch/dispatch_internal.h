@@ -39,7 +39,7 @@ struct dispatch_line {
     enum dispatch_state state;
     uint32_t head_size;
     bool unanswered;  // the head was sent
-    bool more;        // effects may lie behind the head
+    bool more;        // effects may lie behind the head, or without one behind `after`
     uint8_t key[];
 };
 
@@ -59,6 +59,8 @@ struct dispatch_queue {
     uint32_t walk_topic;     // and behind this topic
     uint64_t due_ns;         // of the next one
     uint64_t rested_ns;      // it begins no earlier
+    uint64_t walk_era;       // of the strays, when the latest walk began
+    uint64_t walked_era;     // and when the latest complete one did; 0 = none
 };
 
 // A shard that this node leads, in one term.
@@ -115,6 +117,9 @@ struct dispatch {
     struct dispatch_line *asleep;  // likewise
     size_t sizes[DISPATCH_STATE_COUNT];
     struct dispatch_parked parked;
+    uint64_t *strays;
+    uint32_t stray_count;
+    uint64_t era;
     struct timer survey;
     uint64_t wall_offset_us;  // against the monotonic clock, when sleeps were last reckoned
     struct buf rows;
@@ -128,6 +133,10 @@ static inline uint64_t dispatch__now(const struct dispatch *self) {
 static inline struct command_topic dispatch__settings(const struct dispatch_topic *topic) {
     const struct dispatch_config *config = &topic->dispatch->config;
     return config->settings(config->ctx, topic->keyspace, topic->id);
+}
+
+static inline bool dispatch__is_empty(const struct dispatch_line *line) {
+    return line->head.commit.v == 0 && !line->more;
 }
 
 // Returns the head of a line.
@@ -189,6 +198,14 @@ void dispatch__walk(void *queue);
 void dispatch__walk_by(struct dispatch_queue *queue, struct slice key, uint64_t at_ns);
 // Sets the queue's timer.
 void dispatch__walk_plan(struct dispatch_queue *queue);
+
+// --- dispatch_stray.c ---
+
+// Notes a key that may have effects, and has no line.
+void dispatch__stray(const struct dispatch_queue *queue, struct slice key);
+// Returns false when a key without a line has no effects.
+bool dispatch__may_stray(const struct dispatch_queue *queue, struct slice key);
+void dispatch__strays_clear(struct dispatch *self);
 
 // --- dispatch_take.c ---
 

@@ -40,6 +40,7 @@ static void leave(struct dispatch_line *line) {
 }
 
 static void evict(struct dispatch_line *line) {
+    if (!dispatch__is_empty(line)) { dispatch__stray(line->queue, dispatch__effect(line).key); }
     if (line->state == DISPATCH_ASLEEP && !MUTANT(DROPPED)) {
         dispatch__walk_by(line->queue, dispatch__effect(line).key, line->timer.node.key);
     }
@@ -130,12 +131,16 @@ void dispatch__on_effect(void *ctx, struct shard_id shard, const struct command_
     struct dispatch_line *line = dispatch__line(queue, effect->key);
     if (!there) { dispatch__unpark(queue->lead, effect); }
     if (line == NULL) {
-        dispatch__wake(dispatch__line_create(queue, effect->key));
+        line = dispatch__line_create(queue, effect->key);
+        line->more = dispatch__may_stray(queue, effect->key);
+    }
+    if (there && dispatch__is_empty(line)) {
+        line->head = effect->position;
     } else if (there) {
         line->more = true;
-        if (line->state == DISPATCH_IDLE) { dispatch__wake(line); }
     } else if (line->head.commit.v != 0 &&
                command_position_compare(line->head, effect->position) == 0) {
         dispatch__pass(line);
     }
+    if (line->state == DISPATCH_IDLE && !dispatch__is_empty(line)) { dispatch__wake(line); }
 }

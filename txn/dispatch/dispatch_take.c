@@ -13,8 +13,10 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
     const struct dispatch_lead *lead = line->queue->lead;
     struct command_outbox_row row;
     struct slice record = SLICE_EMPTY;
-    enum status st = outbox_walk_next(walk);
+    const bool known = line->head.commit.v != 0;
+    enum status st = known ? outbox_walk_to(walk, line->head) : outbox_walk_next(walk);
     if (st == STATUS_NOT_FOUND) {
+        line->more = false;
         dispatch__move(line, DISPATCH_IDLE);
         return false;
     }
@@ -32,7 +34,7 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
         command_outbox_row_encode(w, &walk->at, record);
         codec_put_u32(w, dispatch__failure(lead, &walk->at).tries + 1);
     }
-    line->more = outbox_walk_next(walk) != STATUS_NOT_FOUND;
+    if (!known) { line->more = outbox_walk_next(walk) != STATUS_NOT_FOUND; }
     return due_ns == 0;
 }
 

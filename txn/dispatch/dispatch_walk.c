@@ -35,7 +35,9 @@ static enum status visit(struct dispatch_queue *queue, struct outbox_walk *walk)
     const struct dispatch *self = queue->dispatch;
     struct dispatch_line *line = dispatch__line(queue, walk->at.key);
     if (line != NULL) {
-        if (line->state == DISPATCH_IDLE) { dispatch__move(line, DISPATCH_READY); }
+        if (line->state == DISPATCH_IDLE && !dispatch__is_empty(line)) {
+            dispatch__move(line, DISPATCH_READY);
+        }
         return STATUS_OK;
     }
     struct slice record;
@@ -49,8 +51,9 @@ static enum status visit(struct dispatch_queue *queue, struct outbox_walk *walk)
         line = dispatch__line_create(queue, walk->at.key);
         line->head = walk->at.position;
         dispatch__sleep(line, due_ns);
-    } else if (!MUTANT(OVERSLEPT)) {
-        dispatch__walk_by(queue, SLICE_EMPTY, due_ns);
+    } else {
+        dispatch__stray(queue, walk->at.key);
+        if (!MUTANT(OVERSLEPT)) { dispatch__walk_by(queue, SLICE_EMPTY, due_ns); }
     }
     return STATUS_OK;
 }
@@ -83,10 +86,12 @@ void dispatch__walk(void *ctx) {
     if (queue->walk_key == NULL) {
         queue->walk_key = bytes_ref(queue->lead->start);
         queue->walk_topic = 0;
+        queue->walk_era = self->era;
         queue->due_ns = UINT64_MAX;
         queue->rested_ns = began_ns + REST_NS_MIN;
     }
     const enum status st = walk_slice(queue);
+    if (st == STATUS_NOT_FOUND) { queue->walked_era = queue->walk_era; }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         dispatch__walk_by(queue, SLICE_EMPTY, began_ns + BROKEN_NS);
     }

@@ -41,6 +41,9 @@ void outbox_walk_confine(struct outbox_walk *self);
 void outbox_walk_close(struct outbox_walk *self);
 // STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO.
 NODISCARD enum status outbox_walk_next(struct outbox_walk *self);
+// Goes, without a search, to an effect of the same key and topic that is known to be there. The
+// walk was just opened, and ends with it.
+NODISCARD enum status outbox_walk_to(struct outbox_walk *self, struct command_position position);
 // Passes over the records of the present key, but for those of a topic that is still to come.
 void outbox_walk_skip(struct outbox_walk *self, uint32_t topic);
 // Reads the record found. Views live until the walk moves.

@@ -26,6 +26,12 @@ enum status outbox_walk_next(struct outbox_walk *self) {
     return st == STATUS_OK ? outbox_key_decode(self->reader.key, self->key, &self->at) : st;
 }
 
+enum status outbox_walk_to(struct outbox_walk *self, struct command_position position) {
+    self->at.position = position;
+    self->reader.key = outbox_key_encode(&self->at, self->end);
+    return self->opened;
+}
+
 void outbox_walk_skip(struct outbox_walk *self, uint32_t topic) {
     const struct slice key = self->at.key;
     self->at = self->at.topic < topic

@@ -344,6 +344,18 @@ static void test_the_table_of_failures_keeps_a_million(void **state) {
     dispatch_parked_clear(&parked);
 }
 
+static void test_no_effect_overtakes_a_parked_one_whose_line_has_gone(void **state) {
+    (void)state;
+    make_tight();
+    assert_int_equal(emit_in(KEY("a"), "a", 3000), STATUS_OK);
+    assert_int_equal(emit_in(KEY("b"), "b", 2000), STATUS_OK);
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    emit(KEY("b"), "B");
+    emit(KEY("a"), "A");
+    emit(KEY("c"), "c");
+    assert_string_equal(after(3100), "cbBaA");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -372,6 +384,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_the_table_of_failures_keeps_a_million, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_no_effect_overtakes_a_parked_one_whose_line_has_gone,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
