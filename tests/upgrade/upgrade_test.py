@@ -7,6 +7,7 @@ LIGHTCONE_FORMER names the folders with the programs of versions 1, 2, ..., sepa
 import json
 import os
 import pathlib
+import queue
 import subprocess
 import sys
 import unittest
@@ -17,7 +18,7 @@ import cluster as clusters  # noqa: E402
 from apart import ROWS, outrun, replica_of, roles  # noqa: E402
 from cluster import Cluster, Node, cli, free_ports, get, put, wait  # noqa: E402
 from load import Load  # noqa: E402
-from stubs import pb  # noqa: E402
+from stubs import pb, rpc  # noqa: E402
 
 FORMER = dict(enumerate((pathlib.Path(folder) for folder in os.environ["LIGHTCONE_FORMER"].split(":")), 1))
 OLD, OLD_COMMAND = str(FORMER[1] / "lightconed"), str(FORMER[1] / "lightcone")
@@ -174,7 +175,7 @@ class UpgradeTest(unittest.TestCase):
 
     def test_no_emit_is_dropped_before_the_upgrade(self):
         script = "put a 1\nemit mail a hello\n"
-        for folder in FORMER.values():
+        for folder in (FORMER[1], FORMER[2]):
             with begin([NEW, NEW, str(folder / "lightconed")]) as cluster:
                 cluster.found().create("some", 2)
                 new, _, old = cluster.nodes
@@ -190,6 +191,38 @@ class UpgradeTest(unittest.TestCase):
                 cli(*create, address=new.rpc)
                 cli("txn", "run", "some", "-", address=old.rpc, stdin=script)
                 self.assertIn("hello", cli("outbox", "show", "some", "mail", address=old.rpc).stdout)
+
+    def test_effects_and_versions_of_version_3_are_sent_and_watched_after_the_upgrade(self):
+        old = str(FORMER[3] / "lightconed")
+        with begin([old] * 3) as cluster:
+            cluster.found().create("some", 2, splits=[b"m"])
+            node = cluster.nodes[0]
+
+            def command(line, **more):
+                return cli(*line.split(), address=node.rpc, **more)
+
+            def waiting():
+                return json.loads(command("outbox show some mail --format json").stdout)["effects"]
+            command("outbox topics create some mail")
+            command("txn run some -", stdin="put a 1\nemit mail a first\nemit mail a second\n")
+            restart(cluster, node, NEW)
+            command("outbox topics create some post")
+            command("txn run some -", stdin=f"consume mail a {waiting()[0]['position']}\nemit mail z third\n")
+            for line in ("watch some", "outbox pause some mail", "outbox topics list", f"outbox skip some mail a {waiting()[0]['position']}",
+                         f"outbox send some mail --file {cluster.directory.name}/out"):
+                self.assertIn("cluster upgrade", command(line, check=False).stderr)
+            restart(cluster, node, old)
+            before = waiting()
+            for each in cluster.nodes:
+                restart(cluster, each, NEW)
+            command("cluster upgrade")
+            self.assertIn("paused: refusals-max 10", command("outbox pause some post").stdout)
+            self.assertRegex(command(f"watch some --after 0 --until {before[1]['timestamp']}").stdout, r"^\S+\tput\ta\t1\n$")
+            requests = queue.SimpleQueue()
+            requests.put(pb.SubscribeRequest(keyspace="some", topic="mail"))
+            self.addCleanup(requests.put, None)
+            sent = (it.id for batch in rpc.OutboxStub(node.channel).Subscribe(iter(requests.get, None), timeout=30) for it in batch.effects)
+            self.assertEqual({next(sent), next(sent)}, {it["id"] for it in before})
 
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
