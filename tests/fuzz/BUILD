@@ -24,6 +24,7 @@ lightcone_cc_library(
         "//api/node:join",
         "//api/node:node_mark",
         "//api/proto:lightcone",
+        "//api/stream",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/codec",

@@ -3,6 +3,7 @@
 // command that every replica takes.
 #include "api/data/data_internal.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/stream/effect_wire.h"
 #include "dataplane/base/mem.h"
 #include "tests/fuzz/fuzz.h"
 #include "txn/command/command_txn.h"
@@ -161,8 +162,28 @@ static void seed_admin(const struct fuzz_seeds *seeds) {
     }
 }
 
+// An answer that a gateway takes is one that a leader takes: else it would spoil those beside it.
+static void run_answer(struct slice in) {
+    uint8_t key[SHARD_KEY_SIZE_MAX] = {0, 0, 0, 1};
+    struct command_act act;
+    struct codec_writer w;
+    struct buf acts;
+    if (effect_wire_answer(in, "t", key, &act, NULL) != STATUS_OK) { return; }
+    act.effect.topic = 1;
+    buf_init(&acts, COMMAND_PAYLOAD_SIZE_MAX);
+    codec_writer_init(&w, &acts);
+    command_act_encode(&w, &act);
+    ASSERT(command_acts_verify(buf_slice(&acts)) == STATUS_OK);
+    buf_deinit(&acts);
+}
+
+static void seed_answer(const struct fuzz_seeds *seeds) {
+    fuzz_seed(seeds, SLICE_LITERAL("\012\031\022\001k\032\0246636a0c2b5e410000000\042\002no"));
+}
+
 const struct fuzz_target fuzz_request_targets[] = {
     {"data", run_data, seed_data, false},
     {"admin", run_admin, seed_admin, false},
+    {"answer", run_answer, seed_answer, false},
     {NULL, NULL, NULL, false},
 };

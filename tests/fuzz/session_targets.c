@@ -40,7 +40,7 @@ static void send_request(struct world *world, uint64_t sequence, struct slice pi
         .sequence = sequence,
         .kind = (enum command_kind)(COMMAND_COMMIT + piece.data[0] % kinds),
         .shard = shards[piece.data[1] % 4],
-        .epoch = 1,
+        .epoch = WORLD_EPOCH,
         .hlc = hlc_peek(&sender->hlc, env_wall_us(&sender->env)),
         .budget_us = 20000,
         .payload = payload};
@@ -64,6 +64,7 @@ static void run_request(struct slice in) {
     codec_reader_init(&r, in);
     for (uint64_t i = 1; i <= PIECES_MAX && next_piece(&r, &piece); i++) {
         send_request(world, i, piece);
+        world_run(world, i % 2);
     }
     world_run(world, FAR_MS);
     world_destroy(world);
@@ -78,10 +79,32 @@ static void put_request(struct buf *out, uint8_t kind, const struct world_call *
     codec_put_raw(&w, buf_slice(&call->payload));
 }
 
+static void put_emit(struct world_node *node, struct world_call *call) {
+    const struct command_mutation emit = {COMMAND_EMIT, KEY("a"),
+                                          SLICE_LITERAL("\0\0\1\0\0\0\0\1v")};
+    world_commit(node, call, 9, FAR_MS,
+                 &(struct command_commit){.mutation_count = 1, .mutations = &emit});
+}
+
+static void seed_effects(struct world_node *node, struct world_call calls[3], struct buf *out) {
+    struct codec_writer w;
+    put_emit(node, &calls[0]);
+    put_request(out, COMMAND_COMMIT, &calls[0]);
+    world_act(node, &calls[1],
+              &(struct command_act){COMMAND_SKIP, .effect = {KEY("a"), 1, {{5}, 0}}});
+    put_request(out, COMMAND_ACTS, &calls[1]);
+    calls[2] = (struct world_call){0};
+    buf_init(&calls[2].payload, BUF_MAX);
+    codec_writer_init(&w, &calls[2].payload);
+    command_outbox_encode(&w, &(struct command_outbox){1, {.key = KEY("")}, KEY("z"), 5, false});
+    put_request(out, COMMAND_OUTBOX, &calls[2]);
+    put_request(out, COMMAND_TALLY, &calls[2]);
+}
+
 static void seed_request(const struct fuzz_seeds *seeds) {
     struct world *world = world_create_led();
     struct world_node *node = world_node(world, SENDER);
-    struct world_call calls[8];
+    struct world_call calls[11];
     struct buf buf;
     buf_init(&buf, BUF_MAX);
     const struct world_part part = {.id = 5,
@@ -113,6 +136,8 @@ static void seed_request(const struct fuzz_seeds *seeds) {
     put_request(&buf, COMMAND_RESOLVE, &calls[6]);
     world_hold(node, &calls[7], &hold, FAR_MS);
     put_request(&buf, COMMAND_HOLD, &calls[7]);
+    fuzz_seed_buf(seeds, &buf);
+    seed_effects(node, calls + 8, &buf);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
     world_run(world, 4000);
@@ -169,8 +194,91 @@ static void seed_response(const struct fuzz_seeds *seeds) {
     buf_deinit(&buf);
 }
 
+// --- Messages of streams: the first byte of a piece is the type ---
+
+enum { STREAM_TYPES = PEER_CHANGES - PEER_TAKE + 1 };
+
+static struct buf *recorded;
+
+static bool record(struct world *world, const struct world_letter *letter) {
+    (void)world;
+    if (recorded == NULL || letter->type < PEER_TAKE ||
+        (letter->to.v != LEADER && letter->from.v != LEADER)) {
+        return false;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, recorded);
+    codec_put_varint(&w, letter->body->size + 1);
+    codec_put_u8(&w, (uint8_t)(letter->type - PEER_TAKE));
+    codec_put_raw(&w, bytes_slice(letter->body));
+    return false;
+}
+
+static void answer_later(void *subscription, const struct command_outbox_row *row, uint32_t tries) {
+    subscription_answer(
+        *(struct subscription **)subscription,
+        &(struct command_act){COMMAND_LATER, {row->key, 1, row->position}, .later_ms = tries});
+}
+
+static void ignore(void *ctx) {
+    (void)ctx;
+}
+
+// The ids of subscription and feeds are the same in each run, so recorded messages fit them.
+static void run_stream(struct slice in) {
+    struct world *world = world_create_led();
+    struct world_node *node = world_node(world, LEADER);
+    struct world_call calls[2];
+    struct codec_reader r;
+    struct slice piece;
+    put_emit(node, &calls[0]);
+    world_put(node, &calls[1], 1, KEY("a"), SLICE_LITERAL("v"));
+    world_run(world, 1);
+    world->lose = record;
+    struct subscription *subscription =
+        subscription_open(&node->subscriptions,
+                          &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription});
+    struct watch *watch = watch_open(
+        &node->watches, &(struct watch_config){
+                            KEY(""), KEY("z"), {in.size % 4 != 3}, true, UINT32_MAX, ignore, NULL});
+    world_turn(node);
+    codec_reader_init(&r, in);
+    for (int i = 0; i < PIECES_MAX; i++) {
+        if (next_piece(&r, &piece) && piece.size > 0) {
+            const struct world_letter letter = {
+                {LEADER},
+                {LEADER},
+                PEER_TAKE + piece.data[0] % STREAM_TYPES,
+                bytes_copy(slice_make(piece.data + 1, piece.size - 1))};
+            (void)!world_receive(node, &letter);
+            bytes_unref(letter.body);
+        }
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {}
+    }
+    world_destroy(world);
+    world_call_deinit(&calls[0]);
+    world_call_deinit(&calls[1]);
+}
+
+static void seed_stream(const struct fuzz_seeds *seeds) {
+    struct buf all;
+    struct codec_reader r;
+    buf_init(&all, BUF_MAX);
+    recorded = &all;
+    run_stream(SLICE_EMPTY);
+    recorded = NULL;
+    codec_reader_init(&r, buf_slice(&all));
+    const uint8_t *begin = all.data;
+    for (struct slice piece; next_piece(&r, &piece); begin = piece.data + piece.size) {
+        fuzz_seed(seeds, slice_make(begin, (size_t)(piece.data + piece.size - begin)));
+    }
+    buf_deinit(&all);
+}
+
 const struct fuzz_target fuzz_session_targets[] = {
     {"request", run_request, seed_request, true},
     {"response", run_response, seed_response, true},
+    {"stream", run_stream, seed_stream, true},
     {NULL, NULL, NULL, false},
 };

@@ -6,6 +6,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/command/command_act.h"
 
 enum { BUF_MAX = 64 << 20, PIECES_MAX = 64, CATALOG_NODES = 4 };
 
@@ -104,6 +105,17 @@ static void seed_apply(const struct fuzz_seeds *seeds) {
     put_piece(&buf, fixture_commit(&fixture, fixture_id(1), OPS(EMIT("a", "1", 0))));
     put_piece(&buf,
               fixture_commit(&fixture, fixture_id(2), OPS(CONSUME("a", fixture.clock.v + 1))));
+    fuzz_seed_buf(seeds, &buf);
+    put_piece(&buf, fixture_commit(&fixture, fixture_id(1), OPS(EMIT("a", "1", 0))));
+    for (enum command_act_kind kind = COMMAND_LATER; kind < COMMAND_ACT_KIND_COUNT; kind++) {
+        struct codec_writer w;
+        buf_reset(&fixture.payload);
+        codec_writer_init(&w, &fixture.payload);
+        command_act_encode(
+            &w, &(struct command_act){
+                    kind, .effect = {SLICE_LITERAL("\0\0\0\1a"), 1, {{fixture.clock.v + 1}, 0}}});
+        put_piece(&buf, buf_slice(&fixture.payload));
+    }
     fuzz_seed_buf(seeds, &buf);
     put_prepare(&fixture, &buf, 4);
     fuzz_seed_buf(seeds, &buf);
@@ -225,9 +237,12 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
     put_command(&buf, &command);
     catalog_raise_version_encode(
         &w, &(struct catalog_raise_version){
-                CLUSTER_VERSION_3, 8, {{1}, {2}, {3}, {4}, {5}, {6}, {7}, {8}}});
+                CLUSTER_VERSION_MAX, 8, {{1}, {2}, {3}, {4}, {5}, {6}, {7}, {8}}});
     put_command(&buf, &command);
     catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
+    put_command(&buf, &command);
+    catalog_alter_topic_encode(&w,
+                               &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, 1}});
     put_command(&buf, &command);
     catalog_place_shard_encode(&w, &(struct catalog_place_shard){.shard = shard,
                                                                  .config_epoch = 1,

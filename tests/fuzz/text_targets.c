@@ -4,6 +4,7 @@
 #include "api/cli/args.h"
 #include "api/cli/journal.h"
 #include "api/cli/rows.h"
+#include "api/cli/secrets.h"
 #include "api/cli/statement.h"
 #include "api/cli/text.h"
 #include "api/node/config.h"
@@ -233,8 +234,34 @@ static void seed_value(const struct fuzz_seeds *seeds) {
                           "616263", "debug", "jsonl", "\xc3\xa4\xe2\x82\xac", NULL});
 }
 
+// --- Files with secrets ---
+
+static const char *check_line(void *ctx, char *line) {
+    (void)ctx;
+    ASSERT(line[0] != '\0' && strpbrk(line, "\r\n") == NULL);
+    return NULL;
+}
+
+static void run_secrets(struct slice in) {
+    char path[PATH_SIZE];
+    FILE *file = tmpfile();
+    ASSERT(file != NULL && write(fileno(file), in.data, in.size) == (ssize_t)in.size);
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fileno(file));
+    (void)!secrets_read(path, check_line, NULL, NULL);
+    (void)fclose(file);
+}
+
+static void seed_secrets(const struct fuzz_seeds *seeds) {
+    fuzz_seed(seeds, SLICE_LITERAL("\xEF\xBB\xBF# old\r\n whsec_YWJj\n"));
+    fuzz_seed(seeds, SLICE_LITERAL("\xFF\xFEk\0=\0v\0\r\0"));
+}
+
 const struct fuzz_target fuzz_text_targets[] = {
-    {"config", run_config, seed_config, false}, {"files", run_files, seed_files, false},
-    {"rows", run_rows, seed_rows, false},       {"statement", run_statement, seed_statement, false},
-    {"value", run_value, seed_value, false},    {NULL, NULL, NULL, false},
+    {"config", run_config, seed_config, false},
+    {"files", run_files, seed_files, false},
+    {"rows", run_rows, seed_rows, false},
+    {"statement", run_statement, seed_statement, false},
+    {"value", run_value, seed_value, false},
+    {"secrets", run_secrets, seed_secrets, false},
+    {NULL, NULL, NULL, false},
 };
