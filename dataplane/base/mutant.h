@@ -122,6 +122,12 @@
     X(IDLE_NOT_RENEWED, 46, "an idle shard holds the changes of others up")                    \
     X(ORIGIN_NOT_CLOSED, 46, "a watch from now begins where commits may still come")           \
     X(STRAY_FORGOTTEN, 47, "a key without a line is taken for one without effects")            \
+    X(SEND_UNCOMMITTED, 45, "a leader applies and sends what it has only appended")            \
+    X(LATE_CLOCK, 47, "a new leader's clock starts below its log")                             \
+    X(COMMIT_AGAIN, 45, "a committed transaction stays prepared for the next COMMIT")          \
+    X(NOT_COMPARED, 45, "a receiver takes any position")                                       \
+    X(POSITION_FIRST, 46, "a receiver keeps the position before it has done the work")         \
+    X(IDS_FORGOTTEN, 45, "a receiver forgets an id while a copy is on its way")                \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

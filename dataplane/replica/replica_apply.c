@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <string.h>
@@ -60,7 +61,7 @@ static void settle(struct replica *self, const struct log_entry *entry,
 static void apply_one(struct replica *self, const struct log_entry *entry) {
     ASSERT(entry->index == self->applied + 1);
     struct apply_result result = {.status = STATUS_OK, .payload = SLICE_EMPTY};
-    hlc_adopt(self->table->config.hlc, entry->timestamp);
+    if (!MUTANT(LATE_CLOCK)) { hlc_adopt(self->table->config.hlc, entry->timestamp); }
     self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
     self->applied = entry->index;
     self->timestamp_applied = hlc_larger(self->timestamp_applied, entry->timestamp);
@@ -77,8 +78,10 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
 void replica__apply(struct replica *self) {
     bool moved = false;
     if (self->hollow) { return; }
-    while (self->applied < raft_commit_index(self->raft)) {
-        uint64_t left = raft_commit_index(self->raft) - self->applied;
+    const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
+    const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
+    while (self->applied < goal) {
+        uint64_t left = goal - self->applied;
         uint32_t count = left < REPLICA_COLLECT_MAX ? (uint32_t)left : REPLICA_COLLECT_MAX;
         uint32_t got = replica__collect(self, self->applied + 1, count);
         if (got == 0) {
@@ -93,7 +96,7 @@ void replica__apply(struct replica *self) {
         moved = true;
     }
     replica__adopt_frontier(self);
-    if (!moved) { return; }
+    if (!moved || early) { return; }
     struct raft_event event = {.type = RAFT_EVENT_APPLIED};
     event.u.applied_index = self->applied;
     enum status st = replica__step(self, &event);

@@ -149,8 +149,10 @@ static void act_role(struct replica *self, const struct raft_action *action) {
     }
     if (leads && !self->was_leader) {
         // Above everything an earlier leader may have served or assigned (time.md, "The ceiling").
-        if (!MUTANT(CEILING_FORGOTTEN)) { hlc_adopt(table->config.hlc, self->ceiling_log); }
-        hlc_adopt(table->config.hlc, self->timestamp_log);
+        if (!MUTANT(CEILING_FORGOTTEN) && !MUTANT(LATE_CLOCK)) {
+            hlc_adopt(table->config.hlc, self->ceiling_log);
+        }
+        if (!MUTANT(LATE_CLOCK)) { hlc_adopt(table->config.hlc, self->timestamp_log); }
         replica__append_empty(self);
     }
     bool lost = self->was_leader && !leads;

@@ -11,3 +11,13 @@ lightcone_cc_library(
         "//dataplane/port",
     ],
 )
+
+lightcone_cc_library(
+    name = "receiver",
+    hdrs = ["receiver.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+    ],
+)

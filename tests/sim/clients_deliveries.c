@@ -5,6 +5,7 @@
 #include "tests/sim/clients_deliveries.h"
 
 #include "dataplane/base/assert.h"
+#include "tests/lib/receiver.h"
 #include "tests/sim/world.h"
 #include "txn/outbox/outbox.h"
 
@@ -104,23 +105,20 @@ static enum command_act_kind receive(struct sim_world *world, const struct sim_c
     struct sim_mail *mail = copy->mail;
     struct command_position *last = &world->deliveries.last[mail->shard][mail->key];
     struct prng *prng = &copy->consumer->stream.prng;
-    if (command_position_compare(copy->position, *last) <= 0) { return COMMAND_DONE; }
-    if (!world->clients_stop) {
-        if (prng_chance(prng, 1, 5)) {
-            return prng_chance(prng, 1, 2) ? COMMAND_LATER : COMMAND_WORKING;
-        }
-        if ((mail - world->deliveries.mails) % POISON_EVERY == 0) {
-            mail->refusals++;
-            return COMMAND_REFUSED;
-        }
-    }
-    // A dead letter that is sent back may have been accepted as a late copy.
-    if (mail->accepted && mail->refusals == 0) {
+    const bool poison = (mail - world->deliveries.mails) % POISON_EVERY == 0;
+    const bool busy = prng_chance(prng, 1, 5);
+    mail->worked_by_id += receiver_by_id(&mail->seen_ns, world->now_ns) == RECEIVER_WORKED;
+    const enum receiver_verdict verdict =
+        receiver_by_position(last, copy->position, !world->clients_stop && (poison || busy));
+    mail->worked += verdict == RECEIVER_WORKED;
+    // A dead letter that is sent back may have been accepted as a late copy: only its id tells.
+    if (mail->worked_by_id > 1 || (mail->worked > 1 && mail->refusals == 0)) {
         sim_fail(world, "deliveries: one was accepted twice");
     }
-    mail->accepted = true;
-    *last = copy->position;
-    return COMMAND_DONE;
+    if (verdict != RECEIVER_FAILED) { return COMMAND_DONE; }
+    if (busy) { return prng_chance(prng, 1, 2) ? COMMAND_LATER : COMMAND_WORKING; }
+    mail->refusals++;
+    return COMMAND_REFUSED;
 }
 
 static void travel(struct sim_world *world, struct sim_copy *copy) {
@@ -242,7 +240,7 @@ void sim_deliveries_finish(struct sim_world *world) {
         const struct sim_mail *mail = &load->mails[i];
         struct mvcc_version version;
         const bool committed = sim_load_find(world, mail->put_shard, 'O', i, &version);
-        if (committed && !mail->accepted) { sim_fail(world, "deliveries: mail %u is lost", i); }
+        if (committed && mail->worked == 0) { sim_fail(world, "deliveries: mail %u is lost", i); }
         if (!committed && mail->delivered) {
             sim_fail(world, "deliveries: mail %u came without its commit", i);
         }

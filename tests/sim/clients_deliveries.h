@@ -24,7 +24,9 @@ struct sim_mail {
     uint16_t key;
     uint32_t refusals;
     bool delivered;
-    bool accepted;
+    uint32_t worked;        // times, by the receiver
+    uint32_t worked_by_id;  // by a second one that keeps ids
+    uint64_t seen_ns;
 };
 
 struct sim_consumer {

@@ -155,4 +155,10 @@ MUTANTS = (
     Mutant("IDLE_NOT_RENEWED", 46, 300, (10,), TXN + "watch/watch_test"),
     Mutant("ORIGIN_NOT_CLOSED", 46, 300, (10,), TXN + "watch/watch_test"),
     Mutant("STRAY_FORGOTTEN", 47, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("SEND_UNCOMMITTED", 45, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("LATE_CLOCK", 47, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("COMMIT_AGAIN", 45, 300, (10,), APPLY + "apply_effect_test"),
+    Mutant("NOT_COMPARED", 45, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("POSITION_FIRST", 46, 300, (10,), TXN + "dispatch/dispatch_test"),
+    Mutant("IDS_FORGOTTEN", 45, 300, (10,), TXN + "dispatch/dispatch_test"),
 )

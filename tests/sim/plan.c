@@ -363,6 +363,8 @@ static void draw_actors(struct sim_plan *self) {
     self->counts = remainder == 10;
     self->effects = remainder == 10 || remainder == 15 || remainder == 28;
     self->streams = remainder == 15 || remainder == 28;
+    self->sleeper = self->seed % 128 == 60;
+    if (self->sleeper) { self->drift_ppm = 0; }  // else no two clocks would agree afterwards
 }
 
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
@@ -450,6 +452,7 @@ void sim_plan_print(const struct sim_plan *self) {
     if (self->counts) { (void)printf(" counts"); }
     if (self->effects) { (void)printf(" effects"); }
     if (self->streams) { (void)printf(" streams"); }
+    if (self->sleeper) { (void)printf(" sleeper"); }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }
     if (self->old_version != 0) {

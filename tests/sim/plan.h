@@ -144,6 +144,7 @@ struct sim_plan {
     bool counts;                 // and one counts ranges over shards
     bool effects;                // and some emit and consume
     bool streams;                // and some keep streams open
+    bool sleeper;                // a leader stands still for an hour before the faults begin
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

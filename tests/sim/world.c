@@ -364,6 +364,23 @@ static void bootstrap(struct sim_world *self) {
     self->net.calm = false;
 }
 
+// The others go on without the sleeper for some seconds at each end of its hour. They sleep through
+// the middle too, which costs no events.
+static void sleep_an_hour(struct sim_world *self) {
+    const uint64_t hour_ns = UINT64_C(3600000000000);
+    const uint64_t awake_ns = UINT64_C(4000000000);
+    uint8_t key[SIM_KEY_SIZE];
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(self->nodes[0].core));
+    struct sim_node *sleeper =
+        sim_world_node(self, shard_map_find(map, sim_shard_start(self, 0, key))->leader);
+    if (sleeper != NULL) { sim_node_pause(sleeper, hour_ns); }
+    (void)sim_world_until(self, awake_ns, never);
+    for (struct sim_node *node = self->nodes; node < self->nodes + self->plan.node_count; node++) {
+        if (node != sleeper) { sim_node_pause(node, hour_ns - 2 * awake_ns); }
+    }
+    (void)sim_world_until(self, hour_ns, never);
+}
+
 static void load(struct sim_world *self) {
     if (self->failed) { return; }
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "load", 0, 0, 0);
@@ -379,6 +396,7 @@ static void load(struct sim_world *self) {
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     (void)sim_world_until(self, self->plan.warm_ns, never);
+    if (self->plan.sleeper) { sleep_an_hour(self); }
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
     sim_faults_start(&self->faults);
     sim_operator_start(&self->operator);

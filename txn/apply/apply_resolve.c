@@ -95,7 +95,7 @@ static void commit_prepared(struct resolving *self) {
             .status = STATUS_OK, .timestamp = commit, .request_hash = prepare.request_hash};
         keep_outcome(self, &outcome);
     }
-    end_prepared(self, COMMAND_TXN_COMMITTED, commit);
+    if (!MUTANT(COMMIT_AGAIN)) { end_prepared(self, COMMAND_TXN_COMMITTED, commit); }
 }
 
 static void tell_committed(struct resolving *self) {

@@ -5,6 +5,7 @@ lightcone_cc_test(
     name = "dispatch_test",
     srcs = ["dispatch_test.c"],
     deps = [
+        "//tests/lib:receiver",
         "//tests/unit/txn/session:session_world",
         "//txn/dispatch",
         "//txn/subscription",

@@ -2,6 +2,7 @@
 // Leaders and a gateway with consumers: what is sent, when, and to which of them. Each effect has
 // one letter as its payload.
 #include "dataplane/base/checksum.h"
+#include "tests/lib/receiver.h"
 #include "tests/unit/txn/session/session_world.h"
 #include "txn/dispatch/dispatch_parked.h"
 
@@ -75,7 +76,8 @@ static void subscribe(struct consumer *self, uint32_t node, uint32_t room,
 }
 
 static enum status finish(struct world_call *call) {
-    while (call->ended == 0) {
+    for (uint32_t ms = 0; call->ended == 0; ms++) {
+        assert_true(ms < 4000);
         world_run(world, 1);
     }
     world_call_deinit(call);
@@ -83,7 +85,7 @@ static enum status finish(struct world_call *call) {
 }
 
 static enum status emit_in(struct slice key, const char *letter, uint64_t ms) {
-    struct world_node *node = world_node(world, 1);
+    struct world_node *node = world_node(world, world_leader(world, WORLD_LEFT));
     const struct hlc_ts due =
         ms == 0 ? HLC_ZERO : hlc_from_wall(env_wall_us(&node->env) + 1000 * ms);
     struct world_call call;
@@ -356,6 +358,55 @@ static void test_no_effect_overtakes_a_parked_one_whose_line_has_gone(void **sta
     assert_string_equal(after(3100), "cbBaA");
 }
 
+static void test_nothing_is_sent_that_a_majority_lacks(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, 0);
+    lose(PEER_RAFT);
+    assert_int_equal(emit_in(KEY("a"), "a", 0), STATUS_UNKNOWN_OUTCOME);
+    assert_string_equal(one.got, "");
+}
+
+static void test_positions_grow_under_a_new_leader_whose_clock_is_an_hour_behind(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    world_node(world, 2)->wall_offset_us = world_node(world, 3)->wall_offset_us = -3600000000;
+    world_run(world, 2000);
+    emit(KEY("a"), "1");
+    world->cut = 1;
+    world_run(world, 3000);
+    emit(KEY("a"), "2");
+    assert_string_equal(after(10), "12");
+    assert_true(command_position_compare(one.effects[0].position, one.effects[1].position) < 0);
+}
+
+static void test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing(void **state) {
+    (void)state;
+    struct command_position last = {0};
+    uint64_t seen_ns = 0;
+    subscribe(&two, 1, 64, 0);
+    emit(KEY("a"), "1");
+    emit(KEY("a"), "2");
+    world->cut = 1;
+    subscribe(&one, 2, 64, COMMAND_DONE);
+    assert_string_equal(after(3000), "12");
+    assert_int_equal(receiver_by_id(&seen_ns, world->now_ns), RECEIVER_WORKED);
+    assert_int_equal(receiver_by_position(&last, one.effects[0].position, true), RECEIVER_FAILED);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(receiver_by_position(&last, one.effects[i].position, false),
+                         RECEIVER_WORKED);
+    }
+    world->now_ns += UINT64_C(3600000000000);
+    world->cut = 0;
+    one.answers = 0;
+    world_run(world, 3000);
+    emit(KEY("a"), "3");
+    assert_int_equal(receiver_by_position(&last, two.effects[0].position, false), RECEIVER_HAD_IT);
+    assert_int_equal(receiver_by_id(&seen_ns, world->now_ns), RECEIVER_HAD_IT);
+    answer(&two, 0, COMMAND_DONE);
+    world_run(world, 100);
+    assert_int_equal(sum(COMMAND_SUM_SENT), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -386,6 +437,12 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_no_effect_overtakes_a_parked_one_whose_line_has_gone,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_nothing_is_sent_that_a_majority_lacks, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_positions_grow_under_a_new_leader_whose_clock_is_an_hour_behind, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
