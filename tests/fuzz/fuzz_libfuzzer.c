@@ -19,6 +19,13 @@ static void ignore_line(void *ctx, enum log_level level, const char *line, size_
     (void)size;
 }
 
+// FATAL would end the process before libFuzzer has saved the input.
+static void abort_at_stop(void *ctx, const char *reason) {
+    (void)ctx;
+    (void)reason;
+    abort();
+}
+
 int LLVMFuzzerInitialize(int *argc, char ***argv) {
     (void)argc;
     (void)argv;
@@ -34,6 +41,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv) {
         exit(2);
     }
     log_set_sink(ignore_line, NULL);
+    stop_set_hook(abort_at_stop, NULL);
     return 0;
 }
 

@@ -227,6 +227,7 @@ enum status command_resolve_next(struct command_resolve_reader *self,
     if (txn_id_is_zero(item.txn) || (item.attempt.number == 0 && !settles) || !commit_ok) {
         codec_fail(r);
     }
+    if (item.outcome != STATUS_OK && item.failed_condition >= COMMAND_OPS_MAX) { codec_fail(r); }
     const enum status st = self->left == 0 ? codec_finish(r) : r->status;
     if (st == STATUS_OK) { *out = item; }
     return st;
@@ -251,6 +252,7 @@ enum status command_txn_answer_decode(struct codec_reader *r, struct command_txn
     answer.reason = (enum command_txn_reason)command__get_enum(r, 0, COMMAND_REASON_COUNT);
     answer.timestamp.v = codec_get_u64(r);
     answer.failed_condition = codec_get_u32(r);
+    if (answer.failed_condition > COMMAND_OPS_MAX) { codec_fail(r); }  // a bound's counts from 1
     answer.holder = get_id(r);
     answer.key = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
     answer.has_outcome = command__get_bool(r);

@@ -208,6 +208,29 @@ static void test_command_attempts_are_ordered(void **state) {
     assert_int_equal(txn_attempt_compare(low, low), 0);
 }
 
+// Goal: no resolution has a shard keep an outcome that does not decode.
+static void test_resolution_names_a_condition_that_a_commit_can_have(void **state) {
+    (void)state;
+    for (uint32_t place = COMMAND_OPS_MAX - 1; place <= COMMAND_OPS_MAX; place++) {
+        struct command_resolution item = {.txn = {{1}},
+                                          .attempt = {1, 1},
+                                          .decision = COMMAND_DECIDE_ABORT,
+                                          .outcome = STATUS_CONDITION_FAILED,
+                                          .failed_condition = place};
+        struct command_resolve_reader reader;
+        struct codec_writer w;
+        struct buf bytes;
+        buf_init(&bytes, 1024);
+        codec_writer_init(&w, &bytes);
+        command_resolve_begin(&w, 1);
+        command_resolution_encode(&w, &item);
+        assert_int_equal(command_resolve_open(&reader, buf_slice(&bytes)), STATUS_OK);
+        assert_int_equal(command_resolve_next(&reader, &item),
+                         place < COMMAND_OPS_MAX ? STATUS_OK : STATUS_CORRUPT);
+        buf_deinit(&bytes);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_command_prepare_decodes_to_what_was_encoded),
@@ -216,6 +239,7 @@ int main(void) {
         cmocka_unit_test(test_command_answers_follow_one_another),
         cmocka_unit_test(test_command_txn_mutated_bytes_never_crash),
         cmocka_unit_test(test_command_attempts_are_ordered),
+        cmocka_unit_test(test_resolution_names_a_condition_that_a_commit_can_have),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
