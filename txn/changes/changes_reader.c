@@ -4,7 +4,7 @@
 #include "dataplane/base/mark.h"
 #include "txn/changes/changes_internal.h"
 
-enum { WALK_PAUSE_NS = 1000000, SHARES = 8, SHARES_WHEN_FULL = 1024 };
+enum { WALK_PAUSE_NS = 1000000, CROWDED_SIZE = 16 << 10, SHARES = 8, SHARES_WHEN_FULL = 1024 };
 
 void changes__send(struct changes *self, struct node_id to, const struct command_changes *page) {
     struct codec_writer w;
@@ -81,6 +81,10 @@ static const struct changes_list *places_for(struct changes_reader *reader,
 
 // --- Pages ---
 
+static struct node_id gateway_of(const struct changes_reader *reader) {
+    return (struct node_id){(uint32_t)reader->name[0]};
+}
+
 static enum status read_row(struct mvcc_reader *versions, struct slice key, struct hlc_ts ts,
                             struct command_row *out) {
     struct mvcc_version version = {0};
@@ -115,6 +119,10 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
     const struct changes_list *list = places_for(reader, &to);
     if (list == NULL) { return STATUS_OK; }
     struct codec_writer w;
+    // A gateway behind a slow link asks again before its page has come.
+    const bool crowded =
+        request->page_size > CROWDED_SIZE && env_crowded(self->config.env, gateway_of(reader));
+    const uint32_t page_size = crowded ? CROWDED_SIZE : request->page_size;
     uint32_t room = self->config.limits.slice;
     buf_reset(&self->rows);
     codec_writer_init(&w, &self->rows);
@@ -125,7 +133,7 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
             continue;
         }
         if (command_place_compare(place, page->next) == 0) { continue; }  // merges at one timestamp
-        if (room-- == 0 || self->rows.size > request->page_size) { return STATUS_OK; }
+        if (room-- == 0 || self->rows.size > page_size) { return STATUS_OK; }
         const enum status st = add_change(reader, place, &w);
         if (st != STATUS_OK) { return st; }
         page->next = place;
@@ -152,5 +160,5 @@ void changes__serve(struct changes_reader *reader, enum command_changes_state st
     }
     if (reader->prev != NULL) { page.state = COMMAND_CHANGES_WALKING; }
     reader->waits = false;
-    changes__send(reader->shard->changes, (struct node_id){(uint32_t)reader->name[0]}, &page);
+    changes__send(reader->shard->changes, gateway_of(reader), &page);
 }
