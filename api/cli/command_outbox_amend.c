@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Skips an effect, and sends back or drops dead letters: one, those of a key, or all, page by page.
 #include "api/cli/commands.h"
+#include "api/cli/keyset.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
 
@@ -52,6 +53,8 @@ static enum status amend(struct amending *self) {
 static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) {
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
     Lightcone__V1__OutboxShowResponse *page = NULL;
+    struct keyset ids;  // a letter that is buried anew meanwhile is left there
+    keyset_init(&ids);
     enum status st = STATUS_OK;
     request.keyspace = self->request.keyspace;
     request.topic = self->cli->args.operands[1];
@@ -67,16 +70,17 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
         self->request.n_effects = 0;
         for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
             const ProtobufCBinaryData its = page->effects[i]->effect->key;
-            if (key.len == 0 ||
-                slice_equal(slice_make(key.data, key.len), slice_make(its.data, its.len))) {
-                add(self, its, page->effects[i]->position);
-            } else {
+            if (key.len > 0 &&
+                !slice_equal(slice_make(key.data, key.len), slice_make(its.data, its.len))) {
                 request.resume.len = 0;
+            } else if (keyset_add(&ids, slice_from_string(page->effects[i]->id))) {
+                add(self, its, page->effects[i]->position);
             }
         }
         st = amend(self);
     } while (st == STATUS_OK && request.resume.len > 0);
     lightcone__v1__outbox_show_response__free_unpacked(page, NULL);
+    keyset_deinit(&ids);
     return st;
 }
 
