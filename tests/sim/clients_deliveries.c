@@ -80,6 +80,34 @@ static bool ask_keeper(struct sim_actor *actor) {
     return true;
 }
 
+static bool has_record(const struct sim_node *node, struct command_effect effect, uint32_t mark) {
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    struct buf value;
+    effect.topic |= mark;
+    buf_init(&value, COMMAND_OUTBOX_PAGE_SIZE);
+    const enum status st =
+        engine_get(node->data_engine, ENGINE_EFFECT, outbox_key_encode(&effect, key), &value);
+    buf_deinit(&value);
+    return st == STATUS_OK;
+}
+
+static void judge_dead(struct sim_world *world, struct shard_id shard,
+                       const struct command_outbox_row *row) {
+    const struct command_effect effect = {row->key, TOPIC, row->position};
+    if (mail_of(world, row)->refusals == 0) {
+        sim_fail(world, "deliveries: one is dead without a refusal");
+    }
+    for (const struct sim_node *it = world->nodes; it < world->nodes + world->plan.node_count;
+         it++) {
+        const struct replica *replica =
+            it->up ? replica_table_find(node_core_table(it->core), shard) : NULL;
+        if (replica != NULL && replica_is_leader(replica) && has_record(it, effect, 0) &&
+            has_record(it, effect, COMMAND_TOPIC_DEAD)) {
+            sim_fail(world, "deliveries: one is dead and waits");
+        }
+    }
+}
+
 static void told(struct sim_actor *actor, const struct session_result *result) {
     struct sim_deliveries *load = &actor->call.world->deliveries;
     if (result == NULL ||
@@ -93,9 +121,7 @@ static void told(struct sim_actor *actor, const struct session_result *result) {
     if (actor->call.call.kind == COMMAND_OUTBOX && command_outbox_next(&r, &row)) {
         load->dead =
             (struct sim_copy){.mail = mail_of(actor->call.world, &row), .position = row.position};
-        if (load->dead.mail->refusals == 0) {
-            sim_fail(actor->call.world, "deliveries: one is dead without a refusal");
-        }
+        judge_dead(actor->call.world, result->certificate.shard, &row);
     }
 }
 
@@ -109,7 +135,7 @@ static enum command_act_kind receive(struct sim_world *world, const struct sim_c
     const bool busy = prng_chance(prng, 1, 5);
     mail->worked_by_id += receiver_by_id(&mail->seen_ns, world->now_ns) == RECEIVER_WORKED;
     const enum receiver_verdict verdict =
-        receiver_by_position(last, copy->position, !world->clients_stop && (poison || busy));
+        receiver_by_position(last, copy->position, busy || (poison && !world->clients_stop));
     mail->worked += verdict == RECEIVER_WORKED;
     // A dead letter that is sent back may have been accepted as a late copy: only its id tells.
     if (mail->worked_by_id > 1 || (mail->worked > 1 && mail->refusals == 0)) {
@@ -131,7 +157,10 @@ static void on_copy(struct sim_world *world, struct sim_event *event) {
     struct sim_copy *copy = (struct sim_copy *)event;
     struct sim_consumer *consumer = copy->consumer;
     uint8_t key[SIM_KEY_SIZE];
-    const struct command_act act = act_on(world, copy, receive(world, copy), key);
+    struct command_act act = act_on(world, copy, receive(world, copy), key);
+    if (act.kind == COMMAND_LATER) {
+        act.later_ms = 300 * (uint32_t)prng_below(&consumer->stream.prng, 4);
+    }
     SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "mail, answer, position",
              copy->mail - world->deliveries.mails, act.kind, copy->position.commit.v);
     if (act.kind == COMMAND_WORKING) { travel(world, copy); }

@@ -7,7 +7,7 @@
 #include "dataplane/base/checksum.h"
 #include "tests/sim/world.h"
 
-enum { MS = 1000000 };
+enum { MS = 1000000, IDLE_US = 2000000 };
 #define INTERVAL_NS UINT64_C(8000000000)
 #define FINISH_NS   UINT64_C(200000000000)
 
@@ -142,6 +142,11 @@ static bool have_all(struct sim_world *world) {
 
 void sim_watches_finish(struct sim_world *world) {
     judge(world);
+    // Idle shards have to close more than their last entries allow. Clocks hours ahead stand still.
+    for (uint32_t i = 0; i < world->plan.node_count && !world->plan.clock_hours; i++) {
+        const struct hlc_ts wall = hlc_from_wall(node_core_wall_us(world->nodes[i].core));
+        world->watches.goal = hlc_larger(world->watches.goal, hlc_add_us(wall, IDLE_US));
+    }
     if (!sim_world_until(world, FINISH_NS, have_all)) {
         sim_fail(world, "watch: changes never come");
     }

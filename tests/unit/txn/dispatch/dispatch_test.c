@@ -2,6 +2,7 @@
 // Leaders and a gateway with consumers: what is sent, when, and to which of them. Each effect has
 // one letter as its payload.
 #include "dataplane/base/checksum.h"
+#include "dataplane/replica/replica_room.h"
 #include "tests/lib/receiver.h"
 #include "tests/unit/txn/session/session_world.h"
 #include "txn/dispatch/dispatch_parked.h"
@@ -407,6 +408,15 @@ static void test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing(void
     assert_int_equal(sum(COMMAND_SUM_SENT), 1);
 }
 
+static void test_removals_pass_on_a_full_disk(void **state) {
+    (void)state;
+    emit(KEY("a"), "a");
+    replica_table_set_room(world_node(world, 1)->table, REPLICA_ROOM_RESERVE, "full");
+    assert_int_equal(emit_in(KEY("b"), "b", 0), STATUS_NO_SPACE);
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -443,6 +453,7 @@ int main(void) {
             test_positions_grow_under_a_new_leader_whose_clock_is_an_hour_behind, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_removals_pass_on_a_full_disk, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
