@@ -175,8 +175,8 @@ static enum cli_exit run(struct cli *cli) {
     self->cli = cli;
     enum cli_exit exit = open_sink(cli, &self->sink);
     if (exit == CLI_OK) {
-        exit = session_open(cli, &(struct session_options){.keyspace = cli->args.operands[0]},
-                            &self->session);
+        const struct session_options how = {.keyspace = cli->args.operands[0], .patient = true};
+        exit = session_open(cli, &how, &self->session);
     }
     if (exit == CLI_OK) {
         interrupt_catch();

@@ -151,10 +151,14 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
     };
     struct session session = {0};
     struct err err = {0};
-    exit = probe(cli);
+    exit = options->patient ? CLI_OK : probe(cli);
     if (exit != CLI_OK) { return exit; }
-    if (lc_connect(&config, &session.client, &err) != STATUS_OK) {
-        return connect_failed(cli, &addresses, &err);
+    for (enum status st; (st = lc_connect(&config, &session.client, &err)) != STATUS_OK;) {
+        if (!options->patient || (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED)) {
+            return connect_failed(cli, &addresses, &err);
+        }
+        cli_note(cli, "no node answers at %s%s, trying on: %s", addresses.items[0],
+                 addresses.count > 1 ? " and others" : "", err.message);
     }
     if (options->keyspace != NULL &&
         lc_keyspace(session.client, options->keyspace, &session.keyspace, &err) != STATUS_OK) {

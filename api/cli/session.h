@@ -37,6 +37,7 @@ struct session_options {
     enum session_route route;
     uint32_t outstanding_max;
     const char *keyspace;  // NULL = none is needed
+    bool patient;          // waits for as long as no node answers
 };
 
 struct session {

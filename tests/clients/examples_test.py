@@ -56,7 +56,7 @@ def strike(parts, stop):
     for count, (part, harm, heal) in enumerate(itertools.cycle(blows)):
         if stop.wait(random.uniform(1.5, 4)):
             return count
-        assert part.process.poll() is None, f"{part.process.args} has ended by itself"
+        assert part.process.poll() is None, f"ended by itself with {part.process.returncode}: {part.process.args}"
         harm()
         time.sleep(random.uniform(0, 1 if harm == part.kill else 4))
         heal()

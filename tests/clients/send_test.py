@@ -196,6 +196,19 @@ class SendTest(TopicCase):
         self.assertTrue(all(int(self.stop(sender)[0].split()[0]) > 0 for sender in senders))
         self.assertRegex(path.read_text()[:500], r'^a note\n{"topic":"mail",.*"headers":{"to":"zoë"},"payload_base64":"/w=="}\n')
 
+    def test_a_sender_that_begins_in_an_outage_waits_for_the_cluster(self):
+        path = self.saved(b"")
+        self.commit(emit(b"a"))
+        self.addCleanup(self.cluster.wait_until_whole)
+        for node in self.cluster.nodes:
+            node.pause()
+        sender = self.command("outbox", "send", self.name, "mail", "--file", path, "--timeout", 500, stderr=subprocess.PIPE)
+        said = sender.stderr.readline()
+        for node in self.cluster.nodes:
+            node.resume()
+        self.assertIn("trying on", said)
+        wait(path.read_text)
+
     def test_kafka_has_every_effect_after_kills(self):
         kafka = Kafka()
         self.addCleanup(kafka.close)
