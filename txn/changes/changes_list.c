@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/changes/changes_list.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <stdlib.h>
@@ -62,6 +63,7 @@ struct hlc_ts changes_list_trim(struct changes_list *self) {
     const struct hlc_ts up_to = self->items[self->count / TRIM_PART]->ts;
     changes_list_settle(self, up_to);
     const uint32_t count = changes_list_behind(self, (struct command_place){.ts = up_to});
+    ASSERT(count > 0);
     for (uint32_t i = 0; i < count; i++) {
         release(self, i);
     }
