@@ -31,7 +31,7 @@ HLC = "tests/unit/dataplane/hlc/"
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),
-    Mutant("VOTE_BEFORE_DURABLE", 2, 1000, (166,), RAFT + "raft_script_test"),
+    Mutant("VOTE_BEFORE_DURABLE", 2, 1000, (807,), RAFT + "raft_script_test"),
     Mutant("VOTE_AGAIN_EARLY", 2, 300, (), RAFT + "raft_script_test",
            open="the request comes twice before the vote is durable, and then a crash forgets it"),
     Mutant("ACK_BEFORE_DURABLE", 3, 300, (106,), RAFT + "raft_script_test"),
