@@ -7,10 +7,11 @@ import select
 import signal
 import subprocess
 import tempfile
+import termios
 import time
 import unittest
 
-from cluster import LIGHTCONE, Cluster, get, put
+from cluster import LIGHTCONE, Cluster, get, put, wait
 
 OK, FAILED, USAGE = 0, 1, 2
 
@@ -25,6 +26,8 @@ class Terminal:
         self.seen = b""
 
     def type(self, keys):
+        # Waits for the raw mode, which libedit sets after its prompt: until then the kernel would edit the line.
+        wait(lambda: not termios.tcgetattr(self.fd)[3] & termios.ICANON)
         self.seen = b""
         os.write(self.fd, keys)
 
