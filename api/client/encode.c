@@ -171,6 +171,7 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
         lc_put_effect(w, mutation);
         break;
     case LC_MERGE:
+    case LC_ASSIGN:
         lc_put_merge(w, mutation);
         break;
     }

@@ -87,11 +87,15 @@ struct lc_certificate {
     uint64_t age_us;
 };
 
+// By value as MergeType in lightcone.proto.
+enum lc_merge_type { LC_COUNTER = 1, LC_GROW_COUNTER, LC_GROW_SET, LC_SET, LC_REGISTER };
+
 struct lc_row {
     bool found;        // false: value is empty, version is that of the deletion, or 0
     struct slice key;  // scans only
     struct slice value;
     uint64_t version;
+    enum lc_merge_type type;  // lc_scan_next, from cluster version 5 on; 0 = a plain value
 };
 
 struct lc_result {
@@ -177,9 +181,6 @@ uint64_t lc_session_token(struct lc_client *self);
 // Takes the token of another client over; a smaller one changes nothing.
 void lc_session_raise(struct lc_client *self, uint64_t token);
 
-// By value as MergeType in lightcone.proto.
-enum lc_merge_type { LC_COUNTER = 1, LC_GROW_COUNTER, LC_GROW_SET, LC_SET, LC_REGISTER };
-
 // A typed write, which does not conflict with others of its type on the key.
 struct lc_merge {
     enum lc_merge_type type;
@@ -204,7 +205,16 @@ struct lc_effect {
     uint64_t not_before;  // emit: a timestamp
 };
 
-enum lc_mutation_kind { LC_PUT = 1, LC_DELETE, LC_DELETE_RANGE, LC_MERGE, LC_EMIT, LC_CONSUME };
+// LC_ASSIGN puts a whole value of merge.type, from cluster version 5 on.
+enum lc_mutation_kind {
+    LC_PUT = 1,
+    LC_DELETE,
+    LC_DELETE_RANGE,
+    LC_MERGE,
+    LC_EMIT,
+    LC_CONSUME,
+    LC_ASSIGN
+};
 struct lc_mutation {
     enum lc_mutation_kind kind;
     struct slice key;    // delete_range: the start

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DATA_OPS_GROWTH_MIN = 16 };
+enum { DATA_OPS_GROWTH_MIN = 16, DATA_FIELD_ASSIGN = 7 };
 
 // --- Room ---
 
@@ -124,20 +124,24 @@ static bool data_merge_fields(struct slice message, struct slice *out_key,
     return ok && r.status == STATUS_OK;
 }
 
-// The value is a position in scratch->merges until that is complete (data_commit_prefix).
+// Decodes a Merge or an Assign, as the field number in out->kind says. The value is a position in
+// scratch->merges until that is complete (data_commit_prefix).
 static enum status data_merge_decode(struct data_scratch *scratch, struct slice message,
                                      uint32_t position, struct command_mutation *out,
                                      struct data_refusal *refusal) {
     struct command_merge merge;
     char field[DATA_FIELD_SIZE];
     if (!data_merge_fields(message, &out->key, &merge)) { return data__garbage(refusal); }
+    merge.assigns = (int)out->kind == DATA_FIELD_ASSIGN;
+    out->kind = COMMAND_MERGE;
+    const char *name = merge.assigns ? "assign" : "merge";
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
-        (void)snprintf(field, sizeof(field), "mutations[%u].merge.key", position);
+        (void)snprintf(field, sizeof(field), "mutations[%u].%s.key", position, name);
         return data__check_key(out->key, field, refusal);
     }
     const enum status st = command_merge_check(&merge, position, &refusal->err);
     if (st != STATUS_OK) {
-        (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].merge", position);
+        (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].%s", position, name);
         refusal->status = st;
         return st;
     }
@@ -181,7 +185,7 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     bool found = false;
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
-        if (field.number >= COMMAND_PUT && field.number < COMMAND_MUTATION_KIND_COUNT) {
+        if (field.number >= COMMAND_PUT && field.number <= DATA_FIELD_ASSIGN) {
             out->kind = (enum command_mutation_kind)field.number;
             body = proto_get_bytes(&r, &field);
             found = true;
@@ -191,16 +195,16 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     if (!found) {
         char name[DATA_FIELD_SIZE];
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
-        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
-                            "the mutation is none of put, delete, delete_range, merge, emit and "
-                            "consume");
+        return data__refuse(
+            refusal, STATUS_INVALID_ARGUMENT, name, 0,
+            "the mutation is none of put, delete, delete_range, merge, assign, emit and consume");
     }
     if (command_is_of_effect(out->kind)) {
         out->key = SLICE_EMPTY;
         out->value = body;
         return STATUS_OK;
     }
-    if (out->kind == COMMAND_MERGE) {
+    if (out->kind == COMMAND_MERGE || (int)out->kind == DATA_FIELD_ASSIGN) {
         return data_merge_decode(scratch, body, position, out, refusal);
     }
     if (!data_mutation_fields(body, out)) { return data__garbage(refusal); }

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DATA_RESERVED_SIZE = 2 };
-
 // --- Begin ---
 
 static enum status data_transact_begin(struct data_scratch *scratch, struct slice message,
@@ -88,13 +86,12 @@ static enum status data_transact_get(struct data_scratch *scratch, uint32_t keys
 
 // --- Scan ---
 
-// The end of the keyspace as a bound: of the last one, where the system's part begins.
+// Returns the end of a scan as a bound. The last possible keyspace has none: FF FF stands in.
 static struct slice data_transact_end(struct data_scratch *scratch, uint32_t keyspace,
                                       struct slice end) {
-    static const uint8_t reserved[DATA_RESERVED_SIZE] = {0xFF, 0xFF};
     if (end.size > 0) { return data__full_key(scratch, keyspace, end); }
     if (keyspace < UINT32_MAX) { return data__full_key(scratch, keyspace + 1, SLICE_EMPTY); }
-    return data__full_key(scratch, keyspace, slice_make(reserved, sizeof(reserved)));
+    return data__full_key(scratch, keyspace, SLICE_LITERAL("\xFF\xFF"));
 }
 
 static enum status data_transact_bounds(struct data_scratch *scratch, uint32_t keyspace,

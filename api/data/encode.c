@@ -172,6 +172,7 @@ void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct com
                                row->key.size - SHARD_KEYSPACE_PREFIX_SIZE));
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
+    proto_put_uint(w, 4, row->type);
     proto_close(w, mark);
 }
 

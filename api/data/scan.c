@@ -152,6 +152,7 @@ static void data_scan_page(struct data_scan *state) {
         return;
     }
     struct command_scan scan = state->request.scan;
+    scan.types = env_has_version(data->config.env, CLUSTER_VERSION_5);
     if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
     state->asked_ns = data__now(data);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }

@@ -403,8 +403,8 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->options = *options;
     copy_text(self->data_dir, sizeof(self->data_dir), options->data_dir);
     self->started_ns = loop_monotonic_ns();
-    self->env = (struct env){self,          env_monotonic, env_wall,        env_bits,
-                             env_send_peer, NULL,          env_crowded_peer};
+    self->env = (struct env){self,          env_monotonic,          env_wall,        env_bits,
+                             env_send_peer, &self->cluster.version, env_crowded_peer};
     self->machine = self->env;
     self->machine.wall_us = machine_wall;
     self->mark.fd = -1;

@@ -55,9 +55,6 @@ enum status effect_wire_name(struct slice key, struct slice position,
     }
     memcpy(space + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size);
     out->key = slice_make(space, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
-    if (command_key_is_reserved(out->key)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "keys that begin with FF FF are reserved");
-    }
     if (command_position_parse(position, &out->position)) { return STATUS_OK; }
     return err_set(err, STATUS_INVALID_ARGUMENT, "a position is 20 hex digits");
 }

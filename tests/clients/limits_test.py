@@ -73,6 +73,17 @@ class LimitsTest(unittest.TestCase):
                         for row in page.rows]
                 self.assertEqual(rows, [key])
 
+    def test_the_highest_key_splits_a_deleted_range(self):
+        top, data = b"\xff" * 4096, self.cluster.create("top", 2).nodes[0].data_service
+        puts = [pb.Mutation(put=pb.Put(key=key, value=b"v")) for key in (b"\xff\xff", top[:-1], top)]
+        data.Commit(pb.CommitRequest(keyspace="top", mutations=puts), timeout=10)
+        writes = [pb.Mutation(delete_range=pb.DeleteRange(start=b"\xff", end=top)), puts[0], puts[2]]
+        steps = [{"begin": {"keyspace": "top"}}, {"write": {"mutations": writes}}, {"scan": {"limit": 2}}, {"commit": {}}]
+        answers = list(data.Transact((pb.TransactRequest(**step) for step in steps), timeout=10))
+        self.assertEqual(([row.key for row in answers[2].rows.scanned], answers[2].rows.more), ([b"\xff\xff", top], False))
+        pages = data.Scan(pb.ScanRequest(keyspace="top", reverse=True, page_rows=1), timeout=10)
+        self.assertEqual([row.key for page in pages for row in page.rows], [top, b"\xff\xff"])
+
     def test_keys_that_are_too_short_or_too_long(self):
         for key in (b"", b"k" * (KEY_MAX + 1), b"k" * 100000):
             self.refused(INVALID, self.data.Commit, put_request("t", key, b"v"), "mutations[0].put.key")

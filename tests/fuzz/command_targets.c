@@ -230,7 +230,7 @@ static void seed_read(const struct fuzz_seeds *seeds) {
                               SLICE_LITERAL("a transaction id\0\0\1\0\0\0\0\1p\1n\1v"));
     command_outbox_end_encode(&w, outbox.from);
     fuzz_seed_buf(seeds, &buf);
-    const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}};
+    const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}, 0};
     command_read_row_encode(&w, &row);
     fuzz_seed_buf(seeds, &buf);
     command_scan_row_encode(&w, &row);

@@ -12,6 +12,8 @@ import subprocess
 import sys
 import unittest
 
+import grpc
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
 
 import cluster as clusters  # noqa: E402
@@ -223,6 +225,35 @@ class UpgradeTest(unittest.TestCase):
             self.addCleanup(requests.put, None)
             sent = (it.id for batch in rpc.OutboxStub(node.channel).Subscribe(iter(requests.get, None), timeout=30) for it in batch.effects)
             self.assertEqual({next(sent), next(sent)}, {it["id"] for it in before})
+
+    def test_high_keys_and_types_wait_for_version_5(self):
+        with begin([str(FORMER[4] / "lightconed"), NEW, NEW]) as cluster:
+            cluster.found().create("some", 3, splits=[b"m", b"\xff\xff"])
+            cli("kv", "incr", "some", "n", "41", address=cluster.nodes[0].rpc)
+            news = [pb.Mutation(put=pb.Put(key=b"\xff\xff1", value=b"high")),
+                    pb.Mutation(assign=pb.Assign(key=b"n", type=pb.MERGE_TYPE_COUNTER, value=b"7"))]
+            # This range has a part that begins with FF FF, which only the leaders see.
+            across = pb.Mutation(delete_range=pb.DeleteRange(start=b"a", end=b"\xff\xff\xff"))
+
+            def rows(node):
+                pages = node.data_service.Scan(pb.ScanRequest(keyspace="some", end=b"z"), timeout=10)
+                return [(row.key, row.value, row.type) for page in pages for row in page.rows]
+
+            def refusal(node, mutation):
+                with self.assertRaises(grpc.RpcError) as refused:
+                    node.data_service.Commit(pb.CommitRequest(keyspace="some", mutations=[mutation]), timeout=5)
+                self.assertEqual(rows(node), [(b"n", b"41", 0)])
+                return refused.exception.details()
+            for mutation in news:
+                refusal(cluster.nodes[0], mutation)
+                self.assertIn("cluster upgrade", refusal(cluster.nodes[1], mutation))
+            node = cluster.nodes[0]
+            restart(cluster, node, NEW)
+            refusal(node, across)
+            cli("cluster", "upgrade", address=node.rpc)
+            self.assertEqual(rows(node), [(b"n", b"41", pb.MERGE_TYPE_COUNTER)])
+            node.data_service.Commit(pb.CommitRequest(keyspace="some", mutations=news), timeout=10)
+            self.assertEqual((get(node, "some", b"n"), get(node, "some", b"\xff\xff1")), (b"7", b"high"))
 
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):

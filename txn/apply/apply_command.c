@@ -36,7 +36,6 @@ struct range_pass {
 static bool range_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct range_pass *pass = ctx;
     ASSERT(version->kind != MVCC_DELETE);
-    if (command_key_is_reserved(key)) { return true; }
     pass->count++;
     if (pass->deletes) {
         mvcc_delete(pass->apply->batch, key, pass->timestamp, pass->prepared);

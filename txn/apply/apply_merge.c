@@ -97,6 +97,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     struct mvcc_version newest;
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
+    if (merge.assigns) { return APPLY_MERGE_STANDS; }
     const bool found = value_at(self, mutation->key, HLC_MAX, &newest);
     if (found && newest.kind != kind_of(merge.type)) {
         MARK("apply.merge_of_another_type");
@@ -188,8 +189,8 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
         own.prepared = hlc_smaller(prepared, version.prepared);
     }
     fold(self, &folding, found && version.kind == kind ? &version : NULL, own);
-    // A register that was written later stays: the larger timestamp wins.
-    if (folding.merge.type == COMMAND_MERGE_REGISTER) { return; }
+    // A register that was written later stays. An assignment has had the key to itself.
+    if (folding.merge.type == COMMAND_MERGE_REGISTER || folding.merge.assigns) { return; }
     load_above(self, folding.key, ts);
     struct hlc_ts at = ts;
     while (apply_merged_after(&self->merged, folding.key, at, &version) && version.kind == kind) {

@@ -129,7 +129,7 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
     for (uint32_t i = changes_list_behind(list, request->after); i < list->sorted; i++) {
         const struct command_place place = *list->items[i];
         if (slice_compare(place.key, request->start) < 0 ||
-            slice_compare(place.key, request->end) >= 0 || command_key_is_reserved(place.key)) {
+            slice_compare(place.key, request->end) >= 0) {
             continue;
         }
         if (command_place_compare(place, page->next) == 0) { continue; }  // merges at one timestamp

@@ -7,6 +7,7 @@ lightcone_cc_library(
         "command_act.c",
         "command_commit.c",
         "command_effect.c",
+        "command_gate.c",
         "command_hold.c",
         "command_internal.h",
         "command_key.c",

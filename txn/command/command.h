@@ -29,15 +29,13 @@ enum {
 #define COMMAND_STALENESS_US_MAX (UINT64_C(24) * 3600 * 1000 * 1000)  // of a bounded read
 
 // --- Keys ---
-// A full key is the big-endian id of a keyspace and 1 to SHARD_USER_KEY_SIZE_MAX user bytes, which
-// do not begin with 0xFF 0xFF: those are reserved for the system. The bounds of ranges may have an
-// empty user part (the begin of the keyspace); an end may also be the prefix of the next keyspace.
+// A full key is the big-endian id of a keyspace and 1 to SHARD_USER_KEY_SIZE_MAX user bytes. The
+// bounds of ranges may have an empty user part (the start of the keyspace); an end may also be the
+// prefix of the next keyspace.
 
 // `field` and `position` name the culprit in err ("mutation 3: key has ..."). INVALID_ARGUMENT.
 NODISCARD enum status command_key_check(struct slice key, const char *field, uint32_t position,
                                         struct err *err);
-// True for a key of the system's part of a keyspace: range deletes and scans pass it over.
-bool command_key_is_reserved(struct slice key);
 // First key after the keyspace of a full key or bound; empty after the last keyspace.
 struct slice command_keyspace_end(struct slice key, uint8_t out[SHARD_KEYSPACE_PREFIX_SIZE]);
 
@@ -101,8 +99,8 @@ struct command_commit {
     const struct command_mutation *mutations;
 };
 
-// Checks every limit and names the field and the limit in err: zero id, empty / oversized /
-// reserved keys, oversized values, counts, total size, range start >= end, a range that leaves its
+// Checks every limit and names the field and the limit in err: zero id, empty or oversized
+// keys, oversized values, counts, total size, range start >= end, a range that leaves its
 // keyspace. Mutations must be disjoint: the same key twice, and a key or range inside a
 // delete_range of the same commit, are refused, and so is an effect that is consumed twice.
 // INVALID_ARGUMENT; RESOURCE_EXHAUSTED without memory.
@@ -218,6 +216,7 @@ struct command_scan {
     uint32_t row_limit;  // rows of this page, 1 to COMMAND_SCAN_ROWS_MAX
     bool reverse;
     bool keys_only;
+    bool types;  // rows carry their type; from cluster version 5 on
 };
 NODISCARD enum status command_scan_check(const struct command_scan *self, struct err *err);
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self);
@@ -231,9 +230,9 @@ NODISCARD enum status command_snapshot_peek(struct slice encoded, struct command
 //   read: per key u8 found, u64 version timestamp, slice value. Of a key that is not found the
 //         version is that of its delete, or zero when it was never written: what VERSION_EQUALS
 //         compares with.
-//   scan: the count is unknown in advance: per row u8 1, slice key, u64 version timestamp, slice
-//         value; then u8 0, u8 more, and when more: slice resume key (inclusive start of the next
-//         page, or exclusive end when reverse).
+//   scan: the count is unknown in advance: per row u8 1 + type, slice key, u64 version timestamp,
+//         slice value; then u8 0, u8 more, and when more: slice resume key (inclusive start of the
+//         next page, or exclusive end when reverse).
 // A page also ends at the border of the shard: then more is true and the next page is asked of the
 // neighbour.
 struct command_row {
@@ -241,6 +240,7 @@ struct command_row {
     struct slice key;  // scans only
     struct slice value;
     struct hlc_ts version;
+    uint8_t type;  // scans with `types`: a command_merge_type, or 0 for a plain value
 };
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row);
 NODISCARD enum status command_read_row_decode(struct codec_reader *r, struct command_row *out);
@@ -250,6 +250,10 @@ void command_scan_end_encode(struct codec_writer *w, bool more, struct slice res
 // corrupt.
 NODISCARD enum status command_scan_row_decode(struct codec_reader *r, struct command_row *out_row,
                                               bool *out_more, struct slice *out_resume);
+
+// Returns why a cluster below version 5 must not log the payload: its older replicas would not
+// decode it. NULL when they would, and for a payload that is corrupt anyway.
+const char *command_needs_version_5(enum command_kind kind, struct slice payload);
 
 // --- The envelope between gateway and replica ---
 enum command_method {

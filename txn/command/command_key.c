@@ -6,17 +6,9 @@
 
 #include <string.h>
 
-enum { RESERVED_LEAD = 0xFF, RESERVED_LEAD_SIZE = 2 };
-
 static struct slice user_part(struct slice key) {
     ASSERT(key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
-}
-
-bool command_key_is_reserved(struct slice key) {
-    if (key.size < SHARD_KEYSPACE_PREFIX_SIZE + RESERVED_LEAD_SIZE) { return false; }
-    const struct slice user = user_part(key);
-    return user.data[0] == RESERVED_LEAD && user.data[1] == RESERVED_LEAD;
 }
 
 struct slice command_keyspace_end(struct slice key, uint8_t out[SHARD_KEYSPACE_PREFIX_SIZE]) {
@@ -29,7 +21,7 @@ struct slice command_keyspace_end(struct slice key, uint8_t out[SHARD_KEYSPACE_P
     return SLICE_EMPTY;
 }
 
-// What keys and bounds have in common: the prefix, the largest size, nothing of the system's.
+// Checks what keys and bounds have in common: the prefix and the largest size.
 static enum status bound_check(struct slice key, const char *field, uint32_t position,
                                struct err *err) {
     if (key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
@@ -40,11 +32,6 @@ static enum status bound_check(struct slice key, const char *field, uint32_t pos
     if (key.size > SHARD_KEY_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s %u: key has %zu bytes, limit %d", field,
                        position, user_part(key).size, SHARD_USER_KEY_SIZE_MAX);
-    }
-    if (command_key_is_reserved(key)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "%s %u: keys that begin with 0xFF 0xFF are reserved for the system", field,
-                       position);
     }
     return STATUS_OK;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counters, sets and registers.
-//   u8 type | u8 flags (1 removes, 2 min, 4 max) | u64 amount | [u64 min] | [u64 max]
+//   u8 type | u8 flags (1 removes, 2 min, 4 max, 8 assigns) | u64 amount | [u64 min] | [u64 max]
 //   | slice element
 //
 // Operations are few bytes and values are whole: a read costs what any read costs, and nothing is
@@ -17,7 +17,8 @@ enum {
     FLAG_REMOVES = 1,
     FLAG_MIN = 2,
     FLAG_MAX = 4,
-    FLAGS = 7,
+    FLAG_ASSIGNS = 8,
+    FLAGS = 15,
     NUMBER_SIZE_MAX = 24,
     DECIMAL = 10,
 };
@@ -46,12 +47,43 @@ static enum status counter_check(const struct command_merge *self, uint32_t posi
     return STATUS_OK;
 }
 
+// Returns whether operations of the type could have made the value.
+static bool is_of_type(enum command_merge_type type, struct slice value) {
+    if (is_counter(type)) {
+        int64_t number = 0;
+        if (command_merge_number(value, true, &number) != STATUS_OK) { return false; }
+        const bool shortest = (size_t)snprintf(NULL, 0, "%lld", (long long)number) == value.size;
+        return shortest && (number >= 0 || type == COMMAND_MERGE_COUNTER);
+    }
+    struct codec_reader r;
+    codec_reader_init(&r, value);
+    for (struct slice last = SLICE_EMPTY; is_set(type) && codec_remaining(&r) > 0;) {
+        const struct slice element = codec_get_slice(&r, COMMAND_MERGE_ELEMENT_SIZE_MAX);
+        if (r.status != STATUS_OK || slice_compare(last, element) >= 0) { return false; }
+        last = element;
+    }
+    return true;
+}
+
+static enum status assignment_check(const struct command_merge *self, uint32_t position,
+                                    struct err *err) {
+    if (self->element.size > SHARD_VALUE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: value has %zu bytes, limit %d",
+                       position, self->element.size, SHARD_VALUE_SIZE_MAX);
+    }
+    const bool bare = self->amount == 0 && !self->has_min && !self->has_max && !self->removes;
+    if (bare && is_of_type(self->type, self->element)) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: the value does not fit its type",
+                   position);
+}
+
 enum status command_merge_check(const struct command_merge *self, uint32_t position,
                                 struct err *err) {
     if (self->type < COMMAND_MERGE_COUNTER || self->type >= COMMAND_MERGE_TYPE_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown type %u", position,
                        (unsigned)self->type);
     }
+    if (self->assigns) { return assignment_check(self, position, err); }
     if (is_counter(self->type)) { return counter_check(self, position, err); }
     if (self->amount != 0 || self->has_min || self->has_max) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -73,7 +105,7 @@ enum status command_merge_check(const struct command_merge *self, uint32_t posit
 void command_merge_encode(struct codec_writer *w, const struct command_merge *self) {
     codec_put_u8(w, (uint8_t)self->type);
     codec_put_u8(w, (uint8_t)((self->removes ? FLAG_REMOVES : 0) | (self->has_min ? FLAG_MIN : 0) |
-                              (self->has_max ? FLAG_MAX : 0)));
+                              (self->has_max ? FLAG_MAX : 0) | (self->assigns ? FLAG_ASSIGNS : 0)));
     codec_put_u64(w, (uint64_t)self->amount);
     if (self->has_min) { codec_put_u64(w, (uint64_t)self->min); }
     if (self->has_max) { codec_put_u64(w, (uint64_t)self->max); }
@@ -89,6 +121,7 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
     merge.removes = (flags & FLAG_REMOVES) != 0;
     merge.has_min = (flags & FLAG_MIN) != 0;
     merge.has_max = (flags & FLAG_MAX) != 0;
+    merge.assigns = (flags & FLAG_ASSIGNS) != 0;
     merge.amount = (int64_t)codec_get_u64(&r);
     if (merge.has_min) { merge.min = (int64_t)codec_get_u64(&r); }
     if (merge.has_max) { merge.max = (int64_t)codec_get_u64(&r); }
@@ -102,7 +135,7 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
 }
 
 bool command_merge_shares(const struct command_merge *self) {
-    return !self->removes;
+    return !self->removes && !self->assigns;
 }
 
 // --- Counters ---
@@ -176,6 +209,7 @@ static enum status set_apply(const struct command_merge *self, struct slice befo
 enum status command_merge_apply(const struct command_merge *self, struct slice before, bool exists,
                                 struct buf *out) {
     ASSERT_IF(!exists, before.size == 0);
+    if (self->assigns) { return buf_append(out, self->element); }
     if (is_counter(self->type)) { return counter_apply(self, before, exists, out); }
     if (is_set(self->type)) { return set_apply(self, before, out); }
     ASSERT(self->type == COMMAND_MERGE_REGISTER);

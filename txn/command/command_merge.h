@@ -40,6 +40,7 @@ struct command_merge {
     int64_t min;
     int64_t max;
     struct slice element;  // sets: the element, 1 byte or more; register: the value
+    bool assigns;          // `element` is the whole value, which replaces what the key holds
 };
 // Names the field and its limit. INVALID_ARGUMENT.
 NODISCARD enum status command_merge_check(const struct command_merge *self, uint32_t position,
@@ -47,8 +48,8 @@ NODISCARD enum status command_merge_check(const struct command_merge *self, uint
 void command_merge_encode(struct codec_writer *w, const struct command_merge *self);
 // Whatever decodes passes the check. STATUS_CORRUPT.
 NODISCARD enum status command_merge_decode(struct slice encoded, struct command_merge *out);
-// Whether it may be prepared beside others of its type on one key. A removal may not: what it
-// removes is what was there before it.
+// Whether it may be prepared beside others of its type on one key. Removals and assignments
+// may not: their order matters.
 bool command_merge_shares(const struct command_merge *self);
 
 // The value after the operation, appended to out. `before` is empty with `exists` false for a key

@@ -3,8 +3,9 @@
 // corrupt: a node that does not know an option must refuse it, not ignore it.
 #include "dataplane/base/assert.h"
 #include "txn/command/command_internal.h"
+#include "txn/command/command_merge.h"
 
-enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_FLAGS = SCAN_REVERSE | SCAN_KEYS_ONLY };
+enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_FLAGS = 7 };
 
 // First byte of every read and scan. Earlier formats began with 0 or 1 and had no snapshot.
 enum { READ_FORMAT = 2 };
@@ -171,8 +172,9 @@ enum status command_scan_check(const struct command_scan *self, struct err *err)
 
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self) {
     command__snapshot_encode(w, &self->snapshot);
-    codec_put_u8(
-        w, (uint8_t)((self->reverse ? SCAN_REVERSE : 0) | (self->keys_only ? SCAN_KEYS_ONLY : 0)));
+    codec_put_u8(w, (uint8_t)((self->reverse ? SCAN_REVERSE : 0) |
+                              (self->keys_only ? SCAN_KEYS_ONLY : 0) |
+                              (self->types ? SCAN_TYPES : 0)));
     codec_put_varint(w, self->row_limit);
     codec_put_slice(w, self->start);
     codec_put_slice(w, self->end);
@@ -186,6 +188,7 @@ enum status command_scan_decode(struct slice encoded, struct command_scan *out) 
     const uint8_t flags = command__get_enum(&r, 0, SCAN_FLAGS + 1);
     scan.reverse = (flags & SCAN_REVERSE) != 0;
     scan.keys_only = (flags & SCAN_KEYS_ONLY) != 0;
+    scan.types = (flags & SCAN_TYPES) != 0;
     const uint64_t row_limit = codec_get_varint(&r);
     if (row_limit > COMMAND_SCAN_ROWS_MAX) { codec_fail(&r); }
     scan.row_limit = (uint32_t)row_limit;
@@ -218,7 +221,7 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
 
 void command_scan_row_encode(struct codec_writer *w, const struct command_row *row) {
     ASSERT(row->found);
-    codec_put_u8(w, 1);
+    codec_put_u8(w, (uint8_t)(1 + row->type));
     codec_put_slice(w, row->key);
     codec_put_u64(w, row->version.v);
     codec_put_slice(w, row->value);
@@ -247,12 +250,14 @@ static enum status scan_end_decode(struct codec_reader *r, bool *out_more,
 enum status command_scan_row_decode(struct codec_reader *r, struct command_row *out_row,
                                     bool *out_more, struct slice *out_resume) {
     struct command_row row = {0};
-    row.found = command__get_bool(r);
+    const uint8_t lead = command__get_enum(r, 0, 1 + COMMAND_MERGE_TYPE_COUNT);
+    row.found = lead != 0;
     if (r->status == STATUS_OK && !row.found) {
         const enum status st = scan_end_decode(r, out_more, out_resume);
         if (st == STATUS_OK) { *out_row = row; }
         return st;
     }
+    row.type = (uint8_t)(lead - 1);
     row.key = command__get_key(r);
     row.version.v = codec_get_u64(r);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);

@@ -118,12 +118,17 @@ void gateway_start(struct gateway *self, struct session_call *call) {
     ASSERT(call->kind >= COMMAND_COMMIT && call->kind < COMMAND_KIND_COUNT);
     const bool before = self->may_start;
     self->may_start = true;
+    const char *too_new = env_has_version(self->config.env, CLUSTER_VERSION_5)
+                              ? NULL
+                              : command_needs_version_5(call->kind, call->payload);
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
     } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {
         gateway__end_call(
             call, STATUS_FAILED_PRECONDITION,
             "the cluster's version is too old for this: run `lightcone cluster upgrade`");
+    } else if (too_new != NULL) {
+        gateway__end_call(call, STATUS_INVALID_ARGUMENT, too_new);
     } else if (is_kept_out(self, call)) {
         // Ended, or started again by gateway_turn.
     } else if (call->kind == COMMAND_RESOLVE) {

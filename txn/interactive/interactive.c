@@ -100,8 +100,7 @@ struct slice interactive__successor(struct slice key, uint8_t out[SHARD_KEY_SIZE
     while (size > SHARD_KEYSPACE_PREFIX_SIZE && out[size - 1] == UINT8_MAX) {
         size--;
     }
-    // A key does not begin with the system's two bytes of ones, so one below them is left.
-    ASSERT(size > SHARD_KEYSPACE_PREFIX_SIZE);
+    if (size == SHARD_KEYSPACE_PREFIX_SIZE) { return command_keyspace_end(key, out); }
     out[size - 1]++;
     return slice_make(out, size);
 }
@@ -215,8 +214,7 @@ static enum status cut_range(struct interactive *self, uint32_t at, struct slice
                                      range->mutation.value};
     enum status st = STATUS_OK;
     if (slice_compare(left.key, left.value) < 0) { st = insert(self, &left, range->order, out); }
-    if (st == STATUS_OK && slice_compare(right.key, right.value) < 0 &&
-        !command_key_is_reserved(right.key)) {
+    if (st == STATUS_OK && slice_compare(right.key, right.value) < 0) {
         st = insert(self, &right, range->order, out);
     }
     mem_free(range);
@@ -312,6 +310,7 @@ static enum status join_counters(const struct command_merge *first,
 
 static enum status join(const struct command_merge *first, const struct command_merge *second,
                         struct command_merge *out, struct interactive_refusal *refusal) {
+    if (first->assigns) { return refuse_merge(refusal, "the transaction has assigned the key"); }
     if (first->type != second->type) {
         return refuse_merge(refusal, "the transaction has one of another type for the key");
     }
@@ -361,14 +360,14 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     struct command_merge first;
     struct command_merge second;
     struct command_merge joined;
-    if (entry == NULL) { return write_key(self, mutation, out); }
+    enum status st = command_merge_decode(mutation->value, &second);
+    ASSERT(st == STATUS_OK);
+    if (entry == NULL || second.assigns) { return write_key(self, mutation, out); }
     if (entry->mutation.kind != COMMAND_MERGE) {
         return refuse_merge(out, "the transaction has put or deleted the key, and a commit changes "
                                  "a key once");
     }
-    enum status st = command_merge_decode(entry->mutation.value, &first);
-    ASSERT(st == STATUS_OK);
-    st = command_merge_decode(mutation->value, &second);
+    st = command_merge_decode(entry->mutation.value, &first);
     ASSERT(st == STATUS_OK);
     st = join(&first, &second, &joined, out);
     return st == STATUS_OK ? write_joined(self, mutation->key, &joined, out) : st;

@@ -169,6 +169,13 @@ static bool makes_room(const struct session_exec *self) {
 
 bool session__propose(struct session_exec *self, struct replica *replica,
                       struct command_response *out) {
+    const char *too_new = env_has_version(self->session->config.env, CLUSTER_VERSION_5)
+                              ? NULL
+                              : command_needs_version_5(self->kind, self->payload);
+    if (too_new != NULL) {
+        session__refuse(out, STATUS_INVALID_ARGUMENT, too_new);
+        return true;
+    }
     const bool as_it_is = self->entry.size == 0;
     self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
                                                .shard_epoch = replica_descriptor(replica)->epoch,

@@ -8,6 +8,7 @@
 // walk until versions are collected.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_merge.h"
 #include "txn/session/session_internal.h"
 
 #include <string.h>
@@ -138,7 +139,6 @@ static void set_resume(struct page *self, struct slice key) {
 
 static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
-    if (command_key_is_reserved(key)) { return true; }
     const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
     const size_t size = self->w.buf->size + key.size + value.size + ROW_OVERHEAD;
     if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
@@ -147,8 +147,10 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
         if (!self->scan->reverse) { set_resume(self, key); }
         return false;
     }
-    const struct command_row row = {
-        .found = true, .key = key, .value = value, .version = version->ts};
+    struct command_row row = {.found = true, .key = key, .value = value, .version = version->ts};
+    if (self->scan->types && version->kind >= MVCC_TYPED) {
+        row.type = (uint8_t)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
+    }
     if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
     if (self->scan->reverse) { set_resume(self, key); }

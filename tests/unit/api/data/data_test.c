@@ -426,12 +426,6 @@ static void test_data_keyspace_is_checked(void **state) {
     read.keyspace = empty;
     read.keyspace_id = FAKE_KEYSPACE + 1;
     expect_error(call(world, path, &read.base), CODE_NOT_FOUND, "NOT_FOUND", "keyspace_id", 0);
-    ProtobufCBinaryData reserved = {3, (uint8_t *)(uintptr_t) "\xff\xff\x01"};
-    read.keyspace_id = FAKE_KEYSPACE;
-    read.keys = &reserved;
-    struct test_reply reply = call(world, path, &read.base);
-    assert_int_equal(reply.code, CODE_INVALID);
-    test_reply_free(&reply);
 }
 
 // Goal: a client's clock far ahead is refused and does not move ours.

@@ -435,7 +435,7 @@ static void test_transact_refuses_by_field_and_limit(void **state) {
     begin(world, NULL, 0);
     assert_error(world, delete_range(world, "b", "a"), "INVALID_ARGUMENT", "write.mutations[0]");
     begin(world, NULL, 0);
-    assert_error(world, put(world, "\xff\xff", "x"), "INVALID_ARGUMENT", "write.mutations[0]");
+    assert_error(world, put(world, "", "x"), "INVALID_ARGUMENT", "mutations[0].put.key");
     begin(world, NULL, 0);
     assert_written(put(world, "a", "1"), 1);
     assert_error(world, add(world, "a", 1), "INVALID_ARGUMENT", "write.mutations[0]");

@@ -363,6 +363,42 @@ static void test_apply_merges_add_up_in_any_order(void **state) {
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void test_apply_assignment_replaces_any_type_within_a_turn(void **state) {
+    (void)state;
+    struct command_merge whole = {COMMAND_MERGE_SET, .element = SLICE_LITERAL("\1x\1y"),
+                                  .assigns = true};
+    assert_false(command_merge_shares(&whole));
+    assert_int_equal(add(5), STATUS_OK);
+    assert_int_equal(run(&whole).status, STATUS_OK);
+    assert_int_equal(add(1), STATUS_FAILED_PRECONDITION);
+    whole.type = COMMAND_MERGE_COUNTER;
+    whole.element = SLICE_LITERAL("41");
+    assert_int_equal(run(&whole).status, STATUS_OK);
+    assert_int_equal(run(&whole).status, STATUS_OK);
+    assert_int_equal(add(1), STATUS_OK);
+    end();
+    assert_string_equal(fixture_get(&f, "n"), "42");
+}
+
+// A later merge would stop the node at such a value.
+static void test_apply_refuses_assignments_that_no_merge_could_have_made(void **state) {
+    (void)state;
+    static const struct {
+        enum command_merge_type type;
+        const char *value;
+    } bad[] = {{COMMAND_MERGE_COUNTER, ""},        {COMMAND_MERGE_COUNTER, "07"},
+               {COMMAND_MERGE_COUNTER, "-0"},      {COMMAND_MERGE_COUNTER, "9223372036854775808"},
+               {COMMAND_MERGE_GROW_COUNTER, "-1"}, {COMMAND_MERGE_SET, "\1y\1x"},
+               {COMMAND_MERGE_SET, "\1x\1x"},      {COMMAND_MERGE_GROW_SET, "\2x"}};
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        const struct command_merge whole = {bad[i].type, .element = slice_from_string(bad[i].value),
+                                            .assigns = true};
+        assert_int_equal(fixture_apply(&f, 1, merge_commit(next_id++, &whole)).status,
+                         STATUS_INVALID_ARGUMENT);
+    }
+    end();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_apply_merge_many_in_a_turn_are_one_batch),
@@ -375,6 +411,8 @@ int main(void) {
         CASE(test_apply_merges_at_one_timestamp_are_one_version),
         CASE(test_apply_merge_bounds_count_what_is_prepared),
         CASE(test_apply_merges_add_up_in_any_order),
+        CASE(test_apply_assignment_replaces_any_type_within_a_turn),
+        CASE(test_apply_refuses_assignments_that_no_merge_could_have_made),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

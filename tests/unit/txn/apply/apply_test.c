@@ -244,12 +244,11 @@ static void test_apply_delete_ranges_share_the_limit(void **state) {
     assert_string_equal(fixture_get(&f, "a"), "1");
 }
 
-// A range over the whole keyspace leaves the system's part of it alone.
-static void test_apply_delete_range_passes_over_reserved_keys(void **state) {
+static void test_apply_delete_range_reaches_the_highest_keys(void **state) {
     (void)state;
     struct engine_batch *batch = engine_batch_create(f.engine);
     const struct hlc_ts ts = {10};
-    mvcc_put(batch, SLICE_LITERAL("\0\0\0\1\xff\xffsys"), ts, ts, SLICE_LITERAL("kept"));
+    mvcc_put(batch, SLICE_LITERAL("\0\0\0\1\xff\xffsys"), ts, ts, SLICE_LITERAL("gone"));
     mvcc_put(batch, SLICE_LITERAL("\0\0\0\1\xffuser"), ts, ts, SLICE_LITERAL("gone"));
     assert_int_equal(engine_write(f.engine, batch, false), STATUS_OK);
     engine_batch_destroy(batch);
@@ -263,7 +262,7 @@ static void test_apply_delete_range_passes_over_reserved_keys(void **state) {
     command_commit_encode(&w, &commit);
     assert_int_equal(fixture_apply(&f, 1, buf_slice(&f.payload)).status, STATUS_OK);
     end();
-    assert_string_equal(fixture_get(&f, "\xff\xffsys"), "kept");
+    assert_string_equal(fixture_get(&f, "\xff\xffsys"), "-");
     assert_string_equal(fixture_get(&f, "\xffuser"), "-");
 }
 
@@ -558,7 +557,7 @@ int main(void) {
         TEST(test_apply_delete_range_at_its_limit_deletes),
         TEST(test_apply_delete_range_beyond_its_limit_changes_nothing),
         TEST(test_apply_delete_ranges_share_the_limit),
-        TEST(test_apply_delete_range_passes_over_reserved_keys),
+        TEST(test_apply_delete_range_reaches_the_highest_keys),
         TEST(test_apply_a_repeat_returns_the_first_outcome),
         TEST(test_apply_a_failed_condition_is_repeated_as_such),
         TEST(test_apply_an_id_with_another_body_is_refused),

@@ -67,8 +67,7 @@ static void test_command_read_counts_hold_their_limits(void **state) {
 
 static void test_command_read_keys_are_checked_by_position(void **state) {
     (void)state;
-    const struct slice keys[] = {KEY("a"), KEY("\xff\xff"
-                                               "x")};
+    const struct slice keys[] = {KEY("a"), KEY("")};
     struct command_read read = {.key_count = 2, .keys = keys};
     struct err err = {0};
     assert_int_equal(command_read_check(&read, &err), STATUS_INVALID_ARGUMENT);
@@ -175,14 +174,14 @@ static void test_command_scan_decodes_to_what_was_encoded(void **state) {
     assert_int_equal(got.row_limit, 77);
     assert_true(got.reverse && got.keys_only);
     // A flag of a later release must be refused, not ignored.
-    buf.data[11] = 4;
+    buf.data[11] = 8;
     assert_int_equal(command_scan_decode(buf_slice(&buf), &got), STATUS_CORRUPT);
 }
 
 static void test_command_rows_decode_to_what_was_encoded(void **state) {
     (void)state;
-    const struct command_row found = {true, KEY("a"), SLICE_LITERAL("v"), {7}};
-    const struct command_row absent = {false, SLICE_EMPTY, SLICE_EMPTY, {8}};
+    const struct command_row found = {true, KEY("a"), SLICE_LITERAL("v"), {7}, 0};
+    const struct command_row absent = {false, SLICE_EMPTY, SLICE_EMPTY, {8}, 0};
     command_read_row_encode(&w, &found);
     command_read_row_encode(&w, &absent);
     struct codec_reader r;
@@ -197,7 +196,7 @@ static void test_command_rows_decode_to_what_was_encoded(void **state) {
 
 static void test_command_scan_rows_end_with_a_resume_key(void **state) {
     (void)state;
-    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"), {7}};
+    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"), {7}, 0};
     command_scan_row_encode(&w, &row);
     command_scan_end_encode(&w, true, KEY("b"));
     struct codec_reader r;

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds what version 5 of the cluster has added to entries of the log.
+#include "txn/command/command.h"
+#include "txn/command/command_act.h"
+#include "txn/command/command_merge.h"
+#include "txn/command/command_txn.h"
+
+#define NEEDS_UPGRADE " cluster version 5: run `lightcone cluster upgrade`"
+
+static const char *of_key(struct slice key) {
+    const struct slice user = shard_user_key(key);
+    const bool high = user.size >= 2 && user.data[0] == 0xFF && user.data[1] == 0xFF;
+    return high ? "keys that begin with FF FF need" NEEDS_UPGRADE : NULL;
+}
+
+static const char *of_mutation(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    const bool assigns = mutation->kind == COMMAND_MERGE &&
+                         command_merge_decode(mutation->value, &merge) == STATUS_OK &&
+                         merge.assigns;
+    return assigns ? "writing a whole counter, set or register needs" NEEDS_UPGRADE
+                   : of_key(mutation->key);
+}
+
+static const char *of_commit(struct slice commit) {
+    struct command_commit_reader reader;
+    struct command_span read;
+    struct command_condition condition;
+    struct command_mutation mutation;
+    const char *why = NULL;
+    if (command_commit_open(&reader, commit) != STATUS_OK) { return NULL; }
+    for (uint32_t i = 0; why == NULL && i < reader.read_count; i++) {
+        if (command_commit_next_read(&reader, &read) != STATUS_OK) { return NULL; }
+        why = of_key(read.start);
+    }
+    for (uint32_t i = 0; why == NULL && i < reader.condition_count; i++) {
+        if (command_commit_next_condition(&reader, &condition) != STATUS_OK) { return NULL; }
+        why = of_key(condition.key);
+    }
+    for (uint32_t i = 0; why == NULL && i < reader.mutation_count; i++) {
+        if (command_commit_next_mutation(&reader, &mutation) != STATUS_OK) { return NULL; }
+        why = of_mutation(&mutation);
+    }
+    return why;
+}
+
+static const char *of_prepare(struct slice payload) {
+    struct command_prepare_view prepare;
+    struct slice anchor;
+    if (command_prepare_decode(payload, &prepare) != STATUS_OK) { return NULL; }
+    const char *why = of_commit(prepare.part);
+    while (why == NULL && command_anchors_next(&prepare.participants, &anchor)) {
+        why = of_key(anchor);
+    }
+    return why;
+}
+
+static const char *of_acts(struct slice payload) {
+    if (command_acts_verify(payload) != STATUS_OK) { return NULL; }
+    struct codec_reader r = command_acts_open(payload);
+    struct command_act act;
+    const char *why = NULL;
+    while (why == NULL && command_acts_next(&r, &act)) {
+        why = of_key(act.effect.key);
+    }
+    return why;
+}
+
+const char *command_needs_version_5(enum command_kind kind, struct slice payload) {
+    if (kind == COMMAND_COMMIT) { return of_commit(payload); }
+    if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) { return of_prepare(payload); }
+    return kind == COMMAND_ACTS ? of_acts(payload) : NULL;
+}
