@@ -77,3 +77,8 @@ NODISCARD enum status lc_outbox_show(struct lc_client *self,
 // address.
 NODISCARD enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
                                       ProtobufCMessage **out_response, struct err *err);
+// Calls the first of 1 to LC_ADDRESSES_MAX addresses that answers, and a later one after
+// UNAVAILABLE. Each address has a head start of 200 ms on the next.
+NODISCARD enum status lc_admin_first(const char *const *addresses, uint32_t count,
+                                     const struct lc_admin_call *call,
+                                     ProtobufCMessage **out_response, struct err *err);

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LC_PATH_SIZE = 128, LC_CONNECT_SHARE = 4 };
+enum { LC_PATH_SIZE = 128, LC_CONNECT_SHARE = 4, LC_HEAD_START_MS = 200, LC_LOOK_MS = 5 };
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 struct slice lc__slice(const grpc_slice *slice) {
@@ -137,6 +137,25 @@ static bool lc_wait_ready(grpc_channel *channel, uint64_t until_ns) {
     return state == GRPC_CHANNEL_READY;
 }
 
+uint32_t lc__first_ready(grpc_channel *const *channels, uint32_t count, uint64_t until_ns) {
+    uint32_t begun = 0;
+    uint32_t failed = 0;
+    uint64_t next_ns = 0;
+    while (failed < count && lc__now_ns() < until_ns) {
+        if (begun < count && (failed == begun || lc__now_ns() >= next_ns)) {
+            begun++;
+            next_ns = lc__now_ns() + LC_HEAD_START_MS * LC_MS;
+        }
+        failed = 0;
+        for (uint32_t i = 0; i < begun; i++) {
+            if (lc_wait_ready(channels[i], lc__now_ns() + LC_LOOK_MS * LC_MS)) { return i; }
+            failed += grpc_channel_check_connectivity_state(channels[i], 0) ==
+                      GRPC_CHANNEL_TRANSIENT_FAILURE;
+        }
+    }
+    return count;
+}
+
 static bool lc_ends_with(const char *text, const char *end) {
     size_t size = strlen(text);
     size_t end_size = strlen(end);
@@ -246,26 +265,40 @@ enum status lc_outbox_show(struct lc_client *self, const Lightcone__V1__OutboxSh
     return st;
 }
 
-enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
-                            ProtobufCMessage **out_response, struct err *err) {
+enum status lc_admin_first(const char *const *addresses, uint32_t count,
+                           const struct lc_admin_call *call, ProtobufCMessage **out_response,
+                           struct err *err) {
+    ASSERT(count > 0 && count <= LC_ADDRESSES_MAX);
     rpc_core_init();
     grpc_init();
-    grpc_channel *channel = lc__channel_create(address);
-    uint64_t until_ns = lc__now_ns() + (call->timeout_ms == 0 ? 10000 : call->timeout_ms) * LC_MS;
+    grpc_channel *channels[LC_ADDRESSES_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        channels[i] = lc__channel_create(addresses[i]);
+    }
     uint8_t *memory = NULL;
-    struct slice request = lc_pack(call->request, &memory);
-    enum status st = STATUS_OK;
-    if (!lc_wait_ready(channel, until_ns)) {
-        st = err_set(err, STATUS_UNAVAILABLE, "%s cannot be reached", address);
-    } else {
-        struct lc_blocking blocking = {
-            .channel = channel, .request = request, .deadline_ns = until_ns};
+    struct lc_blocking blocking = {
+        .request = lc_pack(call->request, &memory),
+        .deadline_ns = lc__now_ns() + (call->timeout_ms == 0 ? 10000 : call->timeout_ms) * LC_MS};
+    enum status st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
+                             count > 1 ? " and the other addresses" : "");
+    for (uint32_t i = 0; i < count && st == STATUS_UNAVAILABLE; i++) {
+        i += lc__first_ready(channels + i, count - i, blocking.deadline_ns);
+        if (i == count) { break; }
+        blocking.channel = channels[i];
         st = lc_admin_at(&blocking, call, out_response, err);
+        if (st != STATUS_OK && count > 1) { err_wrap(err, "%s", addresses[i]); }
     }
     mem_free(memory);
-    grpc_channel_destroy(channel);
+    for (uint32_t i = 0; i < count; i++) {
+        grpc_channel_destroy(channels[i]);
+    }
     grpc_shutdown();
     return st;
+}
+
+enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
+                            ProtobufCMessage **out_response, struct err *err) {
+    return lc_admin_first(&address, 1, call, out_response, err);
 }
 
 // --- Keyspaces ---

@@ -19,6 +19,8 @@ enum { LC_TIMEOUT_MS = 10000, LC_OUTSTANDING_MAX = 65536, LC_FIRST_MAP_PAUSE_NS 
 static const uint64_t LC_MAP_INTERVAL_NS = UINT64_C(100000000);   // when it is known to be stale
 static const uint64_t LC_MAP_AGE_NS_MAX = UINT64_C(10000000000);  // while requests are in flight
 
+static const uint64_t LC_SILENT_NS = UINT64_C(3000000000);  // as long as an attempt to connect
+
 uint64_t lc__now_ns(void) {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
@@ -162,13 +164,27 @@ static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uin
     return st == STATUS_OK ? st : err_set(err, st, "the shard map does not decode");
 }
 
-// The first map, from the first address that tells one, round after round until the time is up.
+// Returns the place of the first address that connects. Requests avoid those before it for a while.
+static uint32_t lc_pass_silent(struct lc_client *self, uint64_t until_ns) {
+    grpc_channel *channels[LC_ADDRESSES_MAX] = {0};
+    if (self->node_count < 2) { return 0; }
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        channels[i] = self->nodes[i]->channel;
+    }
+    const uint32_t first = lc__first_ready(channels, self->node_count, until_ns) % self->node_count;
+    for (uint32_t i = 0; i < first; i++) {
+        self->nodes[i]->usable_at_ns = lc__now_ns() + LC_SILENT_NS;
+    }
+    return first;
+}
+
+// Fetches the first map, from one address after the other until the time is up.
 static enum status lc_first_map(struct lc_client *self, struct err *err) {
     const uint32_t addresses = self->node_count;
     const uint64_t whole_ns = (uint64_t)self->timeout_ms * UINT64_C(1000000);
     const uint64_t until_ns = lc__now_ns() + whole_ns;
     enum status st = STATUS_UNAVAILABLE;
-    for (uint32_t i = 0; lc__now_ns() < until_ns; i++) {
+    for (uint32_t i = lc_pass_silent(self, until_ns - whole_ns / 2); lc__now_ns() < until_ns; i++) {
         uint64_t turn_ns = lc__now_ns() + whole_ns / addresses;
         st = lc_map_from(self, self->nodes[i % addresses], turn_ns < until_ns ? turn_ns : until_ns,
                          err);

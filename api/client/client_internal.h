@@ -361,6 +361,9 @@ struct lc_blocking {
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
                                       struct slice request, ProtobufCMessage **out_response,
                                       struct err *err);
+// Connects the channels, each with a head start on the next. Returns the place of the first that
+// is ready, or `count`.
+uint32_t lc__first_ready(grpc_channel *const *channels, uint32_t count, uint64_t until_ns);
 // The response message, which the caller destroys, or the error in err.
 NODISCARD enum status lc__blocking_call(const struct lc_blocking *call,
                                         grpc_byte_buffer **out_response, struct err *err);

@@ -215,7 +215,8 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
     while (proto_next(&self->reader, &field)) {
         if (field.number != 2) { continue; }
         *out_st = lc__decode_row(proto_get_bytes(&self->reader, &field), true, &self->row);
-        if (self->seen && slice_equal(self->row.key, buf_slice(&self->start))) { continue; }
+        const bool resumes = self->seen && !self->options.reverse;
+        if (resumes && slice_equal(self->row.key, buf_slice(&self->start))) { continue; }
         if (*out_st == STATUS_OK) { *out_st = lc_scan_note(self); }
         return *out_st == STATUS_OK;
     }
