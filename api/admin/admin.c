@@ -159,6 +159,17 @@ void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *ca
     call->admin->waiting = call;
 }
 
+void admin__wait_before(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
+                        void (*work)(struct admin_call *call)) {
+    if (is_ready(call)) {
+        work(call);
+        return;
+    }
+    const uint64_t half_ns = loop_monotonic_ns() / 2 + rpc_call_deadline_ns(call->call) / 2;
+    admin__wait(call, is_ready, work);
+    if (half_ns < call->deadline_ns) { call->deadline_ns = half_ns; }
+}
+
 void admin_turn(struct admin *self) {
     struct admin_call **link = &self->waiting;
     while (*link != NULL) {

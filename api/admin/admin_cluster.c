@@ -2,10 +2,11 @@
 // admin_cluster.c - the cluster and its nodes.
 
 #include "api/admin/admin_internal.h"
+#include "api/node/node_health.h"
 #include "dataplane/loop/clock.h"
 
 #define ADMIN_VERSION "0.1"
-enum { INCOMPLETE_MAX = 1000 };
+enum { INCOMPLETE_MAX = 1000, LEADERLESS_MAX = 1000 };
 
 static ProtobufCBinaryData cluster_id_field(struct admin_call *call) {
     const struct join_cluster *cluster = node_cluster(call->admin->node);
@@ -25,6 +26,7 @@ static void reply_founded(struct admin_call *call) {
     response.cluster_id = cluster_id_field(call);
     const struct join_cluster *cluster = node_cluster(call->admin->node);
     const struct catalog *catalog = node_core_catalog(admin__core(call));
+    response.replicas = cluster->member_count;
     response.missing = admin__alloc(call, cluster->member_count * sizeof(*response.missing));
     for (uint32_t i = 0; i < cluster->member_count; i++) {
         const struct join_member *member = &cluster->members[i];
@@ -34,7 +36,7 @@ static void reply_founded(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-void admin__cluster_init(struct admin_call *call) {
+static void found(struct admin_call *call) {
     const Lightcone__V1__ClusterInitRequest *request = (const void *)call->request;
     struct err err;
     enum status st = node_init_cluster(call->admin->node, request->replicas, &err);
@@ -45,31 +47,43 @@ void admin__cluster_init(struct admin_call *call) {
     admin__wait(call, is_founded, reply_founded);
 }
 
-// Shards with a replica here whose leader is not known here; of others this node hears nothing.
-static uint64_t leaderless(struct node_core *core) {
-    uint64_t count = 0;
-    const struct catalog *catalog = node_core_catalog(core);
-    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
-        const struct replica *replica =
-            replica_table_find(node_core_table(core), catalog_shard_at(catalog, i)->id);
-        uint64_t term = 0;
-        count += replica != NULL && replica_leader(replica, &term).v == 0;
-    }
-    return count;
+static bool has_heard_seeds(struct admin_call *call) {
+    const Lightcone__V1__ClusterInitRequest *request = (const void *)call->request;
+    return !node_init_waits(call->admin->node, request->replicas);
 }
 
-// This node, and those whose connection to it stands.
-static uint32_t nodes_live(const struct admin_call *call, const struct catalog *catalog) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        struct node_id id = catalog_node_at(catalog, i)->id;
-        struct transport_peer_stats stats = {0};
-        bool self = node_id_equal(id, node_self(call->admin->node)->id);
-        bool known =
-            transport_peer_stats(node_transport(call->admin->node), id, &stats) == STATUS_OK;
-        count += self || (known && stats.is_heard);
+void admin__cluster_init(struct admin_call *call) {
+    admin__wait_before(call, has_heard_seeds, found);
+}
+
+// A connection that has closed shows a dead process sooner than its silence does.
+static bool is_alive(const struct admin_call *call, struct node_id id) {
+    struct transport_peer_stats stats = {0};
+    if (node_id_equal(id, node_self(call->admin->node)->id)) { return true; }
+    return transport_peer_stats(node_transport(call->admin->node), id, &stats) == STATUS_OK &&
+           stats.is_heard && node_health_hears(admin__core(call), id);
+}
+
+static void fill_liveness(struct admin_call *call, const struct catalog *catalog,
+                          Lightcone__V1__ClusterStatusResponse *response) {
+    response->away = admin__alloc(call, response->node_count * sizeof(*response->away));
+    for (uint32_t i = 0; i < response->node_count; i++) {
+        const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (!is_alive(call, id)) { response->away[response->n_away++] = id.v; }
     }
-    return count;
+    response->node_live_count = response->node_count - (uint32_t)response->n_away;
+    if (!is_alive(call, (struct node_id){response->catalog_leader})) {
+        response->catalog_leader = 0;
+    }
+    response->leaderless = admin__alloc(call, LEADERLESS_MAX * sizeof(*response->leaderless));
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (node_health_is_led(admin__core(call), shard)) { continue; }
+        if (shard->id.v == SHARD_CATALOG.v) { response->catalog_leader = 0; }
+        if (response->shard_leaderless_count++ < LEADERLESS_MAX) {
+            response->leaderless[response->n_leaderless++] = shard->id.v;
+        }
+    }
 }
 
 static void add_spoken(struct admin_call *call, const struct catalog *catalog,
@@ -121,10 +135,9 @@ void admin__cluster_status(struct admin_call *call) {
         add_spoken(call, catalog, &response);
         response.catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
         response.node_count = catalog_node_count(catalog);
-        response.node_live_count = nodes_live(call, catalog);
         response.keyspace_count = catalog_keyspace_count(catalog);
         response.shard_count = catalog_shard_count(catalog);
-        response.shard_leaderless_count = leaderless(core);
+        fill_liveness(call, catalog, &response);
         fill_incomplete(call, core, &response);
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
         response.served_by = node_self(call->admin->node)->id.v;
@@ -138,7 +151,12 @@ void admin__node_list(struct admin_call *call) {
     response.n_nodes = catalog_node_count(catalog);
     response.nodes = admin__alloc(call, response.n_nodes * sizeof(*response.nodes));
     for (uint32_t i = 0; i < response.n_nodes; i++) {
-        response.nodes[i] = admin__node(call, catalog_node_at(catalog, i));
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        response.nodes[i] = admin__node(call, node);
+        if (node->state != CATALOG_NODE_LIVE || is_alive(call, node->id)) { continue; }
+        response.nodes[i]->state = LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT;
+        response.nodes[i]->silent_ms =
+            node_health_silence_ns(admin__core(call), node->id) / 1000000;
     }
     admin__reply(call, &response.base);
 }

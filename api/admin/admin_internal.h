@@ -64,6 +64,9 @@ void admin__go_on(struct admin_call *call, void (*next)(struct admin_call *call)
 // finish(call) runs at the end of the turn in which is_ready(call) is true, or after ADMIN_WAIT_NS.
 void admin__wait(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
                  void (*finish)(struct admin_call *call));
+// Waits as admin__wait does, and leaves half of the call's time for the work.
+void admin__wait_before(struct admin_call *call, bool (*is_ready)(struct admin_call *call),
+                        void (*work)(struct admin_call *call));
 struct node_core *admin__core(const struct admin_call *call);
 
 // Conversions; memory comes from the call's arena.

@@ -7,11 +7,9 @@
 
 #include "api/admin/admin_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/loop/clock.h"
 
 #include <string.h>
 
-#define ADMIN_NODES_NS UINT64_C(3000000000)
 enum { ADMIN_BORDERS_SIZE_MAX = 16 << 20 };
 
 static const struct catalog_keyspace *keyspace_here(struct admin_call *call) {
@@ -79,29 +77,17 @@ static void send_creation(struct admin_call *call) {
     admin__propose(call, created);
 }
 
-// The replicas that a request without a number gets. The catalogue would take as many as are
-// registered when the command arrives: of three founders far from each other that may be one, and
-// nothing adds replicas later. 0 leaves it to the catalogue: the cluster was founded by one node.
-static uint32_t default_replicas(struct admin_call *call) {
-    const uint32_t founders = node_cluster(call->admin->node)->member_count;
-    return founders < CATALOG_REPLICAS_DEFAULT_MAX ? 0 : CATALOG_REPLICAS_DEFAULT_MAX;
-}
-
+// The catalogue places replicas on the nodes that are registered, and nothing adds more later.
 static bool has_nodes(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
+    const uint32_t wanted =
+        request->replicas != 0 ? request->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     uint32_t live = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         live += catalog_node_at(catalog, i)->state == CATALOG_NODE_LIVE;
     }
-    return live >= CATALOG_REPLICAS_DEFAULT_MAX;
-}
-
-// Founders that have not registered yet are given a moment; then the catalogue says how many are
-// missing.
-static void wait_for_nodes(struct admin_call *call) {
-    admin__wait(call, has_nodes, send_creation);
-    const uint64_t latest_ns = loop_monotonic_ns() + ADMIN_NODES_NS;
-    if (call->deadline_ns > latest_ns) { call->deadline_ns = latest_ns; }
+    return live >= wanted || live >= node_expected_count(call->admin->node);
 }
 
 // LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
@@ -125,7 +111,6 @@ void admin__keyspace_create(struct admin_call *call) {
         command.name[i] = (char)name.data[i];
     }
     if (command.shard_count == 0) { command.shard_count = 1; }
-    if (command.replicas == 0) { command.replicas = default_replicas(call); }
     struct slice *splits = admin__alloc(call, request->n_splits * sizeof(*splits));
     for (size_t i = 0; i < request->n_splits; i++) {
         splits[i] = slice_make(request->splits[i].data, request->splits[i].len);
@@ -150,11 +135,7 @@ void admin__keyspace_create(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
         return;
     }
-    if (request->replicas == 0 && command.replicas != 0 && !has_nodes(call)) {
-        wait_for_nodes(call);
-    } else {
-        send_creation(call);
-    }
+    admin__wait_before(call, has_nodes, send_creation);
 }
 
 void admin__keyspace_list(struct admin_call *call) {

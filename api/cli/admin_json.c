@@ -29,6 +29,8 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
     json_t *object = json_object();
     cli_json_u64(object, "id", node->id);
     cli_json_string(object, "state", admin_json_node_state(node->state));
+    cli_json_bool(object, "alive", node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE);
+    cli_json_u64(object, "silent_ms", node->silent_ms);
     cli_json_string(object, "rpc_address", node->rpc_address);
     cli_json_string(object, "peer_address", node->peer_address);
     cli_json_string(object, "region", node->region);

@@ -282,21 +282,34 @@ enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
     return CLI_USAGE;
 }
 
-void cli_note(struct cli *cli, const char *format, ...) {
+__attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const char *style,
+                                                      const char *format, va_list arguments) {
     if (cli->quiet || cli->format == CLI_JSON) { return; }
     char message[CLI_MESSAGE_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
     (void)vsnprintf(message, sizeof(message), format, arguments);
-    va_end(arguments);
     bool colour = cli->err_terminal && cli->colour;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, slice_from_string(message), TEXT_BLOCK);
     flush_out(cli);
-    (void)fprintf(cli->err, "%s%.*s%s\n", colour ? "\033[2m" : "", (int)text.size,
+    (void)fprintf(cli->err, "%s%.*s%s\n", colour ? style : "", (int)text.size,
                   (const char *)text.data, colour ? "\033[0m" : "");
     buf_deinit(&text);
+}
+
+void cli_warn(struct cli *cli, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    say(cli, "\033[33m", format, arguments);
+    va_end(arguments);
+}
+
+void cli_note(struct cli *cli, const char *format, ...) {
+    if (!cli->out_terminal && !cli->verbose) { return; }
+    va_list arguments;
+    va_start(arguments, format);
+    say(cli, "\033[2m", format, arguments);
+    va_end(arguments);
 }
 
 // --- Output

@@ -56,6 +56,7 @@ struct cli {
     struct args args;
     enum cli_format format;
     bool quiet;
+    bool verbose;  // set by commands that have --verbose
     uint32_t timeout_ms;
     const char *address;  // as given; NULL = not given
     int write_error;      // errno of the first write to out that failed; 0 = none did
@@ -83,7 +84,9 @@ enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *h
 // A wrong line: reports with a pointer to the help; CLI_USAGE.
 enum cli_exit cli_usage(struct cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-// A remark for people on err; silent with --quiet and with --format json.
+// Prints on err what a script's log should hold too. Silent with --quiet and with --format json.
+void cli_warn(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+// Prints a remark on err, as cli_warn does, but only when out is a terminal or with --verbose.
 void cli_note(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 enum cli_exit cli_exit_of(enum status st);
 

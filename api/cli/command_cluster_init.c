@@ -2,16 +2,39 @@
 // Speaks to one address directly: before there is a cluster there is no map to route by.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/progress.h"
 #include "api/cli/session.h"
+
+#include <time.h>
 
 static const struct args_option init_options[] = {
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "1|3|5",
-     .help = "nodes that keep the catalogue; as many as the known nodes allow when not given",
+     .help =
+         "nodes that keep the catalogue; 3 when not given, or 1 with fewer nodes. Needed to found while a node of `join` is silent",
      .number_min = 1,
      .number_max = 5},
 };
+
+// Asks again, until --timeout, while the node is starting or waits for its seeds.
+static enum cli_exit ask(struct cli *cli, const struct lc_admin_call *call,
+                         ProtobufCMessage **out) {
+    struct session_addresses addresses;
+    const enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    const uint64_t end_ns = progress_now_ns() + cli->timeout_ms * UINT64_C(1000000);
+    for (;;) {
+        struct err err = {0};
+        const enum status st = session_try(&addresses, call, out, &err);
+        if (st == STATUS_OK) { return CLI_OK; }
+        if ((st != STATUS_UNAVAILABLE && st != STATUS_FAILED_PRECONDITION) ||
+            progress_now_ns() >= end_ns) {
+            return session_try_failed(cli, &err);
+        }
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+    }
+}
 
 static enum cli_exit run_init(struct cli *cli) {
     Lightcone__V1__ClusterInitRequest request = LIGHTCONE__V1__CLUSTER_INIT_REQUEST__INIT;
@@ -26,15 +49,19 @@ static enum cli_exit run_init(struct cli *cli) {
         .timeout_ms = cli->timeout_ms,
     };
     ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
+    enum cli_exit exit = ask(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ClusterInitResponse *response = (void *)message;
     json_t *object = json_object();
     admin_json_cluster_id(object, response->cluster_id);
+    if (response->replicas != 0) { cli_json_u64(object, "replicas", response->replicas); }
+    if (request.replicas == 0 && response->replicas == 1) {
+        cli_warn(cli, "the catalogue has one replica: the cluster is lost with this node");
+    }
     json_t *missing = json_array();
     for (size_t i = 0; i < response->n_missing; i++) {
         (void)json_array_append_new(missing, json_string(response->missing[i]));
-        cli_note(cli, "founded, but the member at %s has not answered yet", response->missing[i]);
+        cli_warn(cli, "founded, but the member at %s has not answered yet", response->missing[i]);
     }
     (void)json_object_set_new(object, "missing", missing);
     lightcone__v1__cluster_init_response__free_unpacked(response, NULL);
@@ -53,8 +80,9 @@ const struct cli_command commands_cluster_init = {
     .verb = "init",
     .operands = "",
     .summary = "make a cluster of the node asked and those it knows of",
-    .details = "Once in the life of a cluster, at one node. The nodes that have this one in their\n"
-               "`join` list become members; nodes that come later join by themselves.",
+    .details =
+        "Once in the life of a cluster, at one node. Waits up to --timeout for that node and\n"
+        "for those that its `join` list names. Nodes that come later join by themselves.",
     .examples = "  lightcone --address 127.0.0.1:7401 cluster init\n"
                 "  lightcone cluster init --replicas 3\n",
     .options = {init_options, 1},

@@ -28,7 +28,7 @@ static void print_versions(struct table *table,
     table_cell(table, "%" PRIu32 " (spoken: %s)", status->cluster_version, list);
 }
 
-enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 5 };
+enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10 };
 
 // --- Shards that lack a whole copy: the leader of each knows, so all nodes are asked.
 
@@ -73,34 +73,38 @@ static json_t *incomplete_json(struct cli *cli,
     const Lightcone__V1__NodeListResponse *nodes = (const void *)message;
     for (size_t i = 0; i < nodes->n_nodes; i++) {
         const Lightcone__V1__Node *node = nodes->nodes[i];
-        if (node->id != status->served_by) { ask_node(node->rpc_address, list); }
+        if (node->id != status->served_by &&
+            node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
+            ask_node(node->rpc_address, list);
+        }
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return list;
 }
 
-// "2 (16, 18)", or more of them and an ellipsis.
-static void print_incomplete(struct table *table, const json_t *list) {
-    char text[32 * NAMED_MAX] = "";
-    size_t used = 0;
-    size_t shards = 0;
+// Adds a row "2: shard 16, 18". The list holds numbers, or objects with the member `noun`.
+static void print_ids(struct table *table, const char *title, const char *noun, const json_t *list,
+                      uint64_t total) {
+    struct buf text;
+    uint64_t count = 0;
     json_int_t before = 0;
+    buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_int_t shard =
-            json_integer_value(json_object_get(json_array_get(list, i), "shard"));
-        if (shard == before) { continue; }  // another replica of it
-        before = shard;
-        if (++shards > NAMED_MAX || used >= sizeof(text)) { continue; }
-        const int size = snprintf(text + used, sizeof(text) - used, "%s%lld",
-                                  shards > 1 ? ", " : "", (long long)shard);
-        used += size > 0 ? (size_t)size : 0;
+        const json_t *item = json_array_get(list, i);
+        const json_int_t id =
+            json_integer_value(json_is_object(item) ? json_object_get(item, noun) : item);
+        if (id == before) { continue; }  // another replica of the shard
+        before = id;
+        if (++count == 1) {
+            text_addf(&text, ": %s %lld", noun, (long long)id);
+        } else if (count <= NAMED_MAX) {
+            text_addf(&text, ", %lld", (long long)id);
+        }
     }
-    table_cell(table, "without a whole copy");
-    if (shards == 0) {
-        table_cell(table, "0");
-    } else {
-        table_cell(table, "%zu: shard %s%s", shards, text, shards > NAMED_MAX ? ", ..." : "");
-    }
+    table_cell(table, "%s", title);
+    table_cell(table, "%" PRIu64 "%s%s", total > count ? total : count, text_string(&text),
+               count > NAMED_MAX ? ", ..." : "");
+    buf_deinit(&text);
 }
 
 static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResponse *status,
@@ -113,13 +117,15 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     table_cell(&table, "%s", json_string_value(json_object_get(object, "cluster_id")));
     table_cell(&table, "nodes live");
     table_cell(&table, "%" PRIu32 " of %" PRIu32, status->node_live_count, status->node_count);
+    print_ids(&table, "away", "node", json_object_get(object, "away"),
+              status->node_count - status->node_live_count);
     table_cell(&table, "keyspaces");
     table_cell(&table, "%" PRIu32, status->keyspace_count);
     table_cell(&table, "shards");
     table_cell(&table, "%" PRIu64, status->shard_count);
-    table_cell(&table, "without leader");
-    table_cell(&table, "%" PRIu64, status->shard_leaderless_count);
-    print_incomplete(&table, json_object_get(object, "incomplete"));
+    print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
+              status->shard_leaderless_count);
+    print_ids(&table, "without a whole copy", "shard", json_object_get(object, "incomplete"), 0);
     table_cell(&table, "catalogue");
     if (status->catalog_leader != 0) {
         table_cell(&table, "version %" PRIu64 ", led by node %" PRIu32, status->catalog_version,
@@ -151,6 +157,16 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     cli_json_u64(object, "served_by", status->served_by);
     cli_json_string(object, "version", status->version);
     cli_json_u64(object, "cluster_version", status->cluster_version);
+    json_t *away = json_array();
+    json_t *leaderless = json_array();
+    for (size_t i = 0; i < status->n_away; i++) {
+        (void)json_array_append_new(away, json_integer(status->away[i]));
+    }
+    for (size_t i = 0; i < status->n_leaderless; i++) {
+        (void)json_array_append_new(leaderless, json_integer((json_int_t)status->leaderless[i]));
+    }
+    (void)json_object_set_new(object, "away", away);
+    (void)json_object_set_new(object, "leaderless", leaderless);
     json_t *spoken = json_array();
     for (size_t i = 0; i < status->n_spoken_versions; i++) {
         json_t *item = json_object();
@@ -160,6 +176,17 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     }
     (void)json_object_set_new(object, "spoken_versions", spoken);
     return object;
+}
+
+static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
+                            const json_t *object) {
+    if (status->initialized == 0) { return "the node belongs to no cluster yet"; }
+    if (status->node_count == 0) { return "the node has no catalogue yet"; }
+    if (status->shard_leaderless_count > 0) { return "not every shard has a leader"; }
+    if (status->node_live_count < status->node_count) { return "not every node is alive"; }
+    return json_array_size(json_object_get(object, "incomplete")) > 0
+               ? "not every replica has a whole copy"
+               : NULL;
 }
 
 static enum cli_exit run_status(struct cli *cli) {
@@ -186,10 +213,20 @@ static enum cli_exit run_status(struct cli *cli) {
     } else {
         print_status(cli, status, object);
     }
+    const char *fault = args_flag(&cli->args, "check") ? fault_of(status, object) : NULL;
+    if (exit == CLI_OK && fault != NULL) {
+        exit = cli_fail(cli, &(struct cli_error){STATUS_UNAVAILABLE, .message = fault});
+    }
     json_decref(object);
     lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
     return exit;
 }
+
+static const struct args_option options[] = {
+    {.name = "check",
+     .kind = ARGS_FLAG,
+     .help = "exit with 1 when a node is away, or a shard lacks a leader or a whole copy"},
+};
 
 const struct cli_command commands_cluster_status = {
     .noun = "cluster",
@@ -200,6 +237,8 @@ const struct cli_command commands_cluster_status = {
         "WITHOUT A WHOLE COPY names shards of which a replica waits for a snapshot or is getting\n"
         "one: until then one more loss weighs heavier. `shard show` tells how far it is.",
     .examples = "  lightcone cluster status\n"
+                "  lightcone cluster status --check\n"
                 "  lightcone cluster status --format json\n",
+    .options = {options, 1},
     .run = run_status,
 };

@@ -36,7 +36,7 @@ static enum cli_exit run(struct cli *cli) {
         (void)fprintf(cli->out, "%" PRIu32 " nodes are down%s\n", nodes,
                       wiped ? ", their data is deleted" : "");
         if (killed > 0) {
-            cli_note(cli, "%" PRIu32 " of them had to be killed after %d s", killed,
+            cli_warn(cli, "%" PRIu32 " of them had to be killed after %d s", killed,
                      DOWN_TERM_MS / 1000);
         }
     }

@@ -46,7 +46,7 @@ static enum cli_exit tell_all(struct cli *cli, const struct dev_cluster *cluster
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct err err = {0};
         if (dev_cluster_state(cluster, &cluster->nodes[i], NULL) != DEV_RUNNING) {
-            cli_note(cli, "node %u does not run and was not told",
+            cli_warn(cli, "node %u does not run and was not told",
                      dev_cluster_name(&cluster->nodes[i]));
             continue;
         }

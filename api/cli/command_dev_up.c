@@ -47,7 +47,7 @@ static void show_log(struct cli *cli, const struct dev_cluster *cluster,
     for (uint64_t i = 1; i <= UP_LOG_LINES; i++) {
         struct buf *place = &kept[(lines.number + i) % UP_LOG_LINES];
         if (place->size > 0) {
-            cli_note(cli, "  log: %.*s", (int)(place->size < 300 ? place->size : 300),
+            cli_warn(cli, "  log: %.*s", (int)(place->size < 300 ? place->size : 300),
                      (const char *)place->data);
         }
         buf_deinit(place);

@@ -137,7 +137,7 @@ static enum cli_exit show(struct cli *cli, const Lightcone__V1__KeyHistoryRespon
     } else {
         (void)fputs("no versions: the key was never written\n", cli->out);
     }
-    if (history->more != 0) { cli_note(cli, "older versions are not shown; --limit shows more"); }
+    if (history->more != 0) { cli_warn(cli, "older versions are not shown; --limit shows more"); }
     return CLI_OK;
 }
 

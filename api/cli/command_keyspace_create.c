@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Cuts come from even distances (--shards), from keys on the
+// Cuts come from the spread of ordinary text (--shards), from keys on the
 // line (--split-at), or from the keys of a file that is about to be imported (--sample).
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEYSPACE_SHARDS_MAX = 4096 };
+enum { KEYSPACE_SHARDS_MAX = 4096, REPLICAS_WANTED = 3, CUTS_SHOWN = 16 };
 
 // The cuts of the new keyspace.
 struct cuts {
@@ -106,7 +106,7 @@ static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cu
     st = sample_file(&rows, &sample, &err);
     if (st == STATUS_OK) { take_cuts(&sample, shards, out); }
     if (st == STATUS_OK && out->count + 1 < shards) {
-        cli_note(cli, "%zu shards instead of %" PRIu32 ": the file has too few different keys",
+        cli_warn(cli, "%zu shards instead of %" PRIu32 ": the file has too few different keys",
                  out->count + 1, shards);
     }
     sample_deinit(&sample);
@@ -123,11 +123,64 @@ static enum cli_exit find_cuts(struct cli *cli, struct cuts *out) {
     if (at_keys && (sample != NULL || args_has(&cli->args, "shards"))) {
         return cli_usage(cli, "--split-at excludes --shards and --sample");
     }
+    const bool binary = args_flag(&cli->args, "binary-keys");
+    if (binary && (at_keys || sample != NULL)) {
+        return cli_usage(cli, "--binary-keys excludes --split-at and --sample");
+    }
     if (sample != NULL) { return cuts_from_file(cli, sample, out); }
+    const uint32_t shards = (uint32_t)args_number(&cli->args, "shards");
+    if (shards > 1 && !binary) {
+        struct sample text;
+        sample_init(&text);
+        sample_add_text(&text, shards);
+        take_cuts(&text, shards, out);
+        sample_deinit(&text);
+    }
     return cuts_from_line(cli, out);
 }
 
 // --- create
+
+static void print_cuts(struct cli *cli, const struct cuts *cuts) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    for (size_t i = 0; i < cuts->count && i < CUTS_SHOWN; i++) {
+        text_add_string(&text, " ");
+        text_escape(&text, buf_slice(&cuts->items[i]), TEXT_LINE);
+    }
+    (void)fprintf(cli->out, "%zu shards, cut at%s%s\n", cuts->count + 1, text_string(&text),
+                  cuts->count > CUTS_SHOWN ? " ..." : "");
+    buf_deinit(&text);
+}
+
+static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                   const struct cuts *cuts) {
+    const uint32_t wanted = args_has(&cli->args, "replicas") ? keyspace->replicas : REPLICAS_WANTED;
+    char warning[160];
+    (void)snprintf(
+        warning, sizeof(warning),
+        "%" PRIu32 " of %" PRIu32
+        " replicas, for lack of nodes: each shard is lost with its node; `shard place` adds replicas",
+        keyspace->replicas, wanted);
+    if (cli->format == CLI_TABLE) {
+        (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
+                      keyspace->name, keyspace->id, keyspace->replicas);
+        if (cuts->count > 0 && !args_has(&cli->args, "split-at")) { print_cuts(cli, cuts); }
+        if (keyspace->replicas < wanted) { cli_warn(cli, "%s", warning); }
+        return;
+    }
+    json_t *splits = json_array();
+    for (size_t i = 0; i < cuts->count; i++) {
+        json_t *split = json_object();
+        cli_json_bytes(split, "key", buf_slice(&cuts->items[i]));
+        (void)json_array_append_new(splits, split);
+    }
+    json_t *object =
+        json_pack("{s:o,s:o}", "keyspace", admin_json_keyspace(keyspace), "splits", splits);
+    cli_json_u64(object, "replicas_wanted", wanted);
+    if (keyspace->replicas < wanted) { cli_json_string(object, "warning", warning); }
+    cli_print_json(cli, object);
+}
 
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts) {
     struct session session;
@@ -142,22 +195,15 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts) {
     }
     request.name = (char *)args_operand(&cli->args, 0);
     request.replicas = (uint32_t)args_number(&cli->args, "replicas");
-    request.shard_count = cuts->count > 0 ? 0 : (uint32_t)args_number(&cli->args, "shards");
+    request.shard_count =
+        args_flag(&cli->args, "binary-keys") ? (uint32_t)args_number(&cli->args, "shards") : 0;
     request.splits = splits;
     request.n_splits = cuts->count;
     if (lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli,
-                       json_pack("{s:o}", "keyspace", admin_json_keyspace(response->keyspace)));
     } else {
-        (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
-                      response->keyspace->name, response->keyspace->id,
-                      response->keyspace->replicas);
-        if (request.replicas == 0 && response->keyspace->replicas == 1) {
-            cli_note(cli, "each shard has one copy, and is lost with its node");
-        }
+        report(cli, response->keyspace, cuts);
     }
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
     mem_free(splits);
@@ -177,15 +223,16 @@ static const struct args_option create_options[] = {
     {.name = "shards",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "shards to begin with, cut at even distances of the first two key bytes; 1 when not "
-             "given",
+     .help = "shards to begin with, cut where keys of letters and digits lie; 1 when not given",
      .number_min = 1,
      .number_max = KEYSPACE_SHARDS_MAX},
+    {.name = "binary-keys",
+     .kind = ARGS_FLAG,
+     .help = "cut --shards at even distances of the first two key bytes"},
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "copies of each shard, odd; 3 when not given, or 1 where one node founded the cluster "
-             "and fewer than three are in it",
+     .help = "copies of each shard, odd; 3 when not given, or 1 with fewer than three nodes",
      .number_min = 1,
      .number_max = 7},
     {.name = "split-at",
@@ -210,7 +257,8 @@ const struct cli_command commands_keyspace_create = {
     .operands = "NAME",
     .summary = "create a keyspace",
     .details = "NAME has small letters, digits, '_' and '-'. Shards are placed on the live nodes,\n"
-               "spread over regions.",
+               "spread over regions. Keys that share a prefix, such as user/, need --sample or\n"
+               "--split-at to spread over shards.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"

@@ -47,7 +47,7 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     }
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));
-    session_note_header(cli, result);
+    if (!cli->verbose) { session_note_header(cli, result); }
     print_value(cli, result->rows[0].value);
     return CLI_OK;
 }

@@ -86,7 +86,7 @@ static void show_bad(struct verify *self, const struct verify_entry *entry) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, buf_slice(&entry->key), TEXT_LINE);
-    cli_note(self->cli, "%s: %.*s", entry->verdict == VERIFY_MISSING ? "missing" : "different",
+    cli_warn(self->cli, "%s: %.*s", entry->verdict == VERIFY_MISSING ? "missing" : "different",
              (int)text.size, (const char *)text.data);
     buf_deinit(&text);
 }

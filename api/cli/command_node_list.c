@@ -1,19 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the catalogue says about the nodes.
+// Lists the catalogue's nodes, as the answering node hears them.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/session.h"
+#include "api/cli/text.h"
 
 #include <inttypes.h>
 
 static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *list) {
     static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},      {.title = "STATE"},
-        {.title = "CLIENTS", .elastic = true}, {.title = "PEERS", .elastic = true},
-        {.title = "REGION", .elastic = true},  {.title = "ZONE", .elastic = true},
+        {.title = "NODE", .right = true},
+        {.title = "STATE"},
+        {.title = "CLIENTS", .elastic = true},
+        {.title = "PEERS", .elastic = true},
+        {.title = "REGION", .elastic = true},
+        {.title = "ZONE", .elastic = true},
+        {.title = "SILENT FOR"},
     };
     struct table table;
-    table_init(&table, columns, 6);
+    table_init(&table, columns, 7);
     for (size_t i = 0; i < list->n_nodes; i++) {
         const Lightcone__V1__Node *node = list->nodes[i];
         table_cell(&table, "%" PRIu32, node->id);
@@ -22,6 +27,10 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         table_cell(&table, "%s", node->peer_address);
         table_cell(&table, "%s", node->region);
         table_cell(&table, "%s", node->zone);
+        char silent[TEXT_SIZE];
+        table_cell(&table, "%s",
+                   node->silent_ms == 0 ? "-"
+                                        : text_format_duration(node->silent_ms * 1000000, silent));
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -55,7 +64,9 @@ const struct cli_command commands_node_list = {
     .verb = "list",
     .operands = "",
     .summary = "the nodes of the cluster",
-    .details = "STATE is what the catalogue says; `node show` asks the node itself.",
+    .details =
+        "STATE is `suspect` while the answering node does not hear a node. `node show` asks\n"
+        "the node itself.",
     .examples = "  lightcone node list\n",
     .run = run_list,
 };

@@ -84,7 +84,7 @@ static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_clie
     ProtobufCMessage *response = NULL;
     request.keyspace = keyspace;
     if (lc_admin(client, &call, &response, err) != STATUS_OK) {
-        cli_note(cli, "what waits in %s was not counted: %s", keyspace, err->message);
+        cli_warn(cli, "what waits in %s was not counted: %s", keyspace, err->message);
     }
     return (void *)response;
 }

@@ -36,7 +36,7 @@ static void take(struct sender *self) {
         const enum status st = lc_subscription_next(
             self->subscription, self->count == 0 ? IDLE_MS : 0, &delivery, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_note(self->cli, "no node serves the topic, trying on: %s", err.message);
+            cli_warn(self->cli, "no node serves the topic, trying on: %s", err.message);
         } else if (st != STATUS_OK) {
             self->err = err;
         }
@@ -54,7 +54,7 @@ static void retire(struct sender *self, struct parcel *parcel, uint64_t now_ns) 
     self->downs = parcel->receiver_down ? self->downs + 1 : 0;
     if (parcel->outcome != LC_DONE && now_ns >= self->note_ns) {
         self->note_ns = now_ns + NOTE_NS;
-        cli_note(self->cli, "effect %.*s, try %u, %s: %s", (int)delivery->id.size,
+        cli_warn(self->cli, "effect %.*s, try %u, %s: %s", (int)delivery->id.size,
                  delivery->id.data, delivery->tries,
                  parcel->outcome == LC_LATER ? "later" : "refused", parcel->reason);
     }
@@ -107,7 +107,7 @@ static void serve(struct sender *self, bool probes) {
         takes = goes_on(self) && (probes ? self->downs == downs : self->downs < DOWNS_MAX);
     }
     if (!lc_subscription_close(self->subscription) && self->err.status == STATUS_OK) {
-        cli_note(self->cli, "the last answers were not confirmed: their effects may come again");
+        cli_warn(self->cli, "the last answers were not confirmed: their effects may come again");
     }
 }
 
@@ -115,13 +115,13 @@ static void send_all(struct sender *self) {
     for (uint32_t pause_s = 0; goes_on(self);) {
         serve(self, pause_s > 0);
         if (self->downs < DOWNS_MAX) {
-            if (pause_s > 0) { cli_note(self->cli, "the receiver is back"); }
+            if (pause_s > 0) { cli_warn(self->cli, "the receiver is back"); }
             pause_s = 0;
             continue;
         }
         if (pause_s < PAUSE_S_MAX) { pause_s = pause_s == 0 ? 1 : 2 * pause_s; }
         if (goes_on(self)) {
-            cli_note(self->cli, "the receiver is down: trying again in %u s", pause_s);
+            cli_warn(self->cli, "the receiver is down: trying again in %u s", pause_s);
         }
         for (uint32_t ms = 0; ms < 1000 * pause_s && goes_on(self); ms += IDLE_MS) {
             (void)poll(NULL, 0, IDLE_MS);
@@ -180,7 +180,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (exit == CLI_OK) {
         interrupt_catch();
-        cli_note(cli, "sending the effects of %s until Ctrl-C", cli->args.operands[1]);
+        cli_warn(cli, "sending the effects of %s until Ctrl-C", cli->args.operands[1]);
         send_all(self);
         interrupt_release();
         session_close(&self->session);

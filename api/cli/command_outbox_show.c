@@ -108,7 +108,7 @@ static enum cli_exit run(struct cli *cli) {
         cli_print_json(cli, json_pack("{s:O,s:b}", "effects", shown.effects, "more", shown.more));
     } else if (exit == CLI_OK) {
         table_print(&shown.table, cli->out, cli_style(cli));
-        if (shown.more) { cli_note(cli, "there are more; --limit or --start shows them"); }
+        if (shown.more) { cli_warn(cli, "there are more; --limit or --start shows them"); }
     }
     json_decref(shown.effects);
     table_deinit(&shown.table);

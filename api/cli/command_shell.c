@@ -407,7 +407,7 @@ static enum cli_exit run_stream(struct shell *self) {
             exit = run_line(self, line);
         }
     }
-    if (exit != CLI_OK) { cli_note(self->cli, "ended at line %" PRIu64, lines.number); }
+    if (exit != CLI_OK) { cli_warn(self->cli, "ended at line %" PRIu64, lines.number); }
     lines_deinit(&lines);
     return exit;
 }
@@ -421,7 +421,7 @@ static enum cli_exit run(struct cli *cli) {
         exit = cli->in_terminal && cli->out_terminal ? run_terminal(&self) : run_stream(&self);
     }
     if (self.txn != NULL) {
-        cli_note(cli, "the open transaction was given up");
+        cli_warn(cli, "the open transaction was given up");
         give_up(&self);
         if (exit == CLI_OK && !cli->in_terminal) { exit = CLI_FAILED; }
     }

@@ -350,11 +350,11 @@ static void note_memory(const struct tracing *self) {
         if (answer == NULL) { continue; }
         const bool cut = self->count == 0 || answer->oldest > self->entries[0].event->at;
         if (answer->oldest != 0 && cut) {
-            cli_note(self->cli, "node %" PRIu32 " remembers nothing before %s", answer->node,
+            cli_warn(self->cli, "node %" PRIu32 " remembers nothing before %s", answer->node,
                      text_format_timestamp(answer->oldest, text));
         }
         if (answer->more != 0) {
-            cli_note(self->cli, "node %" PRIu32 " has more events than are shown", answer->node);
+            cli_warn(self->cli, "node %" PRIu32 " has more events than are shown", answer->node);
         }
     }
     gather_note_silent(self->cli, &self->gather);

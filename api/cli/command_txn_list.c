@@ -205,7 +205,7 @@ static void show(struct listing *self) {
         print_table(self, shown);
     }
     if (self->holders > shown) {
-        cli_note(self->cli, "%" PRIu64 " younger ones are not shown; --limit shows more",
+        cli_warn(self->cli, "%" PRIu64 " younger ones are not shown; --limit shows more",
                  self->holders - shown);
     }
     gather_note_silent(self->cli, &self->gather);

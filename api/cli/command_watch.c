@@ -100,7 +100,7 @@ static enum cli_exit follow(struct watching *self) {
         struct err err = {0};
         const enum status st = lc_watch_next(watch, WAIT_MS, &changes, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_note(self->cli, "no node serves the range, trying on: %s", err.message);
+            cli_warn(self->cli, "no node serves the range, trying on: %s", err.message);
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
@@ -112,7 +112,7 @@ static enum cli_exit follow(struct watching *self) {
     char time[TEXT_SIZE];
     if (exit != CLI_OK) { return exit; }
     if (self->resolved != 0) {
-        cli_note(self->cli, "to go on: --after %s", text_format_timestamp(self->resolved, time));
+        cli_warn(self->cli, "to go on: --after %s", text_format_timestamp(self->resolved, time));
     }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
     return cli_fail(self->cli,

@@ -74,6 +74,7 @@ static enum cli_exit choose(struct cli *cli, enum lc_consistency *out) {
 }
 
 enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out) {
+    cli->verbose = args_flag(&cli->args, "verbose");
     uint64_t token = 0;
     *out = (struct lc_snapshot){.consistency = LC_STRONG};
     enum cli_exit exit = choose(cli, &out->consistency);

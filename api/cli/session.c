@@ -72,7 +72,7 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
 
 // --- Connections
 
-static enum cli_exit direct_failed(struct cli *cli, const struct err *err) {
+enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
     const char *hint = NULL;
     if (err->status == STATUS_UNAVAILABLE || err->status == STATUS_DEADLINE_EXCEEDED) {
         hint = "is a node running there? lightcone dev status; --address";
@@ -82,26 +82,31 @@ static enum cli_exit direct_failed(struct cli *cli, const struct err *err) {
     return cli_fail_err(cli, err, hint);
 }
 
+enum status session_try(const struct session_addresses *addresses, const struct lc_admin_call *call,
+                        ProtobufCMessage **out_response, struct err *err) {
+    const enum status st =
+        lc_admin_first(addresses->items, addresses->count, call, out_response, err);
+    if (st != STATUS_OK && addresses->count == 1 &&
+        strstr(err->message, addresses->items[0]) == NULL) {
+        err_wrap(err, "%.100s", addresses->items[0]);
+    }
+    return st;
+}
+
 enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
                              ProtobufCMessage **out_response) {
     struct session_addresses addresses;
-    enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK) { return exit; }
-    enum status st = STATUS_UNAVAILABLE;
     struct err err = {0};
-    for (uint32_t i = 0; i < addresses.count && st == STATUS_UNAVAILABLE; i++) {
-        err = (struct err){0};
-        st = lc_admin_direct(addresses.items[i], call, out_response, &err);
-        if (st != STATUS_OK && strstr(err.message, addresses.items[i]) == NULL) {
-            err_wrap(&err, "%.100s", addresses.items[i]);
-        }
-    }
-    return st == STATUS_OK ? CLI_OK : direct_failed(cli, &err);
+    const enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    return session_try(&addresses, call, out_response, &err) == STATUS_OK
+               ? CLI_OK
+               : session_try_failed(cli, &err);
 }
 
-// lc_connect waits for nodes that may be on their way, up to the timeout. When nobody listens at
-// all, or the node belongs to no cluster, that is worth saying at once.
-static enum cli_exit probe(struct cli *cli) {
+// lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
+// that no node listens, or that the node has no cluster.
+static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "ClusterStatus",
@@ -115,6 +120,7 @@ static enum cli_exit probe(struct cli *cli) {
     Lightcone__V1__ClusterStatusResponse *status = (void *)message;
     ASSERT(status != NULL);
     bool initialized = status->initialized != 0;
+    *out_version = status->cluster_version;
     lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
     if (initialized) { return CLI_OK; }
     return cli_fail(cli,
@@ -151,13 +157,13 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
     };
     struct session session = {0};
     struct err err = {0};
-    exit = options->patient ? CLI_OK : probe(cli);
+    exit = options->patient ? CLI_OK : probe(cli, &session.cluster_version);
     if (exit != CLI_OK) { return exit; }
     for (enum status st; (st = lc_connect(&config, &session.client, &err)) != STATUS_OK;) {
         if (!options->patient || (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED)) {
             return connect_failed(cli, &addresses, &err);
         }
-        cli_note(cli, "no node answers at %s%s, trying on: %s", addresses.items[0],
+        cli_warn(cli, "no node answers at %s%s, trying on: %s", addresses.items[0],
                  addresses.count > 1 ? " and others" : "", err.message);
     }
     if (options->keyspace != NULL &&

@@ -43,12 +43,19 @@ struct session_options {
 struct session {
     struct lc_client *client;
     uint32_t keyspace;
+    uint32_t cluster_version;  // 0 = not known
 };
 
 NODISCARD enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                                      struct session *out);
 void session_close(struct session *self);
 
+// Asks as session_direct does, and leaves the report to the caller.
+NODISCARD enum status session_try(const struct session_addresses *addresses,
+                                  const struct lc_admin_call *call, ProtobufCMessage **out_response,
+                                  struct err *err);
+// Reports what session_try has returned.
+enum cli_exit session_try_failed(struct cli *cli, const struct err *err);
 // Without a cluster's map: asks the addresses in turn until one answers.
 NODISCARD enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
                                        ProtobufCMessage **out_response);

@@ -162,7 +162,7 @@ static void tell_step(struct cli *cli, const Lightcone__V1__ShardMembers *member
                       size_t size) {
     if (members == NULL || members->text[0] == '\0' || strcmp(members->text, told) == 0) { return; }
     (void)snprintf(told, size, "%s", members->text);
-    cli_note(cli, "%s: %s", members->step, members->text);
+    cli_warn(cli, "%s: %s", members->step, members->text);
 }
 
 static enum cli_exit wait_failed(struct cli *cli, const char *message) {

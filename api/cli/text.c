@@ -27,6 +27,12 @@ void text_add_string(struct buf *out, const char *text) {
     text_add(out, slice_from_string(text));
 }
 
+const char *text_string(struct buf *text) {
+    text_add(text, slice_make("", 1));
+    text->size--;
+    return (const char *)text->data;
+}
+
 void text_addf(struct buf *out, const char *format, ...) {
     char text[1024];
     va_list arguments;

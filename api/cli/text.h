@@ -19,6 +19,8 @@ enum {
 // Appends; memory that runs out ends the process, as everywhere in the command.
 void text_add(struct buf *out, struct slice more);
 void text_add_string(struct buf *out, const char *text);
+// Returns the text with a NUL behind it, which its size does not count.
+const char *text_string(struct buf *text);
 // printf into the buffer; at most 1 KiB at a time.
 void text_addf(struct buf *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

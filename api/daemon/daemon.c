@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // daemon.c - composes node, gRPC server, Data and Admin.
 //
-// The server starts before the node's loop does; what comes in until the node has an identity is
-// refused with a reason, and the health
-// service says NOT_SERVING, so that a load balancer waits.
+// The server starts before the node's loop does. Until the node has an identity, calls are refused
+// with a reason and the health service says NOT_SERVING, so that a load balancer waits.
 
 #include "api/daemon/daemon.h"
 
 #include "api/admin/admin.h"
 #include "api/data/data.h"
+#include "api/node/node_health.h"
 #include "api/proto/services.descriptor.h"
 #include "api/stream/stream.h"
 #include "dataplane/base/assert.h"
@@ -23,10 +23,13 @@
 #include <sys/socket.h>
 #include <time.h>
 
-enum { DAEMON_DRAIN_MS = 1000 };
+enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000 };
+static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
 
 struct daemon {
-    bool current;  // loop: the catalogue is as new as others say
+    bool current;             // loop: the catalogue is as new as others say
+    enum node_health health;  // loop: as published
+    uint64_t health_due_ns;
     struct node *node;
     struct rpc_server *server;
     struct data *data;
@@ -88,22 +91,38 @@ static void on_catalog_changed(void *ctx) {
     tell_usable(self);
 }
 
-// After a start the catalogue may be old: until it is current, requests are told to come back
-// instead of being
-// told that what they name does not exist.
+// After a start the catalogue may be old: until it is current, requests get UNAVAILABLE instead
+// of NOT_FOUND.
 static void open_when_current(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
     if (self->current || core == NULL || !node_core_is_current(core)) { return; }
     self->current = true;
     publish_directory(self);
-    rpc_health_set(self->server, "", true);
-    rpc_health_set(self->server, "lightcone.v1.Data", true);
-    rpc_health_set(self->server, "lightcone.v1.Outbox", true);
+}
+
+// Judges in each turn until the node serves for the first time, then ten times a second.
+static void publish_health(struct daemon *self) {
+    const uint64_t now = env_now(node_env(self->node));
+    if (now < self->health_due_ns) { return; }
+    const enum node_health health = node_health(node_core_get(self->node));
+    if (health != self->health) {
+        LOG_INFO("node.health.changed", LOG_U64("reads", health >= NODE_SERVES_READS),
+                 LOG_U64("writes", health == NODE_SERVES_ALL));
+        rpc_health_set(self->server, DAEMON_READS, health >= NODE_SERVES_READS);
+        rpc_health_set(self->server, "", health == NODE_SERVES_ALL);
+        rpc_health_set(self->server, "lightcone.v1.Data", health == NODE_SERVES_ALL);
+        rpc_health_set(self->server, "lightcone.v1.Outbox", health == NODE_SERVES_ALL);
+    }
+    self->health = health;
+    if (health != NODE_SERVES_NOTHING || self->health_due_ns != 0) {
+        self->health_due_ns = now + DAEMON_HEALTH_NS;
+    }
 }
 
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
     if (self->data != NULL) { open_when_current(self); }
+    if (self->current) { publish_health(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
 }
@@ -114,7 +133,7 @@ static void on_turn(void *ctx) {
 static bool is_loopback_name(const char *host) {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
     struct addrinfo *found = NULL;
-    // A name that resolves to nothing is told by the attempt to listen on it.
+    // An attempt to listen reports a name that does not resolve.
     if (getaddrinfo(host, NULL, &hints, &found) != 0) { return true; }
     bool is_loopback = true;
     for (const struct addrinfo *item = found; item != NULL; item = item->ai_next) {
@@ -157,6 +176,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     self->admin = admin_create(self->node, options->dev);
     admin_register(self->admin, self->server);
     streams_register(&self->streams, self->node, self->server);
+    rpc_health_set(self->server, DAEMON_READS, false);
     return STATUS_OK;
 }
 

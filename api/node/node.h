@@ -71,7 +71,11 @@ const struct catalog_node *node_self(const struct node *self);
 const struct join_cluster *node_cluster(const struct node *self);
 uint64_t node_uptime_ms(const struct node *self);
 
-// Loop: founds a cluster. replicas = members of the catalogue's group, 0 = 3 when enough nodes
-// asked to join,
-// else 1. ALREADY_EXISTS; FAILED_PRECONDITION names how many nodes were heard of.
+// Loop: returns whether founding would be refused, or done without a node, for lack of an answer.
+bool node_init_waits(const struct node *self, uint32_t replicas);
+// Loop: returns how many nodes the founders, the join list and the requests to join suggest.
+uint32_t node_expected_count(const struct node *self);
+// Loop: founds a cluster with `replicas` members of the catalogue's group; 0 = 3, or 1 with fewer
+// nodes. ALREADY_EXISTS when this node or a seed has a cluster. FAILED_PRECONDITION with too few
+// nodes, and with 0 while a seed is silent.
 NODISCARD enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err);

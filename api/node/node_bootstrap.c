@@ -1,16 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_bootstrap.c - a cluster comes into being; a node joins one.
+// node_bootstrap.c - a node joins a cluster.
 //
-// A node without identity asks the addresses of its join list in turn: JOIN, with what it is.
-// Nobody answers until somebody has an identity.
-// `cluster init` at one node fixes cluster id, members and ids in that node's durable identity
-// first; from then on every asker gets its WELCOME:
-// founding members the id that was fixed for them, all others one from the catalogue. Whoever is
-// welcomed writes it down durably and then
-// starts its core. A crash at any point leaves either no identity (it asks again) or a durable one
-// (it serves). Two inits at two
-// nodes make two clusters that refuse each other; nothing is lost, one of them is to be wiped.
-
+// A node without identity sends JOIN to each address of its join list. Only a node with an identity
+// answers, by WELCOME: a founding member gets the id that node_found.c has fixed for it, any other
+// node one from the catalogue. The asker makes its identity durable, then starts its core. A crash
+// leaves either no identity (the node asks again) or a durable one (it serves).
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
@@ -21,13 +15,13 @@
 
 #define JOIN_INTERVAL_NS UINT64_C(200000000)
 #define JOIN_REGISTER_NS UINT64_C(5000000000)
-enum { JOIN_DEFAULT_MEMBERS = 3, JOIN_BODY_SIZE_MAX = 1 << 16, JOIN_ROUNDS_AT_ONE = 10 };
+enum { JOIN_BODY_SIZE_MAX = 1 << 16, JOIN_ROUNDS_AT_ONE = 10 };
 
 static bool is_initialised(const struct node *self) {
     return self->cluster.self.v != 0;
 }
 
-static void send_welcome(struct node *self, struct transport_connection_id to, struct node_id id) {
+void node__send_welcome(struct node *self, struct transport_connection_id to, struct node_id id) {
     struct join_cluster welcome = self->cluster;
     if (transport_connection_version(self->transport, to) < welcome.version) { return; }
     welcome.self = id;
@@ -88,8 +82,8 @@ void node__join_on_time(struct node *self, uint64_t now_ns) {
     }
 }
 
-static enum status take_identity(struct node *self, const struct join_cluster *cluster,
-                                 struct err *err) {
+enum status node__take_identity(struct node *self, const struct join_cluster *cluster,
+                                struct err *err) {
     enum status st = identity_found(self->identity, cluster, err);
     if (st != STATUS_OK) { return st; }
     self->cluster = *cluster;
@@ -116,7 +110,9 @@ static void on_welcome(struct node *self, struct slice body) {
     }
     if (is_initialised(self)) { return; }
     struct err err;
-    if (take_identity(self, &cluster, &err) != STATUS_OK) { FATAL("joining: %s", err.message); }
+    if (node__take_identity(self, &cluster, &err) != STATUS_OK) {
+        FATAL("joining: %s", err.message);
+    }
 }
 
 // --- the answering side
@@ -138,7 +134,7 @@ static void registered(struct session_call *call, const struct session_result *r
         return;
     }
     joiner->given = (struct node_id){(uint32_t)decoded.id};
-    send_welcome(joiner->node, joiner->connection, joiner->given);
+    node__send_welcome(joiner->node, joiner->connection, joiner->given);
 }
 
 // A node that is no founding member: the catalogue gives it an id, always the same for the same
@@ -189,7 +185,7 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
     }
     const struct join_member *member = join_find(&self->cluster, asker.incarnation);
     if (member != NULL) {
-        send_welcome(self, from, member->id);
+        node__send_welcome(self, from, member->id);
         return;
     }
     struct node_joiner *joiner = remember_joiner(self, &asker);
@@ -198,7 +194,7 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
     joiner->version = transport_connection_version(self->transport, from);
     if (self->core == NULL) { return; }
     if (joiner->given.v != 0) {
-        send_welcome(self, from, joiner->given);
+        node__send_welcome(self, from, joiner->given);
     } else if (!joiner->asking) {
         register_joiner(self, joiner);
     }
@@ -206,63 +202,12 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
 
 void node__on_join_closed(void *ctx, struct transport_connection_id id, enum status why) {
     struct node *self = ctx;
-    (void)why;
     for (uint32_t i = 0; i < self->options.join_count; i++) {
-        if (self->join_dialled[i].v == id.v) { self->join_dialled[i].v = 0; }
+        if (self->join_dialled[i].v != id.v) { continue; }
+        self->join_dialled[i].v = 0;
+        // A node without identity is refused only by itself, or by a cluster of a newer version.
+        self->join_ended[i] = NODE_SEED_SILENT;
+        if (why == STATUS_WRONG_CLUSTER) { self->join_ended[i] = NODE_SEED_SELF; }
+        if (why == STATUS_NOT_SUPPORTED) { self->join_ended[i] = NODE_SEED_TAKEN; }
     }
-}
-
-// --- the founding
-
-static void random_cluster_id(struct cluster_id *out) {
-    uint64_t bits[2] = {loop_entropy(), loop_entropy()};
-    memcpy(out->v, bits, sizeof(out->v));
-}
-
-static void add_member(struct join_cluster *cluster, const struct catalog_node *node) {
-    struct join_member *member = &cluster->members[cluster->member_count++];
-    member->id = (struct node_id){cluster->member_count};
-    member->incarnation = node->incarnation;
-    memcpy(member->peer_address, node->peer_address, sizeof(member->peer_address));
-}
-
-// What all nodes speak that were heard of: the cluster begins with the newest forms they all know.
-static uint32_t common_version(const struct node *self) {
-    uint32_t version = CLUSTER_VERSION_MAX;
-    for (uint32_t i = 0; i < self->joiner_count; i++) {
-        if (self->joiners[i].version < version) { version = self->joiners[i].version; }
-    }
-    return version;
-}
-
-enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err) {
-    if (is_initialised(self)) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "this node belongs to a cluster already");
-    }
-    uint32_t heard = self->joiner_count + 1;
-    if (replicas == 0) { replicas = heard >= JOIN_DEFAULT_MEMBERS ? JOIN_DEFAULT_MEMBERS : 1; }
-    if (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "replicas: %u is not an odd number from 1 to %d", replicas,
-                       SHARD_REPLICAS_MAX);
-    }
-    if (heard < replicas) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "replicas: %u wanted, but only %u nodes (this one included) were heard of",
-                       replicas, heard);
-    }
-    struct join_cluster cluster = {.self = {1}, .founded_version = common_version(self)};
-    cluster.version = cluster.founded_version;
-    random_cluster_id(&cluster.cluster);
-    add_member(&cluster, &self->self);
-    for (uint32_t i = 0; cluster.member_count < replicas; i++) {
-        add_member(&cluster, &self->joiners[i].self);
-    }
-    enum status st = take_identity(self, &cluster, err);
-    for (uint32_t i = 0; st == STATUS_OK && i < self->joiner_count; i++) {
-        const struct join_member *member =
-            join_find(&self->cluster, self->joiners[i].self.incarnation);
-        if (member != NULL) { send_welcome(self, self->joiners[i].connection, member->id); }
-    }
-    return st;
 }

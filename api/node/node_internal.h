@@ -30,6 +30,15 @@ struct node_joiner {
     struct node_id given;  // 0 = not yet
 };
 
+// What an address of the join list has shown to a node without identity.
+enum node_seed {
+    NODE_SEED_SILENT,
+    NODE_SEED_SELF,
+    NODE_SEED_ALOOF,  // answers, and has not asked this node to join
+    NODE_SEED_READY,
+    NODE_SEED_TAKEN,  // belongs to a cluster
+};
+
 struct node_log_job {
     struct worker_job job;
     struct node *node;
@@ -126,6 +135,7 @@ struct node {
     uint32_t join_rounds;
     // by place in the join list; 0 = none
     struct transport_connection_id join_dialled[NODE_JOIN_MAX];
+    enum node_seed join_ended[NODE_JOIN_MAX];  // as the end of its latest connection has shown
     struct node_peers peers;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
@@ -138,6 +148,9 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
                    struct slice body);
 void node__on_join_closed(void *ctx, struct transport_connection_id id, enum status why);
 // Asks the next address of the join list; no effect once there is an identity.
+NODISCARD enum status node__take_identity(struct node *self, const struct join_cluster *cluster,
+                                          struct err *err);
+void node__send_welcome(struct node *self, struct transport_connection_id to, struct node_id id);
 void node__join_on_time(struct node *self, uint64_t now_ns);
 // Brings the core to life under self->cluster.
 enum status node__start_core(struct node *self, struct err *err);

@@ -16,7 +16,7 @@ enum {
     RPC_METADATA_SIZE_MAX = 16 << 10,
     RPC_KEEPALIVE_MS = 60000,
     RPC_KEEPALIVE_TIMEOUT_MS = 20000,
-    RPC_PING_INTERVAL_MS_MIN = 10000,
+    RPC_PING_INTERVAL_MS_MIN = 500,  // clients behind load balancers ping as often as each second
     RPC_PING_STRIKES_MAX = 5,
     RPC_HANDSHAKE_TIMEOUT_MS = 10000,
 };

@@ -45,19 +45,11 @@ static struct rpc_service *rpc_service_find(struct rpc_health *self, const char 
 }
 
 void rpc__health_add(struct rpc_server *server, const char *path) {
-    struct rpc_health *self = &server->health;
     const char *end = path[0] == '/' ? strchr(path + 1, '/') : NULL;
     ASSERT(end != NULL && end - path < RPC_SERVICE_NAME_SIZE);
     char name[RPC_SERVICE_NAME_SIZE];
     (void)snprintf(name, sizeof(name), "%.*s", (int)(end - path - 1), path + 1);
-    (void)pthread_mutex_lock(&self->mu);
-    if (rpc_service_find(self, name) == NULL) {
-        ASSERT(self->service_count < RPC_SERVICES_MAX);
-        struct rpc_service *service = &self->services[self->service_count++];
-        memcpy(service->name, name, sizeof(name));
-        service->serving = false;
-    }
-    (void)pthread_mutex_unlock(&self->mu);
+    rpc_health_set(server, name, strncmp(name, "grpc.", strlen("grpc.")) == 0);
 }
 
 static enum rpc_serving rpc_serving_of(struct rpc_health *self, const char *name) {
@@ -179,7 +171,13 @@ void rpc_health_set(struct rpc_server *server, const char *name, bool serving) {
     struct rpc_health *self = &server->health;
     (void)pthread_mutex_lock(&self->mu);
     struct rpc_service *service = rpc_service_find(self, name);
-    ASSERT(service != NULL);
+    if (service == NULL) {
+        ASSERT(self->service_count < RPC_SERVICES_MAX);
+        service = &self->services[self->service_count++];
+        *service = (struct rpc_service){.serving = false};
+        (void)snprintf(service->name, sizeof(service->name), "%s", name);
+    }
+    serving = serving && !atomic_load(&server->stopping);
     if (service->serving != serving) {
         service->serving = serving;
         for (struct rpc_watch *watch = self->watches; watch != NULL; watch = watch->next) {
@@ -187,6 +185,12 @@ void rpc_health_set(struct rpc_server *server, const char *name, bool serving) {
         }
     }
     (void)pthread_mutex_unlock(&self->mu);
+}
+
+void rpc__health_stop(struct rpc_server *server) {
+    for (uint32_t i = 0; i < server->health.service_count; i++) {
+        rpc_health_set(server, server->health.services[i].name, false);
+    }
 }
 
 static const struct rpc_handler rpc_check_handler = {.start = rpc_health_check};

@@ -129,7 +129,8 @@ void rpc_stop(struct rpc_server *self, uint32_t drain_ms);
 void rpc_destroy(struct rpc_server *self);
 
 // grpc.health.v1: the status of a service ("" = the server), any thread. Services of registered
-// methods and "" are known, and NOT_SERVING at first.
+// methods and "" are known, and all but gRPC's own are NOT_SERVING at first. Another name is added
+// by setting it before rpc_start.
 void rpc_health_set(struct rpc_server *self, const char *service, bool serving);
 
 struct rpc_stats {

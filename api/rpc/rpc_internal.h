@@ -233,6 +233,8 @@ void rpc__health_deinit(struct rpc_server *server);
 // Knows the service of a method path.
 void rpc__health_add(struct rpc_server *server, const char *path);
 void rpc__health_register(struct rpc_server *server);
+// Sends NOT_SERVING to all watchers.
+void rpc__health_stop(struct rpc_server *server);
 void rpc__reflection_register(struct rpc_server *server);
 
 // descriptors.c: questions to a serialized FileDescriptorSet.

@@ -302,6 +302,7 @@ static void rpc_wait_end(struct rpc_server *self) {
 void rpc_stop(struct rpc_server *self, uint32_t drain_ms) {
     ASSERT(self->started && !self->stopped);
     atomic_store_explicit(&self->stopping, true, memory_order_release);
+    rpc__health_stop(self);
     rpc__streams_drain(self);
     // What arrives once the core shuts down is told CANCELLED, which says nothing of a commit: most
     // clients shall hear our own refusal, and go elsewhere.

@@ -425,6 +425,12 @@ enum status transport_send_to_connection(struct transport *self, struct transpor
     return STATUS_OK;
 }
 
+const struct transport_hello *transport_connection_hello(struct transport *self,
+                                                         struct transport_connection_id id) {
+    const struct transport_connection *conn = find_stranger(self, id);
+    return conn != NULL && conn->state == TRANSPORT_OPEN ? &conn->hello : NULL;
+}
+
 uint32_t transport_connection_version(struct transport *self, struct transport_connection_id id) {
     const struct transport_connection *conn = find_stranger(self, id);
     return conn == NULL ? 0 : transport_hello_version(&conn->hello);

@@ -193,6 +193,10 @@ NODISCARD enum status transport_send_to_connection(struct transport *self,
                                                    struct transport_connection_id id,
                                                    struct slice body);
 
+// Returns what a stranger has said of itself; NULL unless the connection is open.
+const struct transport_hello *transport_connection_hello(struct transport *self,
+                                                         struct transport_connection_id id);
+
 // The newest cluster version that a stranger's program speaks; 0 when the connection is gone.
 uint32_t transport_connection_version(struct transport *self, struct transport_connection_id id);
 

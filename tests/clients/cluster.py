@@ -282,6 +282,11 @@ def get(node, keyspace, key, timeout=10):
     return row.value if row.found else None
 
 
+def serves(node, service=""):
+    """Returns whether gRPC's health service says SERVING."""
+    return node.channel.unary_unary("/grpc.health.v1.Health/Check")(bytes([10, len(service)]) + service.encode(), timeout=10) == b"\x08\x01"
+
+
 def cli(*arguments, address, check=True, stdin=None, timeout=60):
     done = subprocess.run([LIGHTCONE, "--address", address, *arguments], input=stdin, capture_output=True, text=True,
                           timeout=timeout, check=False)

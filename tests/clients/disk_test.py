@@ -15,7 +15,7 @@ import unittest
 
 import grpc
 
-from cluster import Cluster, get, put, wait
+from cluster import Cluster, get, put, serves, wait
 from load import Load
 from stubs import pb
 
@@ -222,6 +222,8 @@ class FullDiskTest(unittest.TestCase):
         else:
             self.fail("nothing was refused")
         self.assertGreater(number, 3)
+        wait(lambda: not serves(node), 10, "NOT_SERVING")
+        self.assertTrue(serves(node, "lightcone.v1.Data.Read"))
         # Reads, deletes, leaderships and the control plane go on.
         self.assertEqual(get(node, "t", b"before"), b"1")
         self.assertEqual(get(node, "t", b"k0"), self.VALUE)

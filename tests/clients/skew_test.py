@@ -10,7 +10,7 @@ import unittest
 
 import grpc
 
-from cluster import Cluster, cli, get, put, put_request, wait
+from cluster import Cluster, cli, get, put, put_request, serves, wait
 from load import Load
 from stubs import pb
 
@@ -128,6 +128,8 @@ class SkewTest(unittest.TestCase):
         self.assertRegex(raised.exception.details(), r"clock is \d+\.\d+ ms ahead of .* ask node \d+ at 127")
         with self.assertRaises(grpc.RpcError):
             odd.data_service.Read(pb.ReadRequest(keyspace="t", keys=[b"k"]), timeout=5)
+        wait(lambda: not serves(odd), 10, "NOT_SERVING")
+        self.assertTrue(serves(witness))
         # What a replica can serve by itself, it serves.
         wait(lambda: odd.data_service.Read(pb.ReadRequest(keyspace="t", keys=[b"k"], consistency=pb.CONSISTENCY_ANY),
                                            timeout=5).rows[0].value == b"old", 10, "the value at the quarantined node")

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// Founds a cluster: fixes its id and its members in this node's durable identity, then welcomes
+// them. The members can never be exchanged, so a seed that is late must not be left out unasked.
+// LIMIT: two nodes that are asked at the same moment found two clusters, which refuse each other.
+#include "api/node/node_internal.h"
+
+#include <string.h>
+
+enum { MEMBERS_DEFAULT = 3 };
+
+// --- Seeds
+
+static bool is_connected(const struct node *self, const struct node_joiner *joiner) {
+    return transport_connection_hello(self->transport, joiner->connection) != NULL;
+}
+
+static const struct node_joiner *joiner_at(const struct node *self, uint32_t place) {
+    const struct transport_hello *hello =
+        transport_connection_hello(self->transport, self->join_dialled[place]);
+    for (uint32_t i = 0; hello != NULL && i < self->joiner_count; i++) {
+        const struct node_joiner *joiner = &self->joiners[i];
+        if (joiner->self.incarnation == hello->incarnation && is_connected(self, joiner)) {
+            return joiner;
+        }
+    }
+    return NULL;
+}
+
+static enum node_seed seed_at(const struct node *self, uint32_t place) {
+    if (strcmp(self->options.join[place], self->self.peer_address) == 0) { return NODE_SEED_SELF; }
+    const struct transport_hello *hello =
+        transport_connection_hello(self->transport, self->join_dialled[place]);
+    if (hello == NULL) { return self->join_ended[place]; }
+    if (hello->node.v != 0) { return NODE_SEED_TAKEN; }
+    return joiner_at(self, place) != NULL ? NODE_SEED_READY : NODE_SEED_ALOOF;
+}
+
+// Returns the address of the first seed in that state, or NULL.
+static const char *find_seed(const struct node *self, enum node_seed state) {
+    for (uint32_t i = 0; i < self->options.join_count; i++) {
+        if (seed_at(self, i) == state) { return self->options.join[i]; }
+    }
+    return NULL;
+}
+
+static uint32_t count_heard(const struct node *self) {
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        count += is_connected(self, &self->joiners[i]);
+    }
+    return count;
+}
+
+uint32_t node_expected_count(const struct node *self) {
+    uint32_t asked = self->cluster.member_count;
+    uint32_t named = 1;
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        asked += join_find(&self->cluster, self->joiners[i].self.incarnation) == NULL;
+    }
+    for (uint32_t i = 0; i < self->options.join_count; i++) {
+        named += seed_at(self, i) != NODE_SEED_SELF;
+    }
+    return asked > named ? asked : named;
+}
+
+static enum status check(const struct node *self, uint32_t replicas, struct err *err) {
+    if (self->cluster.self.v != 0) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "this node belongs to a cluster already");
+    }
+    const char *taken = find_seed(self, NODE_SEED_TAKEN);
+    const char *silent = find_seed(self, NODE_SEED_SILENT);
+    const char *aloof = find_seed(self, NODE_SEED_ALOOF);
+    if (taken != NULL) {
+        return err_set(
+            err, STATUS_ALREADY_EXISTS,
+            "the node at %s, which `join` names, belongs to a cluster already; this node joins it once that cluster has a majority",
+            taken);
+    }
+    if (replicas != 0 && (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%u is not an odd number from 1 to %d",
+                       replicas, SHARD_REPLICAS_MAX);
+    }
+    if (replicas == 0 && (silent != NULL || aloof != NULL)) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "the node at %s, which `join` names, %s; to found without it, give the number of catalogue replicas: --replicas N",
+            silent != NULL ? silent : aloof,
+            silent != NULL ? "is silent" : "lacks this node in its own `join`");
+    }
+    if (count_heard(self) < replicas) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "replicas: %u wanted, but only %u of the nodes (this one included) were heard of%s%s",
+            replicas, count_heard(self), silent != NULL ? "; silent: " : "",
+            silent != NULL ? silent : "");
+    }
+    return STATUS_OK;
+}
+
+bool node_init_waits(const struct node *self, uint32_t replicas) {
+    const enum status st = check(self, replicas, NULL);
+    return st == STATUS_FAILED_PRECONDITION ||
+           (st == STATUS_OK && find_seed(self, NODE_SEED_SILENT) != NULL);
+}
+
+// --- Members
+
+static void random_cluster_id(struct cluster_id *out) {
+    uint64_t bits[2] = {loop_entropy(), loop_entropy()};
+    memcpy(out->v, bits, sizeof(out->v));
+}
+
+static void add_member(struct join_cluster *cluster, const struct catalog_node *node) {
+    struct join_member *member = &cluster->members[cluster->member_count++];
+    member->id = (struct node_id){cluster->member_count};
+    member->incarnation = node->incarnation;
+    memcpy(member->peer_address, node->peer_address, sizeof(member->peer_address));
+}
+
+// Returns the newest version that all nodes speak which have asked to join.
+static uint32_t common_version(const struct node *self) {
+    uint32_t version = CLUSTER_VERSION_MAX;
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        if (self->joiners[i].version < version) { version = self->joiners[i].version; }
+    }
+    return version;
+}
+
+static void consider(struct join_cluster *cluster, uint32_t replicas,
+                     const struct node_joiner *joiner) {
+    if (joiner != NULL && cluster->member_count < replicas &&
+        join_find(cluster, joiner->self.incarnation) == NULL) {
+        add_member(cluster, &joiner->self);
+    }
+}
+
+enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err) {
+    enum status st = check(self, replicas, err);
+    if (st != STATUS_OK) { return st; }
+    if (replicas == 0) { replicas = count_heard(self) >= MEMBERS_DEFAULT ? MEMBERS_DEFAULT : 1; }
+    struct join_cluster cluster = {.self = {1}, .founded_version = common_version(self)};
+    cluster.version = cluster.founded_version;
+    random_cluster_id(&cluster.cluster);
+    add_member(&cluster, &self->self);
+    // Ids follow the order of the join list, then that of arrival.
+    for (uint32_t i = 0; i < self->options.join_count; i++) {
+        consider(&cluster, replicas, joiner_at(self, i));
+    }
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        if (is_connected(self, &self->joiners[i])) {
+            consider(&cluster, replicas, &self->joiners[i]);
+        }
+    }
+    st = node__take_identity(self, &cluster, err);
+    for (uint32_t i = 0; st == STATUS_OK && i < self->joiner_count; i++) {
+        const struct join_member *member =
+            join_find(&self->cluster, self->joiners[i].self.incarnation);
+        if (member != NULL) { node__send_welcome(self, self->joiners[i].connection, member->id); }
+    }
+    return st;
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Goes by the gossip, which each node sends to all others ten times a second, and by support, which
+// overtakes it on a crowded link. A connection proves nothing: a frozen process keeps it open.
+#include "api/node/node_health.h"
+
+#include "api/node/node_core_internal.h"
+#include "api/node/node_skew.h"
+#include "dataplane/replica/replica_room.h"
+
+#define SILENCE_NS_MAX UINT64_C(2000000000)
+
+// Returns 0 for a node that was never heard.
+static uint64_t heard_ns(const struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id)) { return env_now(self->config.env); }
+    const struct support_peer *peer = support_find(&self->support, node);
+    uint64_t latest = peer != NULL ? peer->heard_ns : 0;
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_heard *heard = &self->heard[i];
+        if (node_id_equal(heard->node, node) && heard->heard_ns > latest) {
+            latest = heard->heard_ns;
+        }
+    }
+    return latest;
+}
+
+uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node) {
+    const uint64_t heard = heard_ns(self, node);
+    return env_now(self->config.env) - (heard != 0 ? heard : self->started_ns);
+}
+
+bool node_health_hears(const struct node_core *self, struct node_id node) {
+    const uint64_t heard = heard_ns(self, node);
+    return heard != 0 && env_now(self->config.env) - heard <=
+                             SILENCE_NS_MAX + support_distance_ns(&self->support, node);
+}
+
+static bool has_majority(const struct node_core *self, const struct shard_descriptor *shard) {
+    uint32_t voters = 0;
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        voters++;
+        heard += node_health_hears(self, shard->replicas[i].node);
+    }
+    return heard > voters / 2;
+}
+
+bool node_health_is_led(const struct node_core *self, const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(self->table, shard->id);
+    uint64_t term = 0;
+    return has_majority(self, shard) &&
+           (replica == NULL || node_health_hears(self, replica_leader(replica, &term)));
+}
+
+// One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
+// The catalogue's group counts only while there is no keyspace.
+static bool reaches_data(const struct node_core *self) {
+    const uint32_t count = catalog_shard_count(self->catalog);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_majority(self, shard)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum node_health node_health(const struct node_core *self) {
+    if (!node_core_may_coordinate(self, NULL) || !reaches_data(self)) {
+        return NODE_SERVES_NOTHING;
+    }
+    return replica_table_room(self->table) == REPLICA_ROOM_ENOUGH ? NODE_SERVES_ALL
+                                                                  : NODE_SERVES_READS;
+}

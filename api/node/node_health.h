@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_health.h - which nodes and shards this node can reach now, and what it can serve.
+// Invariants: these verdicts inform operators and load balancers; no protocol depends on them.
+// Ownership:  reads the core and keeps nothing.
+// Thread:     the shard loop.
+// See:        docs/OPERATIONS.md "Health checks"; tests/clients/health_test.py
+#pragma once
+
+#include "api/node/node_core.h"
+
+// Returns the time since the node's last message, or since this node's start; 0 for this node.
+uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node);
+// Returns whether a message of the node came within two seconds and a round trip.
+bool node_health_hears(const struct node_core *self, struct node_id node);
+// Returns whether a majority of the shard is heard, and its leader too when a replica is here.
+bool node_health_is_led(const struct node_core *self, const struct shard_descriptor *shard);
+
+enum node_health { NODE_SERVES_NOTHING, NODE_SERVES_READS, NODE_SERVES_ALL };
+
+enum node_health node_health(const struct node_core *self);

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Founding a cluster and creating keyspaces while nodes are late, silent or taken."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import threading
+import unittest
+
+from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, cli, free_ports
+
+
+class FoundTest(unittest.TestCase):
+    def nodes(self):
+        """Returns three nodes that are not started."""
+        cluster = Cluster()
+        self.addCleanup(cluster.__exit__, None, None, None)
+        return cluster.nodes
+
+    def start_late(self, node, seconds):
+        timer = threading.Timer(seconds, node.start)
+        timer.start()
+        self.addCleanup(timer.join)
+
+    def test_init_waits_for_its_node_and_the_seeds(self):
+        one, two, three = nodes = self.nodes()
+        one.config.write_text(one.config.read_text().replace(f"- {one.peer}", f"- {one.peer.replace('127.0.0.1', 'localhost')}"))
+        for node, seconds in ((one, 0.3), (three, 0.8), (two, 1.6)):
+            self.start_late(node, seconds)
+        self.assertEqual(json.loads(cli("cluster", "init", "--format", "json", address=one.rpc).stdout)["replicas"], 3)
+        listed = json.loads(cli("node", "list", "--format", "json", address=one.rpc).stdout)["nodes"]
+        self.assertEqual([it["rpc_address"] for it in listed], [node.rpc for node in nodes])
+        done = cli("keyspace", "create", "t", "--shards", "8", address=one.rpc)
+        self.assertEqual((done.stdout, done.stderr), ("keyspace t, id 1, 3 replicas\n8 shards, cut at 3 8 L a e l r\n", ""))
+
+    def test_a_silent_seed_needs_a_number(self):
+        one, two, three = self.nodes()
+        one.start()
+        done = cli("--timeout", "3000", "cluster", "init", address=one.rpc, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, rf"{two.peer}.*silent.*--replicas N")
+        cli("cluster", "init", "--replicas", "1", address=one.rpc)
+        self.assertIn("1 of 3 replicas", cli("--timeout", "3000", "keyspace", "create", "a", address=one.rpc).stderr)
+        told = json.loads(cli("--timeout", "3000", "keyspace", "create", "b", "--format", "json", address=one.rpc).stdout)
+        self.assertEqual((told["keyspace"]["replicas"], told["replicas_wanted"], told["warning"][:15]), (1, 3, "1 of 3 replicas"))
+        self.start_late(two, 0.3)
+        self.start_late(three, 0.3)
+        self.assertIn("3 replicas", cli("keyspace", "create", "c", address=one.rpc).stdout)
+
+    def test_no_second_cluster_beside_one_without_a_majority(self):
+        with Cluster() as cluster:
+            one, two, three = cluster.found().nodes
+            two.kill()
+            three.kill()
+            shutil.rmtree(three.data)
+            three.start()
+            for options in (("--replicas", "1"), ()):
+                done = cli("cluster", "init", *options, address=three.rpc, check=False)
+                self.assertEqual(done.returncode, 1)
+                self.assertRegex(done.stderr, f"{one.peer}.*belongs to a cluster already")
+
+    def test_the_manual_can_be_pasted(self):
+        page = (ROOT / "docs/OPERATIONS.md").read_text()
+        sections = ("A cluster of three by hand", "Looking", "Moving replicas", "Backup")
+        script = "".join(re.search(rf"(?s)## {name}\n.*?```sh\n(.*?)```", page)[1] for name in sections)
+        ports = free_ports(8)
+        script = re.sub(r"74([1-4])([01])\b", lambda port: str(ports[2 * int(port[1]) - 2 + int(port[2])]), script)
+        path = os.pathsep.join([str(pathlib.Path(program).parent) for program in (LIGHTCONE, LIGHTCONED)] + [os.environ["PATH"]])
+        with tempfile.TemporaryDirectory() as folder:
+            done = subprocess.run(["bash", "-exc", "trap 'kill $(jobs -p); wait' EXIT\n" + script], cwd=folder, env={"PATH": path},
+                                  capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
