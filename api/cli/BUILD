@@ -6,18 +6,21 @@ lightcone_cc_library(
     name = "text",
     srcs = [
         "args.c",
+        "moment.c",
+        "suggest.c",
         "table.c",
         "text.c",
     ],
     hdrs = [
         "args.h",
+        "moment.h",
+        "suggest.h",
         "table.h",
         "text.h",
     ],
     deps = [
         "//dataplane/base",
         "//dataplane/hlc",
-        "//deploy/bazel/sys:popt",
     ],
 )
 

@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// popt splits the line; the tables say what there is. Operands come from popt in order with the
-// options (POPT_CONTEXT_ARG_OPTS), and a lone "-" is declared as an option of its own, because popt
-// would refuse it: here it is an operand that means standard input or output.
+// Sorts the words of a line into options and operands. Keys and values may begin with a dash, so a
+// word is an option only when it has the shape of one. popt and getopt would read "-hello" as -h.
 #include "api/cli/args.h"
 
+#include "api/cli/suggest.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <popt.h>
-
+#include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { ARGS_DASH = ARGS_TABLES_MAX * ARGS_OPTIONS_MAX + 1 };
 
 void args_init(struct args *self, struct args_table globals) {
     ASSERT(globals.count <= ARGS_OPTIONS_MAX);
@@ -49,31 +46,6 @@ static const struct args_option *find(const struct args *self, const char *name)
         }
     }
     return NULL;
-}
-
-static const struct args_option *option_of(const struct args *self, int value) {
-    int place = value - 1;
-    return &self->tables[place / ARGS_OPTIONS_MAX].options[place % ARGS_OPTIONS_MAX];
-}
-
-// popt returns `val` for an option: 1 + its place. Hidden names are left out.
-static void make_popt_table(const struct args *self, struct poptOption *out) {
-    size_t count = 0;
-    for (int t = 0; t < ARGS_TABLES_MAX; t++) {
-        for (uint32_t i = 0; i < self->tables[t].count; i++) {
-            const struct args_option *option = &self->tables[t].options[i];
-            if (find(self, option->name) != option) { continue; }
-            out[count++] = (struct poptOption){
-                .longName = option->name,
-                .shortName = option->letter,
-                .argInfo = option->kind == ARGS_FLAG ? POPT_ARG_NONE : POPT_ARG_STRING,
-                .val = t * ARGS_OPTIONS_MAX + (int)i + 1,
-            };
-        }
-    }
-    out[count++] =
-        (struct poptOption){.shortName = '-', .argInfo = POPT_ARG_NONE, .val = ARGS_DASH};
-    out[count] = (struct poptOption)POPT_TABLEEND;
 }
 
 // --- Values
@@ -155,46 +127,67 @@ static void keep_operand(struct args *self, const char *text) {
 
 // --- Parsing
 
-static enum status take(struct args *self, int value, const char *text, struct err *err) {
-    if (value == 0 || value == ARGS_DASH) {
-        keep_operand(self, value == 0 ? text : "-");
-        return STATUS_OK;
+static bool looks_like_option(const struct args *self, const char *word) {
+    if (word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1])) { return false; }
+    if (!self->takes_data || self->operand_count == 0 || strcmp(word, "-h") == 0) { return true; }
+    const char behind = word[strspn(word, "-_abcdefghijklmnopqrstuvwxyz")];
+    return word[1] == '-' && islower((unsigned char)word[2]) && (behind == '\0' || behind == '=');
+}
+
+// Returns the option that the word names, or NULL with the reason in err.
+static const struct args_option *option_named(const struct args *self, const char *word,
+                                              struct err *err) {
+    const bool is_long = word[1] == '-';
+    const char *begin = word + (is_long ? 2 : 1);
+    char name[SUGGEST_WORD_SIZE];
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(begin, "="), begin);
+    struct suggest suggest = {.typed = name};
+    for (int t = 0; t < ARGS_TABLES_MAX; t++) {
+        for (uint32_t i = 0; i < self->tables[t].count; i++) {
+            const struct args_option *option = &self->tables[t].options[i];
+            if (is_long ? strcmp(option->name, name) == 0
+                        : word[1] == option->letter && word[2] == '\0') {
+                return option;
+            }
+            suggest_offer(&suggest, "--", option->name);
+        }
     }
-    const struct args_option *option = option_of(self, value);
-    enum status st = text == NULL ? STATUS_OK : check(option, text, err);
-    if (st == STATUS_OK) { keep_value(self, option, text == NULL ? "" : text); }
+    (void)err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option%s%s", word, suggest.text,
+                  self->takes_data ? " (as a key or value it goes behind --)" : "");
+    return NULL;
+}
+
+// Takes the option at words[*at], and moves *at to its last word.
+static enum status take_option(struct args *self, int count, char **words, int *at,
+                               struct err *err) {
+    const char *word = words[*at];
+    const char *equals = strchr(word, '=');
+    const struct args_option *option = option_named(self, word, err);
+    if (option == NULL) { return STATUS_INVALID_ARGUMENT; }
+    const bool is_flag = option->kind == ARGS_FLAG;
+    if (is_flag ? equals != NULL : equals == NULL && *at + 1 == count) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: %s", word,
+                       is_flag ? "takes no value" : "wants a value");
+    }
+    const char *text = "";
+    if (!is_flag) { text = equals != NULL ? equals + 1 : words[++*at]; }
+    const enum status st = check(option, text, err);
+    if (st == STATUS_OK) { keep_value(self, option, text); }
     return st;
 }
 
-static enum status explain(poptContext context, int code, struct err *err) {
-    const char *word = poptBadOption(context, POPT_BADOPTION_NOALIAS);
-    const char *what = code == POPT_ERROR_BADOPT        ? "no such option"
-                       : code == POPT_ERROR_NOARG       ? "wants a value"
-                       : code == POPT_ERROR_UNWANTEDARG ? "takes no value"
-                                                        : poptStrerror(code);
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: %s", word, what);
-}
-
 enum status args_parse(struct args *self, int count, char **words, struct err *err) {
-    struct poptOption table[ARGS_TABLES_MAX * ARGS_OPTIONS_MAX + 2];
-    make_popt_table(self, table);
-    poptContext context =
-        poptGetContext("lightcone", count, (const char **)words, table,
-                       POPT_CONTEXT_KEEP_FIRST | POPT_CONTEXT_NO_EXEC | POPT_CONTEXT_ARG_OPTS);
-    ASSERT(context != NULL);
     enum status st = STATUS_OK;
-    while (st == STATUS_OK) {
-        int value = poptGetNextOpt(context);
-        if (value == -1) { break; }
-        if (value < -1) {
-            st = explain(context, value, err);
-            break;
+    bool options_ended = false;
+    for (int at = 0; at < count && st == STATUS_OK; at++) {
+        if (!options_ended && strcmp(words[at], "--") == 0) {
+            options_ended = true;
+        } else if (!options_ended && looks_like_option(self, words[at])) {
+            st = take_option(self, count, words, &at, err);
+        } else {
+            keep_operand(self, words[at]);
         }
-        char *text = poptGetOptArg(context);
-        st = take(self, value, text, err);
-        mem_free(text);
     }
-    (void)poptFreeContext(context);
     return st;
 }
 

@@ -52,6 +52,8 @@ struct args {
     size_t value_count;                         // private
     char **operands;                            // read-only: what is no option
     size_t operand_count;                       // read-only
+    // Operands behind the first are keys and values: only --word and -h are options there.
+    bool takes_data;
 };
 
 void args_init(struct args *self, struct args_table globals);

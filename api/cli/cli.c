@@ -7,6 +7,7 @@
 
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
+#include "api/cli/suggest.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
@@ -66,7 +67,11 @@ static enum status split(struct split_line *line, int argc, char **argv, struct 
     int at = 1;
     *line = (struct split_line){.global_count = 0};
     bool ok = skip_globals(line, argc, argv, &at);
-    if (ok && at < argc) {
+    if (!ok && (strcmp(argv[at], "--version") == 0 || strcmp(argv[at], "-V") == 0)) {
+        line->noun = "version";
+        at++;
+        ok = true;
+    } else if (ok && at < argc) {
         line->noun = argv[at++];
         if (!commands_stands_alone(line->noun)) {
             ok = skip_globals(line, argc, argv, &at);
@@ -84,8 +89,13 @@ static enum status split(struct split_line *line, int argc, char **argv, struct 
     line->rest = argv + at;
     line->rest_count = argc - at;
     if (!ok) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option before a command",
-                       argv[at]);
+        struct suggest suggest = {.typed = argv[at] + strspn(argv[at], "-")};
+        suggest_offer(&suggest, "--", "version");
+        for (uint32_t i = 0; i < commands_globals.count; i++) {
+            suggest_offer(&suggest, "--", commands_globals.options[i].name);
+        }
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option before a command%s",
+                       argv[at], suggest.text);
     }
     return STATUS_OK;
 }
@@ -97,6 +107,7 @@ static void take_globals(struct cli *cli) {
     const char *format = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_FORMAT]);
     cli->format = strcmp(format, "json") == 0 ? CLI_JSON : CLI_TABLE;
     cli->quiet = args_flag(&cli->args, "quiet");
+    cli->escapes = args_flag(&cli->args, "escape");
     cli->timeout_ms = (uint32_t)args_number(&cli->args, "timeout");
     cli->address = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_ADDRESS]);
 }
@@ -117,15 +128,39 @@ static enum cli_exit check_operands(struct cli *cli) {
 
 static enum cli_exit run_command(struct cli *cli, struct split_line *line, struct err *err) {
     args_add_table(&cli->args, cli->command->options);
+    cli->args.takes_data = cli->command->takes_data;
     enum status st = args_parse(&cli->args, line->rest_count, line->rest, err);
     take_globals(cli);
     if (args_flag(&cli->args, "help")) {
+        // A script that passes "-h" as a value must not get the help and exit code 0.
+        if (cli->command->takes_data && cli->command->operand_max == 3 &&
+            cli->args.operand_count == 2) {
+            return cli_usage(
+                cli, "-h or --help stands in the place of a value; as a value it goes behind --");
+        }
         help_command(cli, cli->command);
         return CLI_OK;
     }
     if (st != STATUS_OK) { return cli_usage(cli, "%s", err->message); }
     enum cli_exit exit = check_operands(cli);
     return exit == CLI_OK ? cli->command->run(cli) : exit;
+}
+
+enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb) {
+    const bool known = verb != NULL && commands_has_noun(noun);
+    struct suggest suggest = {.typed = known ? verb : noun};
+    for (size_t i = 0; !known && commands_nouns[i].name != NULL; i++) {
+        suggest_offer(&suggest, "", commands_nouns[i].name);
+    }
+    for (size_t i = 0; commands_all[i] != NULL; i++) {
+        const struct cli_command *command = commands_all[i];
+        char lead[COMMANDS_VERB_SIZE];
+        if (command->verb == NULL || (known && strcmp(command->noun, noun) != 0)) { continue; }
+        (void)snprintf(lead, sizeof(lead), "%s ", command->noun);
+        suggest_offer(&suggest, lead, command->verb);
+    }
+    return cli_usage(cli, "\"%.80s%s%.80s\": no such command%s", noun, verb == NULL ? "" : " ",
+                     verb == NULL ? "" : verb, suggest.text);
 }
 
 // A noun without a verb of its own: help, or a complaint with what there is.
@@ -136,37 +171,37 @@ static enum cli_exit run_no_command(struct cli *cli, const struct split_line *li
         help_overview(cli, asked ? cli->out : cli->err);
         return asked ? CLI_OK : CLI_USAGE;
     }
-    if (!commands_has_noun(line->noun)) {
-        return cli_usage(cli, "\"%.80s\": no such command", line->noun);
-    }
+    if (!commands_has_noun(line->noun)) { return cli_no_such_command(cli, line->noun, NULL); }
     bool no_verb = line->verb == NULL || strcmp(line->verb, "help") == 0;
-    if (!no_verb) {
-        return cli_usage(cli, "\"%.80s %.80s\": no such command", line->noun, line->verb);
-    }
+    if (!no_verb) { return cli_no_such_command(cli, line->noun, line->verb); }
     asked = asked || line->verb != NULL;
     help_noun(cli, line->noun, asked ? cli->out : cli->err);
     return asked ? CLI_OK : CLI_USAGE;
 }
 
 // stdio forgets why a write failed; the first reason is kept.
-bool cli_is_broken(struct cli *cli) {
+static bool is_broken(struct cli *cli) {
     if (ferror(cli->out) != 0 && cli->write_error == 0) { cli->write_error = errno; }
     return cli->write_error != 0;
+}
+
+enum cli_exit cli_written(struct cli *cli) {
+    cli->cut_off = is_broken(cli);
+    return cli->cut_off ? CLI_FAILED : CLI_OK;
 }
 
 static void flush_out(struct cli *cli) {
     errno = EIO;
     (void)fflush(cli->out);
-    (void)cli_is_broken(cli);
+    (void)is_broken(cli);
 }
 
 // A reader that went away (head) is nothing to complain about; a full disk is.
 static enum cli_exit check_written(struct cli *cli, enum cli_exit exit) {
     flush_out(cli);
     if (cli->write_error == 0) { return exit; }
-    if (cli->write_error != EPIPE) {
-        (void)fprintf(cli->err, "lightcone: writing the result: %s\n", strerror(cli->write_error));
-    }
+    if (cli->write_error == EPIPE) { return cli->cut_off ? CLI_OK : exit; }
+    (void)fprintf(cli->err, "lightcone: writing the result: %s\n", strerror(cli->write_error));
     return exit == CLI_OK ? CLI_FAILED : exit;
 }
 
@@ -187,6 +222,13 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
         exit = cli->command != NULL ? run_command(cli, &line, &err) : run_no_command(cli, &line);
     }
     args_deinit(&cli->args);
+    if (cli->escaped_count > 0) {
+        cli_warn(
+            cli,
+            "keys or values with a newline or tab that are shown escaped (\\n, \\t, \\\\): %" PRIu64
+            "; --escape escapes all of them, and `kv export` none",
+            cli->escaped_count);
+    }
     return check_written(cli, exit);
 }
 
@@ -321,6 +363,20 @@ struct table_style cli_style(const struct cli *cli) {
     };
 }
 
+void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator) {
+    const bool asked = cli->out_terminal || cli->escapes;
+    const bool needed = !asked && bytes.size > 0 &&
+                        (memchr(bytes.data, '\n', bytes.size) != NULL ||
+                         memchr(bytes.data, separator, bytes.size) != NULL);
+    if (asked || needed) {
+        text_escape(line, bytes, TEXT_LINE);
+    } else {
+        text_add(line, bytes);
+    }
+    cli->escaped_count += needed;
+    text_add(line, slice_make(&separator, 1));
+}
+
 void cli_print_json(struct cli *cli, json_t *value) {
     (void)json_dumpf(value, cli->out, JSON_INDENT(2) | JSON_ENCODE_ANY | JSON_REAL_PRECISION(9));
     (void)fputc('\n', cli->out);
@@ -329,6 +385,10 @@ void cli_print_json(struct cli *cli, json_t *value) {
 
 void cli_json_u64(json_t *object, const char *name, uint64_t v) {
     (void)json_object_set_new(object, name, json_integer((json_int_t)v));
+    if (v < UINT64_C(1) << 53) { return; }
+    char exact_name[64];
+    (void)snprintf(exact_name, sizeof(exact_name), "%s_string", name);
+    (void)json_object_set_new(object, exact_name, json_sprintf("%" PRIu64, v));
 }
 
 void cli_json_string(json_t *object, const char *name, const char *text) {

@@ -37,6 +37,7 @@ struct cli_command {
     const char *examples;  // lines; an explanation follows "  # "
     uint32_t operand_min;
     uint32_t operand_max;
+    bool takes_data;  // operands are KEYSPACE, KEY, then values: they may begin with a dash
     struct args_table options;
     enum cli_exit (*run)(struct cli *cli);
 };
@@ -58,8 +59,11 @@ struct cli {
     bool quiet;
     bool verbose;  // set by commands that have --verbose
     uint32_t timeout_ms;
-    const char *address;  // as given; NULL = not given
-    int write_error;      // errno of the first write to out that failed; 0 = none did
+    const char *address;     // as given; NULL = not given
+    bool cut_off;            // the command has stopped because out is broken
+    bool escapes;            // --escape
+    uint64_t escaped_count;  // fields for a pipe that held a separator
+    int write_error;         // errno of the first write to out that failed; 0 = none did
 };
 
 // Parses, runs, reports. argv[0] is the program.
@@ -95,11 +99,18 @@ struct table_style cli_style(const struct cli *cli);
 // Prints and drops the value.
 void cli_print_json(struct cli *cli, json_t *value);
 
-// True once writing to out has failed: no point in going on. Ask right after a write.
-bool cli_is_broken(struct cli *cli);
+// Returns CLI_FAILED once a write to out has failed; the caller returns it, and cli_run reports it.
+// Call it right after a write.
+NODISCARD enum cli_exit cli_written(struct cli *cli);
+// Appends a key or value to a line of out, and `separator`: a tab or a newline. The bytes are
+// escaped for a terminal, with --escape, and when they hold a newline or their separator.
+void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator);
+// Reports a command that does not exist, with the nearest one; verb may be NULL. CLI_USAGE.
+enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb);
 
 // --- JSON members
 
+// Beyond 2^53, which many readers round, also "name_string".
 void cli_json_u64(json_t *object, const char *name, uint64_t v);
 // NULL is null.
 void cli_json_string(json_t *object, const char *name, const char *text);

@@ -23,10 +23,7 @@ static enum cli_exit run_help(struct cli *cli) {
         help_command(cli, command);
         return CLI_OK;
     }
-    if (!commands_has_noun(noun) || verb != NULL) {
-        return cli_usage(cli, "\"%.80s%s%.80s\": no such command", noun, verb == NULL ? "" : " ",
-                         verb == NULL ? "" : verb);
-    }
+    if (!commands_has_noun(noun) || verb != NULL) { return cli_no_such_command(cli, noun, verb); }
     help_noun(cli, noun, cli->out);
     return CLI_OK;
 }

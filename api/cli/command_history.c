@@ -196,6 +196,7 @@ const struct cli_command commands_history = {
                "on this shard, \"same\" where everything lay on one.",
     .examples = "  lightcone history users 42\n"
                 "  lightcone history users 42 --limit 100 --format json\n",
+    .takes_data = true,
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, 2},

@@ -34,6 +34,7 @@ const struct cli_command commands_kv_delete = {
     .summary = "delete a key",
     .examples = "  lightcone kv delete users 42\n"
                 "  lightcone kv delete users 42 --if-exists\n",
+    .takes_data = true,
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},

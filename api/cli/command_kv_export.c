@@ -37,7 +37,7 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
     if (self->write_error != 0 && self->file == cli->out) {
         // cli_run reports it, as for every command; a reader that went away is no news.
         cli->write_error = self->write_error;
-        return CLI_FAILED;
+        return cli_written(cli);
     }
     if (self->write_error != 0) {
         struct err err = {0};

@@ -7,13 +7,16 @@
 #include <string.h>
 
 static void print_value(struct cli *cli, struct slice value) {
-    if (args_flag(&cli->args, "raw")) {
+    if (args_flag(&cli->args, "raw") || !(cli->out_terminal || cli->escapes)) {
         (void)fwrite(value.data, 1, value.size, cli->out);
         return;
     }
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, value, TEXT_BLOCK);
+    if (text.size != value.size) {
+        cli_note(cli, "shown with escapes; a pipe or --raw gets the bytes");
+    }
     if (text.size == 0 || text.data[text.size - 1] != '\n') { text_add_string(&text, "\n"); }
     (void)fwrite(text.data, 1, text.size, cli->out);
     buf_deinit(&text);
@@ -110,15 +113,16 @@ const struct cli_command commands_kv_get = {
     .operands = "KEYSPACE KEY",
     .summary = "print the value of a key",
     .details =
-        "KEY may hold escapes: \\xNN, \\n, \\t, \\r and \\\\ for a backslash. The value is\n"
-        "printed with control characters escaped in the same way; exit code 1 when there is\n"
-        "none.",
+        "KEY may hold escapes: \\xNN, \\n, \\t, \\r and \\\\ for a backslash. A pipe or file\n"
+        "gets the bytes of the value and nothing else; a terminal gets control characters\n"
+        "escaped. Exit code 1 when there is no value.",
     .examples = "  lightcone kv get packages 'bash=5.2.15-2+b8'\n"
-                "  lightcone kv get blobs logo --raw > logo.png\n"
+                "  lightcone kv get blobs logo > logo.png\n"
                 "  lightcone kv get users 42 --format json   # with version and certificate\n"
-                "  lightcone kv get users 42 --at 7353369016256880640   # as it was then\n"
+                "  lightcone kv get users 42 --at -5m   # as it was then\n"
                 "  lightcone kv get users 42 --max-staleness 5s   # from a replica that is near\n"
                 "  lightcone kv get users 42 --session 7296400384221184   # what that token saw\n",
+    .takes_data = true,
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},

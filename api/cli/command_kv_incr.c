@@ -59,14 +59,14 @@ const struct cli_command commands_kv_incr = {
     .verb = "incr",
     .operands = "KEYSPACE KEY [N]",
     .summary = "add to a counter and print it",
-    .details =
-        "N is 1 unless it is given; behind -- it may be negative. A key without a value counts\n"
-        "from 0; one whose value is no counter is refused. Increments of others never\n"
-        "conflict. Printed is the number as of the commit. Exit code 3: it may have been\n"
-        "added or not.",
+    .details = "N is 1 unless it is given; it may be negative. A key without a value counts\n"
+               "from 0; one whose value is no counter is refused. Increments of others never\n"
+               "conflict. Printed is the number as of the commit. Exit code 3: it may have been\n"
+               "added or not.",
     .examples = "  lightcone kv incr stats visits\n"
-                "  lightcone kv incr stock widgets --min 0 -- -3   # never below 0\n"
+                "  lightcone kv incr stock widgets -3 --min 0   # never below 0\n"
                 "  lightcone kv incr seats flight-7 2 --max 180 --format json\n",
+    .takes_data = true,
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -88,6 +88,7 @@ const struct cli_command commands_kv_put = {
     .examples = "  lightcone kv put users 42 '{\"name\":\"Ada\"}'\n"
                 "  lightcone kv put blobs logo --value-file logo.png\n"
                 "  date | lightcone kv put notes today --value-file - --if-absent\n",
+    .takes_data = true,
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},

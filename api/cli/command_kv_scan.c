@@ -12,18 +12,16 @@ struct printing {
     struct cli *cli;
     enum scan_form form;
     bool keys_only;
+    bool escaped;  // some row is shown with escapes
     uint64_t rows;
 };
 
 static void print_line(struct printing *self, const struct lc_row *row) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, row->key, TEXT_LINE);
-    if (!self->keys_only) {
-        text_add_string(&text, "\t");
-        text_escape(&text, row->value, TEXT_LINE);
-    }
-    text_add_string(&text, "\n");
+    cli_add_field(self->cli, &text, row->key, self->keys_only ? '\n' : '\t');
+    if (!self->keys_only) { cli_add_field(self->cli, &text, row->value, '\n'); }
+    self->escaped |= text.size > row->key.size + (self->keys_only ? 1 : row->value.size + 2);
     (void)fwrite(text.data, 1, text.size, self->cli->out);
     buf_deinit(&text);
 }
@@ -63,7 +61,7 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
     }
     self->rows++;
     // A reader that went away (head) ends the scan.
-    return cli_is_broken(self->cli) ? CLI_FAILED : CLI_OK;
+    return cli_written(self->cli);
 }
 
 // The rows are members of one object, which is valid only when the scan came to its end.
@@ -74,7 +72,8 @@ static void begin(struct printing *self) {
 static void end(struct printing *self, const struct session *session,
                 const struct range_walk *walk) {
     if (self->form != SCAN_JSON) {
-        cli_note(self->cli, "%" PRIu64 " rows", self->rows);
+        cli_note(self->cli, "%" PRIu64 " row%s%s", self->rows, self->rows == 1 ? "" : "s",
+                 self->escaped ? ", shown with escapes; --raw writes the bytes" : "");
         read_options_note(self->cli, session, &walk->certificate);
         return;
     }
@@ -154,12 +153,13 @@ const struct cli_command commands_kv_scan = {
     .operands = "KEYSPACE",
     .summary = "print rows in key order",
     .details =
-        "A row a line: key, tab, value, with control characters escaped; --raw writes bytes.\n"
+        "A row a line: key, tab, value, escaped on a terminal. A pipe gets the bytes, unless\n"
+        "they hold a newline, or a key a tab; with --raw also then.\n"
         "Each page of a long scan is a snapshot of its own, without --one-snapshot or --at.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
                 "  lightcone kv scan users --reverse --limit 1 --format json\n"
-                "  lightcone kv scan users --at 7353369016256880640   # as it was then\n"
+                "  lightcone kv scan users --at 2026-11-20T13:00:00+01:00   # as it was then\n"
                 "  lightcone kv scan users --max-staleness 5s   # from any replica that is near\n",
     .operand_min = 1,
     .operand_max = 1,

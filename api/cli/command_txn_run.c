@@ -47,10 +47,8 @@ static void keep_row(void *ctx, const struct statement *statement, struct slice 
         if (row->version != 0) { cli_json_timestamp(object, "version", row->version); }
         (void)json_array_append_new(self->rows, object);
     } else if (row->found) {
-        text_escape(&self->lines, key, TEXT_LINE);
-        text_add_string(&self->lines, "\t");
-        text_escape(&self->lines, row->value, TEXT_LINE);
-        text_add_string(&self->lines, "\n");
+        cli_add_field(self->cli, &self->lines, key, '\t');
+        cli_add_field(self->cli, &self->lines, row->value, '\n');
     }
 }
 

@@ -94,6 +94,7 @@ const struct cli_command commands_txn_status = {
         "was settled. Exit code 3: unknown, or pending.",
     .examples = "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff\n"
                 "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff --settle\n",
+    .takes_data = true,
     .operand_min = 3,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},

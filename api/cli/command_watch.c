@@ -30,11 +30,6 @@ static void print_json(struct cli *cli, json_t *object) {
     json_decref(object);
 }
 
-static void add_column(struct buf *line, struct slice bytes) {
-    text_add_string(line, "\t");
-    text_escape(line, bytes, TEXT_LINE);
-}
-
 static void print(struct cli *cli, const char *kind, const struct lc_change *change) {
     const struct lc_row *row = &change->row;
     if (cli->format == CLI_JSON) {
@@ -48,11 +43,14 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     char time[TEXT_SIZE];
     struct buf line;
     buf_init(&line, TEXT_BUF_MAX);
-    text_addf(&line, "%s\t%s", text_format_timestamp(row->version, time), kind);
-    add_column(&line, row->key);
-    if (row->found || change->old.found) { add_column(&line, row->value); }
-    if (change->old.found) { add_column(&line, change->old.value); }
-    text_add_string(&line, "\n");
+    text_addf(&line, "%s\t%s\t", text_format_timestamp(row->version, time), kind);
+    const bool has_value = row->found || change->old.found;
+    cli_add_field(cli, &line, row->key, '\t');
+    if (has_value) {
+        cli_add_field(cli, &line, row->value, args_flag(&cli->args, "old") ? '\t' : '\n');
+    }
+    if (change->old.found) { cli_add_field(cli, &line, change->old.value, '\n'); }
+    line.data[line.size - 1] = '\n';
     (void)fwrite(line.data, 1, line.size, cli->out);
     buf_deinit(&line);
 }
@@ -63,7 +61,7 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
         return cli_fail(ctx,
                         &(struct cli_error){STATUS_CANCELLED, .message = "the scan is incomplete"});
     }
-    return cli_is_broken(ctx) ? CLI_FAILED : CLI_OK;
+    return cli_written(ctx);
 }
 
 static enum cli_exit begin(struct watching *self, uint64_t origin) {
@@ -88,7 +86,7 @@ static enum cli_exit take(struct watching *self, const struct lc_changes *change
     }
     if (cli->format == CLI_JSON) { print_json(cli, event_json("resolved", self->resolved)); }
     (void)fflush(cli->out);
-    return cli_is_broken(cli) ? CLI_FAILED : CLI_OK;
+    return cli_written(cli);
 }
 
 static enum cli_exit follow(struct watching *self) {

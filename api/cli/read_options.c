@@ -3,11 +3,13 @@
 // enough to read at a timestamp.
 #include "api/cli/read_options.h"
 
+#include "api/cli/moment.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 static const char *const words[] = {[LC_STRONG] = "strong",   [LC_STRONG_READ_INDEX] = "read-index",
                                     [LC_STRICT] = "strict",   [LC_SESSION] = "session",
@@ -27,8 +29,12 @@ static enum lc_consistency consistency_of(const char *word) {
 enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t *out) {
     const char *text = args_text(&cli->args, name);
     *out = 0;
-    if (text != NULL && text_parse_timestamp(text, out) != STATUS_OK) {
-        return cli_usage(cli, "--%s: \"%.60s\" is no timestamp", name, text);
+    struct timespec now;
+    struct err err = {0};
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    if (text != NULL && moment_parse(text, now_us, out, &err) != STATUS_OK) {
+        return cli_usage(cli, "--%s: %s", name, err.message);
     }
     return CLI_OK;
 }

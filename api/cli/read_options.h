@@ -28,8 +28,8 @@ void read_options_note(struct cli *cli, const struct session *session,
         {.name = "at",                                                                           \
          .kind = ARGS_TEXT,                                                                      \
          .placeholder = "TIMESTAMP",                                                             \
-         .help = "the state at exactly this timestamp: a number, the form that is shown, or a "  \
-                 "Unix time"},                                                                   \
+         .help =                                                                                 \
+             "the state at a timestamp, a time with its zone, a Unix time, or an age like -5m"}, \
         {.name = "max-staleness",                                                                \
          .kind = ARGS_TEXT,                                                                      \
          .placeholder = "DURATION",                                                              \

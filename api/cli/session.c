@@ -3,6 +3,7 @@
 #include "api/cli/session.h"
 
 #include "api/cli/dev_cluster.h"
+#include "api/cli/suggest.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
@@ -141,6 +142,22 @@ static enum cli_exit connect_failed(struct cli *cli, const struct session_addres
                                      "lightcone cluster status; lightcone dev status; --address"});
 }
 
+static enum cli_exit keyspace_failed(struct cli *cli, const struct session *session,
+                                     const char *name, struct err *err) {
+    if (err->status != STATUS_NOT_FOUND) { return cli_fail_err(cli, err, NULL); }
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list = NULL;
+    struct suggest suggest = {.typed = name};
+    if (lc_admin_keyspace_list(session->client, 0, &request, &list, err) == STATUS_OK) {
+        for (size_t i = 0; i < list->n_keyspaces; i++) {
+            suggest_offer(&suggest, "", list->keyspaces[i]->name);
+        }
+        lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
+    }
+    (void)err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'%s", name, suggest.text);
+    return cli_fail_err(cli, err, "lightcone keyspace list; lightcone keyspace create NAME");
+}
+
 enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                            struct session *out) {
     struct session_addresses addresses;
@@ -168,8 +185,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
     }
     if (options->keyspace != NULL &&
         lc_keyspace(session.client, options->keyspace, &session.keyspace, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err,
-                            err.status == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
+        exit = keyspace_failed(cli, &session, options->keyspace, &err);
         session_close(&session);
         return exit;
     }
@@ -202,6 +218,11 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
         text_add_string(out, text);
     } else if (text_unescape(out, text, &err) != STATUS_OK) {
         return cli_usage(cli, "%s (--literal takes keys as they are)", err.message);
+    } else if (text_has_letter_escape(text)) {
+        cli_warn(
+            cli,
+            "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal takes keys as they are",
+            text);
     }
     return CLI_OK;
 }

@@ -171,6 +171,14 @@ enum status text_unescape(struct buf *out, const char *text, struct err *err) {
     return STATUS_OK;
 }
 
+bool text_has_letter_escape(const char *text) {
+    for (text = strchr(text, '\\'); text != NULL && text[1] != '\0';
+         text = strchr(text + 2, '\\')) {
+        if (strchr("tnr", text[1]) != NULL) { return true; }
+    }
+    return false;
+}
+
 // --- Base64 and hexadecimal
 
 static const char base64_digits[] =
@@ -300,7 +308,8 @@ enum status text_parse_duration(const char *text, uint64_t *out_us) {
                  {"ms", 1000},
                  {"s", 1000000},
                  {"m", UINT64_C(60000000)},
-                 {"h", UINT64_C(3600000000)}};
+                 {"h", UINT64_C(3600000000)},
+                 {"d", UINT64_C(86400000000)}};
     char *end = NULL;
     if (text[0] < '0' || text[0] > '9') { return STATUS_INVALID_ARGUMENT; }
     unsigned long long number = strtoull(text, &end, 10);
@@ -310,27 +319,6 @@ enum status text_parse_duration(const char *text, uint64_t *out_us) {
                                                                    : STATUS_OK;
     }
     return STATUS_INVALID_ARGUMENT;
-}
-
-// Timestamps of the system count 4096 a microsecond: since 2001 they are larger than any Unix time
-// up to 2096, and those of one unit are larger than those of the next.
-enum status text_parse_timestamp(const char *text, uint64_t *out) {
-    static const uint64_t units_per_second[] = {1, 1000, 1000000, 1000000000};
-    static const uint64_t since = 1000000000;  // seconds
-    static const uint64_t until = 4000000000;
-    struct hlc_ts timestamp = HLC_ZERO;
-    const enum status st = hlc_parse(slice_from_string(text), &timestamp);
-    if (st != STATUS_OK) { return st; }
-    *out = timestamp.v;
-    if (text[strspn(text, "0123456789")] != '\0') { return STATUS_OK; }
-    for (size_t i = 0; i < sizeof(units_per_second) / sizeof(units_per_second[0]); i++) {
-        const uint64_t units = units_per_second[i];
-        if (timestamp.v < since * units || timestamp.v >= until * units) { continue; }
-        const uint64_t us =
-            units > 1000000 ? timestamp.v / (units / 1000000) : timestamp.v * (1000000 / units);
-        *out = hlc_from_wall(us).v;
-    }
-    return STATUS_OK;
 }
 
 enum status text_parse_i64(const char *text, int64_t *out) {

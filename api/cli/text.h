@@ -35,6 +35,9 @@ void text_escape(struct buf *out, struct slice in, enum text_mode mode);
 // Reads that form. INVALID_ARGUMENT for an unknown or cut-off escape.
 NODISCARD enum status text_unescape(struct buf *out, const char *text, struct err *err);
 
+// Returns whether the text holds \t, \n or \r, which may be meant as a part of a Windows path.
+bool text_has_letter_escape(const char *text);
+
 // LIMIT: counts characters; wide and combining ones are not told apart, their columns misalign.
 size_t text_columns(struct slice in);
 
@@ -53,10 +56,7 @@ char *text_format_size(uint64_t size, char out[TEXT_SIZE]);
 // An HLC timestamp, "-" for 0.
 char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]);
 
-// "500ms", "2s", "5m", "1h", "250us": a whole number and its unit. INVALID_ARGUMENT.
+// "500ms", "2s", "5m", "1h", "7d", "250us": a whole number and its unit. INVALID_ARGUMENT.
 NODISCARD enum status text_parse_duration(const char *text, uint64_t *out_us);
-// A timestamp of the system, or a Unix time in seconds, milli-, micro- or nanoseconds, as clocks
-// and logs show it: its digits tell which. INVALID_ARGUMENT.
-NODISCARD enum status text_parse_timestamp(const char *text, uint64_t *out);
 // A whole number with a sign or without. INVALID_ARGUMENT.
 NODISCARD enum status text_parse_i64(const char *text, int64_t *out);

@@ -32,12 +32,13 @@ struct arguments {
 };
 
 static const char USAGE[] =
-    "usage: lightconed --config node.yaml\n"
+    "usage: lightconed --config node.yaml [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT]\n"
+    "       lightconed --version\n"
     "\n"
     "lightconed is a node of a Lightcone cluster. `dev` needs no configuration: one process, one\n"
     "node, on loopback, with its data in a temporary directory that is removed at the end, unless\n"
-    "--data names one.\n"
+    "--data names one. --pollers is the number of threads that serve clients.\n"
     "\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
     "  lightconed dev --data ./data        # keeps the data\n";

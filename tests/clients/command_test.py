@@ -138,7 +138,7 @@ class CommandTest(unittest.TestCase):
         first = self.json("kv", "put", keyspace, "k", "1", "--txn-id", txn)
         self.cli("kv", "put", keyspace, "k", "2")
         self.assertEqual(self.json("kv", "put", keyspace, "k", "1", "--txn-id", txn)["timestamp"], first["timestamp"])
-        self.assertEqual(self.cli("kv", "get", keyspace, "k").stdout, b"2\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "k").stdout, b"2")
         self.cli("kv", "put", keyspace, "k", "3", "--txn-id", txn, code=FAILED)
         self.cli("txn", "status", keyspace, "k", txn)
 
@@ -187,12 +187,12 @@ class CommandTest(unittest.TestCase):
         txn = os.urandom(16).hex()
         for _ in range(3):
             self.cli("kv", "incr", keyspace, "once", "5", "--txn-id", txn)
-        self.assertEqual(self.cli("kv", "get", keyspace, "once").stdout, b"5\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "once").stdout, b"5")
         self.cli("kv", "put", keyspace, "text", "x")
         self.cli("kv", "incr", keyspace, "text", code=FAILED)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             told = list(pool.map(lambda _: self.json("kv", "incr", keyspace, "many"), range(40)))
-        self.assertEqual(self.cli("kv", "get", keyspace, "many").stdout, b"40\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "many").stdout, b"40")
         self.assertEqual(len({one["timestamp"] for one in told}), 40)
 
     def test_a_file_is_one_transaction(self):
@@ -209,7 +209,7 @@ class CommandTest(unittest.TestCase):
         self.assertIn(b"-:2: 'c' holds '10'", done.stderr)
         self.assertFalse(done.stdout)
         self.assertIn(b"has no value", run("put a 1\nassert b x\n", code=FAILED).stderr)
-        self.assertEqual(self.cli("kv", "get", keyspace, "a").stdout, b"50\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "a").stdout, b"50")
         for text, line in (("get\n", b"-: line 1"), ("get a\nfetch b\n", b"line 2"), ("\n# nothing\n", b"has no steps")):
             self.assertIn(line, run(text, code=USAGE).stderr)
         self.assertIn(b"No such file", self.cli("txn", "run", keyspace, str(self.path / "absent"), code=FAILED).stderr)
@@ -225,7 +225,7 @@ class CommandTest(unittest.TestCase):
         # Those that read what others change have to try again, and nothing is lost.
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             told = list(pool.map(lambda i: self.json("txn", "run", keyspace, "-", stdin=b"get k\nincr k\nput w%d x\n" % i), range(40)))
-        self.assertEqual(self.cli("kv", "get", keyspace, "k", code=OK).stdout, b"40\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "k", code=OK).stdout, b"40")
         seen = sorted(int(one["results"][0]["rows"][0].get("value", "0")) for one in told)
         self.assertEqual(seen, list(range(40)))  # each saw what was there just before it
 
@@ -355,7 +355,7 @@ class CommandTest(unittest.TestCase):
         self.wait_until_running()
         self.cli("kv", "put", keyspace, "k", "v", "--txn-id", txn)
         self.cli("txn", "status", keyspace, "k", txn)
-        self.assertEqual(self.cli("kv", "get", keyspace, "k").stdout, b"v\n")
+        self.assertEqual(self.cli("kv", "get", keyspace, "k").stdout, b"v")
 
     def test_an_import_lives_through_the_death_of_a_leader(self):
         keyspace = self.keyspace("death", "--shards", "4")
@@ -384,7 +384,7 @@ class CommandTest(unittest.TestCase):
         finally:
             self.cli("dev", "heal")
         self.wait_until_running()
-        self.assertEqual(self.cli("--address", self.nodes()[3]["rpc_address"], "kv", "get", keyspace, "k").stdout, b"v\n")
+        self.assertEqual(self.cli("--address", self.nodes()[3]["rpc_address"], "kv", "get", keyspace, "k").stdout, b"v")
 
     def test_a_leadership_is_moved(self):
         keyspace = self.keyspace("moved")
@@ -425,7 +425,7 @@ class DevTest(unittest.TestCase):
                 call("dev", "down")
                 call("--timeout", "1000", "kv", "get", "t", "k", code=FAILED)
                 call("dev", "up")
-                self.assertEqual(call("kv", "get", "t", "k"), "kept\n")
+                self.assertEqual(call("kv", "get", "t", "k"), "kept")
                 regions = [node["region"] for node in json.loads(call("--format", "json", "dev", "status"))["nodes"]]
                 self.assertEqual(regions, ["north", "south", "north"])
                 self.assertEqual(json.loads(call("--format", "json", "cluster", "status"))["incomplete"], [])

@@ -61,7 +61,7 @@ THIRD_PARTY = [
     ("curl/", ["api", "tests"]),
     ("librdkafka/", ["api", "tests"]),
     ("histedit.h", ["api/cli"]),
-    ("popt.h", ["api/cli", "api/daemon", "tests"]),
+    ("popt.h", ["api/daemon", "tests"]),
     ("cmocka.h", ["tests"]),
 ]
 

@@ -14,6 +14,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "digest_test",
     "journal_test",
     "keyset_test",
+    "moment_test",
     "rows_test",
     "sample_test",
     "table_test",

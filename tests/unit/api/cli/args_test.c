@@ -119,7 +119,7 @@ static void test_args_parse_refuses_bad_lines(void **state) {
     (void)state;
     assert_refused("--nonsense", NULL, "--nonsense: no such option");
     assert_refused("-z", NULL, "-z: no such option");
-    assert_refused("--lim", "3", "--lim: no such option");
+    assert_refused("--lim", "3", "--lim: no such option; did you mean --limit?");
     assert_refused("--start", NULL, "--start: wants a value");
     assert_refused("--quiet=yes", NULL, "--quiet=yes: takes no value");
     assert_refused("--limit", "many", "--limit: \"many\" is no number from 1 to 50000");

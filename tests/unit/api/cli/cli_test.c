@@ -84,7 +84,7 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
                  "--at does not go with --consistency any");
     assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--session", "9"),
                  "--session does not go with --at");
-    assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--read-index"), "--read-index does not");
+    assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"), "--read-index does not");
     assert_usage(RUN("kv", "scan", "a", "--consistency", "strict"), "strict is for single keys");
     assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is no number");
     assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"), "--min: \"1.5\" is no number");

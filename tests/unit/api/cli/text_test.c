@@ -76,23 +76,6 @@ static void test_text_unescape_refuses_unknown_escapes(void **state) {
     }
 }
 
-// Goal: a Unix time is the moment that it means, never one in 1970.
-static void test_text_timestamps_may_be_unix_times(void **state) {
-    (void)state;
-    const char *const texts[] = {"1797952801", "1797952801000", "1797952801000000",
-                                 "1797952801000000000", "2026-12-22T15:20:01Z"};
-    uint64_t got = 0;
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        assert_int_equal(text_parse_timestamp(texts[i], &got), STATUS_OK);
-        assert_true(got == UINT64_C(1797952801000000) << 12);
-    }
-    assert_int_equal(text_parse_timestamp("7364414672896000007", &got), STATUS_OK);
-    assert_true(got == UINT64_C(7364414672896000007));
-    assert_int_equal(text_parse_timestamp("1999-12-31T23:59:59Z", &got), STATUS_OK);
-    assert_true(got == UINT64_C(946684799000000) << 12);
-    assert_int_equal(text_parse_timestamp("noon", &got), STATUS_INVALID_ARGUMENT);
-}
-
 // Goal: UTF-8 is judged as RFC 3629 says: no overlong forms, no surrogates, nothing too large.
 static void test_text_is_utf8_knows_the_edges(void **state) {
     (void)state;
@@ -197,7 +180,7 @@ static void test_text_parse_reads_durations_and_numbers(void **state) {
                                         " 1s",
                                         "1 s",
                                         "1.5s",
-                                        "1d",
+                                        "1y",
                                         "1ss",
                                         "99999999999999999999s",
                                         "18446744073709551615h"};
@@ -220,7 +203,6 @@ int main(void) {
         cmocka_unit_test(test_text_escape_hides_what_a_terminal_would_obey),
         cmocka_unit_test(test_text_unescape_reverses_escape),
         cmocka_unit_test(test_text_unescape_refuses_unknown_escapes),
-        cmocka_unit_test(test_text_timestamps_may_be_unix_times),
         cmocka_unit_test(test_text_is_utf8_knows_the_edges),
         cmocka_unit_test(test_text_base64_follows_the_rfc),
         cmocka_unit_test(test_text_unbase64_is_strict),
