@@ -6,6 +6,7 @@ lightcone_cc_library(
     name = "text",
     srcs = [
         "args.c",
+        "json_text.c",
         "moment.c",
         "suggest.c",
         "table.c",
@@ -13,6 +14,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "args.h",
+        "json_text.h",
         "moment.h",
         "suggest.h",
         "table.h",
@@ -21,6 +23,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/hlc",
+        "//deploy/bazel/sys:jansson",
     ],
 )
 
@@ -28,18 +31,23 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "rows",
     srcs = [
+        "csv.c",
+        "csv.h",
         "digest.c",
+        "input.c",
         "journal.c",
         "keyset.c",
         "lines.c",
         "rows.c",
         "rows_debian.c",
         "rows_internal.h",
-        "rows_jsonl.c",
+        "rows_json.c",
+        "rows_table.c",
         "sample.c",
     ],
     hdrs = [
         "digest.h",
+        "input.h",
         "journal.h",
         "keyset.h",
         "lines.h",
@@ -50,6 +58,7 @@ lightcone_cc_library(
         ":text",
         "//dataplane/base",
         "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:z",
     ],
 )
 
@@ -78,7 +87,9 @@ lightcone_cc_library(
     name = "cli",
     srcs = [
         "admin_json.c",
+        "batch.c",
         "bench.c",
+        "bulk.c",
         "cli.c",
         "command_bench.c",
         "command_cluster_init.c",
@@ -134,10 +145,12 @@ lightcone_cc_library(
         "help.c",
         "interrupt.c",
         "line_editor.c",
+        "output.c",
         "pipeline.c",
         "progress.c",
         "range.c",
         "read_options.c",
+        "rows_file.c",
         "secrets.c",
         "session.c",
         "shard_order.c",
@@ -150,7 +163,9 @@ lightcone_cc_library(
     ],
     hdrs = [
         "admin_json.h",
+        "batch.h",
         "bench.h",
+        "bulk.h",
         "cli.h",
         "commands.h",
         "dev_ask.h",
@@ -158,10 +173,12 @@ lightcone_cc_library(
         "help.h",
         "interrupt.h",
         "line_editor.h",
+        "output.h",
         "pipeline.h",
         "progress.h",
         "range.h",
         "read_options.h",
+        "rows_file.h",
         "secrets.h",
         "session.h",
         "shard_order.h",
@@ -190,6 +207,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:rdkafka",
+        "//deploy/bazel/sys:uthash",
     ],
 )
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prepares the keyspace, loads the keys that reads will ask for, runs the loop, reports.
 #include "api/cli/bench.h"
+#include "api/cli/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/journal.h"
-#include "api/cli/pipeline.h"
 #include "api/cli/progress.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
@@ -55,14 +55,13 @@ static enum cli_exit find_keyspace(struct cli *cli, struct session *session) {
 }
 
 static enum cli_exit load(struct cli *cli, const struct bench *bench) {
-    struct pipeline_options options = {
-        .client = bench->options.client,
-        .keyspace = bench->options.keyspace,
-        .outstanding_max = BENCH_LOAD_OUTSTANDING,
-        .timeout_ms = bench->options.timeout_ms,
-        .retry_ms = BENCH_RETRY_MS,
-    };
-    struct pipeline *pipeline = pipeline_create(&options);
+    struct pipeline_options options = {.outstanding_max = BENCH_LOAD_OUTSTANDING,
+                                       .retry_ms = BENCH_RETRY_MS};
+    const struct session session = {.client = bench->options.client,
+                                    .keyspace = bench->options.keyspace};
+    struct pipeline *pipeline = NULL;
+    const enum cli_exit exit = bulk_open(cli, &session, options, &pipeline);
+    if (exit != CLI_OK) { return exit; }
     struct progress progress;
     struct prng prng;
     bool ok = true;
@@ -71,16 +70,12 @@ static enum cli_exit load(struct cli *cli, const struct bench *bench) {
     for (uint64_t i = 0; i < bench->options.keys && ok; i++) {
         uint8_t key[BENCH_KEY_SIZE];
         bench_key(i, key);
-        ok = pipeline_put(pipeline, slice_make(key, sizeof(key)), bench_value(bench, &prng), i);
+        ok = pipeline_put(pipeline, &(struct pipeline_row){.key = slice_make(key, sizeof(key)),
+                                                           .value = bench_value(bench, &prng)});
         progress_show(&progress, i, (uint32_t)(i * 1000 / bench->options.keys));
     }
-    struct pipeline_failure failure = {0};
-    ok = pipeline_finish(pipeline, &failure);
     progress_end(&progress);
-    pipeline_destroy(pipeline);
-    if (ok) { return CLI_OK; }
-    err_wrap(&failure.err, "loading keys");
-    return cli_fail_err(cli, &failure.err, "lightcone cluster status");
+    return bulk_close(cli, pipeline, &(struct pipeline_stats){0});
 }
 
 // --- Reports

@@ -11,8 +11,8 @@ static const struct args_option init_options[] = {
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "1|3|5",
-     .help =
-         "nodes that keep the catalogue; 3 when not given, or 1 with fewer nodes. Needed to found while a node of `join` is silent",
+     .help = "nodes that keep the catalogue; 3 when not given, or 1 with fewer "
+             "nodes. Needed to found while a node of `join` is silent",
      .number_min = 1,
      .number_max = 5},
 };

@@ -3,14 +3,12 @@
 // line (--split-at), or from the keys of a file that is about to be imported (--sample).
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
-#include "api/cli/rows.h"
+#include "api/cli/rows_file.h"
 #include "api/cli/sample.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,32 +87,22 @@ static void take_cuts(struct sample *sample, uint32_t shards, struct cuts *out) 
 static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cuts *out) {
     uint32_t shards = (uint32_t)args_number(&cli->args, "shards");
     if (shards < 2) { return cli_usage(cli, "--sample wants --shards of 2 or more"); }
-    bool is_stdin = strcmp(path, "-") == 0;
-    FILE *file = is_stdin ? cli->in : fopen(path, "re");
+    struct rows_file file;
+    const enum cli_exit exit =
+        rows_file_open(cli, path, args_text(&cli->args, "sample-format"), &file);
+    if (exit != CLI_OK) { return exit; }
     struct err err = {0};
-    if (file == NULL) {
-        (void)err_set(&err, STATUS_IO, "--sample: %.150s: %s", path, strerror(errno));
-        return cli_fail_err(cli, &err, NULL);
-    }
-    enum rows_format format = ROWS_AUTO;
-    enum status st = rows_parse_format(args_text(&cli->args, "sample-format"), &format);
-    ASSERT(st == STATUS_OK);
-    struct rows rows;
     struct sample sample;
-    rows_init(&rows, file, format);
     sample_init(&sample);
-    st = sample_file(&rows, &sample, &err);
+    const enum status st = sample_file(&file.rows, &sample, &err);
     if (st == STATUS_OK) { take_cuts(&sample, shards, out); }
     if (st == STATUS_OK && out->count + 1 < shards) {
         cli_warn(cli, "%zu shards instead of %" PRIu32 ": the file has too few different keys",
                  out->count + 1, shards);
     }
     sample_deinit(&sample);
-    rows_deinit(&rows);
-    if (!is_stdin) { (void)fclose(file); }
-    if (st == STATUS_OK) { return CLI_OK; }
-    err_wrap(&err, "--sample: %.100s", path);
-    return cli_fail_err(cli, &err, NULL);
+    rows_file_close(&file);
+    return st == STATUS_OK ? CLI_OK : rows_file_fail(cli, &file, &err, NULL);
 }
 
 static enum cli_exit find_cuts(struct cli *cli, struct cuts *out) {
@@ -157,11 +145,11 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
                    const struct cuts *cuts) {
     const uint32_t wanted = args_has(&cli->args, "replicas") ? keyspace->replicas : REPLICAS_WANTED;
     char warning[160];
-    (void)snprintf(
-        warning, sizeof(warning),
-        "%" PRIu32 " of %" PRIu32
-        " replicas, for lack of nodes: each shard is lost with its node; `shard place` adds replicas",
-        keyspace->replicas, wanted);
+    (void)snprintf(warning, sizeof(warning),
+                   "%" PRIu32 " of %" PRIu32
+                   " replicas, for lack of nodes: each shard is lost with its node; `shard "
+                   "place` adds replicas",
+                   keyspace->replicas, wanted);
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
                       keyspace->name, keyspace->id, keyspace->replicas);
@@ -245,10 +233,11 @@ static const struct args_option create_options[] = {
      .help = "cut so that the keys of this import file spread evenly over --shards"},
     {.name = "sample-format",
      .kind = ARGS_CHOICE,
-     .placeholder = "auto|jsonl|debian",
-     .help = "format of that file",
+     .placeholder = "FORMAT",
+     .help = "of that file: " ROWS_FORMATS,
      .fallback = "auto",
-     .choices = "auto|jsonl|debian"},
+     .choices = ROWS_FORMATS},
+    ROWS_FILE_OPTIONS,
 };
 
 const struct cli_command commands_keyspace_create = {

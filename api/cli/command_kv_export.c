@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key order, one line a row, the same bytes each time: two exports can be compared with diff.
 #include "api/cli/commands.h"
+#include "api/cli/output.h"
 #include "api/cli/progress.h"
 #include "api/cli/range.h"
 #include "api/cli/rows.h"
 #include "api/cli/text.h"
+#include "dataplane/base/cluster_version.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -21,7 +23,8 @@ struct export {
 static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
     struct export *self = ctx;
     buf_reset(&self->line);
-    rows_write_jsonl(&self->line, row->key, row->value);
+    rows_write_jsonl(&self->line,
+                     &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type});
     text_add_string(&self->line, "\n");
     if (fwrite(self->line.data, 1, self->line.size, self->file) != self->line.size) {
         self->write_error = errno;
@@ -42,13 +45,14 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
     if (self->write_error != 0) {
         struct err err = {0};
         (void)err_set(&err, STATUS_IO, "writing: %s", strerror(self->write_error));
-        return cli_fail_err(cli, &err, "what was written is not complete");
+        return cli_fail_err(cli, &err, "the export is not complete");
     }
     if (exit == CLI_OK) { cli_note(cli, "%" PRIu64 " rows", self->rows); }
     return exit;
 }
 
-static enum cli_exit export_to(struct cli *cli, const struct range *range, FILE *file) {
+static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
+                               FILE *file) {
     struct session session;
     enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
@@ -56,7 +60,16 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, FILE 
     struct export export = {.file = file};
     buf_init(&export.line, TEXT_BUF_MAX);
     progress_init(&export.progress, cli, "rows");
-    struct range_walk walk = {.row = write_row, .ctx = &export};
+    struct range_walk walk = {.one_snapshot = session.cluster_version >= CLUSTER_VERSION_3,
+                              .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
+                              .row = write_row,
+                              .ctx = &export};
+    if (session.cluster_version < CLUSTER_VERSION_5) {
+        cli_warn(cli,
+                 "until `lightcone cluster upgrade`, counters, sets and registers are "
+                 "exported as plain values%s",
+                 walk.one_snapshot || at != 0 ? "" : ", and only --at gives one snapshot");
+    }
     exit = range_walk(cli, &session, range, &walk);
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
@@ -67,19 +80,23 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, FILE 
 
 static enum cli_exit run_range(struct cli *cli, const struct range *range) {
     const char *path = args_operand(&cli->args, 1);
-    if (path == NULL || strcmp(path, "-") == 0) { return export_to(cli, range, cli->out); }
-    FILE *file = fopen(path, "we");
+    uint64_t at = 0;
+    enum cli_exit exit = read_options_timestamp(cli, "at", &at);
+    if (exit != CLI_OK) { return exit; }
+    if (at == 0 && args_has(&cli->args, "at")) {
+        return cli_usage(cli, "--at: 0 is no time to read at");
+    }
+    if (path == NULL || strcmp(path, "-") == 0) { return export_to(cli, range, at, cli->out); }
+    struct output output;
+    int error = output_open(&output, path);
+    if (error == 0) {
+        exit = export_to(cli, range, at, output.file);
+        error = output_close(&output, exit == CLI_OK);
+    }
+    if (error == 0 || exit != CLI_OK) { return exit; }
     struct err err = {0};
-    if (file == NULL) {
-        (void)err_set(&err, STATUS_IO, "%.150s: %s", path, strerror(errno));
-        return cli_fail_err(cli, &err, NULL);
-    }
-    enum cli_exit exit = export_to(cli, range, file);
-    if (fclose(file) != 0 && exit == CLI_OK) {
-        (void)err_set(&err, STATUS_IO, "%.150s: %s", path, strerror(errno));
-        exit = cli_fail_err(cli, &err, NULL);
-    }
-    return exit;
+    (void)err_set(&err, STATUS_IO, "%.150s: %s", path, strerror(error));
+    return cli_fail_err(cli, &err, NULL);
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -93,6 +110,10 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     RANGE_OPTIONS,
+    {.name = "at",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIMESTAMP",
+     .help = "the state at that time, as in kv get"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "jsonl",
@@ -106,9 +127,8 @@ const struct cli_command commands_kv_export = {
     .verb = "export",
     .operands = "KEYSPACE [FILE|-]",
     .summary = "write rows as JSON lines, in key order",
-    .details =
-        "The form that `kv import` reads. Each page is a snapshot of its own: what is written\n"
-        "meanwhile may or may not be there.",
+    .details = "The form that `kv import` reads. One snapshot of all shards, with the types of\n"
+               "counters, sets and registers. FILE is replaced only by a complete export.",
     .examples = "  lightcone kv export users users.jsonl\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,

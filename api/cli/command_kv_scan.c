@@ -2,6 +2,7 @@
 // Rows are printed as they come: a scan may be longer than memory, in JSON too.
 #include "api/cli/commands.h"
 #include "api/cli/range.h"
+#include "api/cli/rows.h"
 #include "api/cli/text.h"
 
 #include <inttypes.h>
@@ -40,6 +41,7 @@ static void print_json(struct printing *self, const struct lc_row *row) {
     json_t *object = json_object();
     cli_json_bytes(object, "key", row->key);
     if (!self->keys_only) { cli_json_bytes(object, "value", row->value); }
+    if (row->type != 0) { cli_json_string(object, "type", rows_type_name(row->type)); }
     cli_json_timestamp(object, "version", row->version);
     (void)fputs(self->rows == 0 ? "\n" : ",\n", self->cli->out);
     (void)json_dumpf(object, self->cli->out, JSON_COMPACT);

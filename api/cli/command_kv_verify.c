@@ -176,7 +176,7 @@ static enum cli_exit verify_file(struct cli *cli, struct session *session, FILE 
     (void)pthread_mutex_init(&self.mu, NULL);
     (void)pthread_cond_init(&self.answered, NULL);
     struct lines lines;
-    lines_init(&lines, file, JOURNAL_LINE_SIZE_MAX);
+    lines_init(&lines, file, JOURNAL_LINE_SIZE_MAX + 1);
     enum cli_exit exit = check_lines(&self, &lines);
     if (exit == CLI_OK) { exit = report(&self); }
     lines_deinit(&lines);

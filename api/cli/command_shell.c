@@ -26,7 +26,8 @@ struct shell {
     struct session session;
     bool connected;
     char keyspace[128];
-    struct lc_txn *txn;  // NULL = none is open
+    struct lc_txn *txn;    // NULL = none is open
+    struct input *script;  // NULL on a terminal
     bool quits;
     char prompt[SHELL_PROMPT_SIZE];
 };
@@ -216,14 +217,16 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         words[count++] = (char *)(uintptr_t)statement->words[i].data;
     }
     words[count] = NULL;
-    struct cli inner = {.in = cli->in,
+    struct cli inner = {.in = self->script != NULL ? input_rest(self->script) : cli->in,
                         .out = cli->out,
                         .err = cli->err,
                         .out_terminal = cli->out_terminal,
                         .err_terminal = cli->err_terminal,
                         .colour = cli->colour,
                         .width = cli->width};
-    return cli_run(&inner, count, words);
+    const enum cli_exit exit = cli_run(&inner, count, words);
+    if (self->script != NULL) { (void)fclose(inner.in); }
+    return exit;
 }
 
 static enum cli_exit help(struct shell *self, const struct statement *statement) {
@@ -398,6 +401,7 @@ static enum cli_exit run_stream(struct shell *self) {
     bool ended = false;
     enum cli_exit exit = CLI_OK;
     lines_init(&lines, self->cli->in, SHELL_LINE_SIZE_MAX);
+    self->script = &lines.input;
     while (exit == CLI_OK && !self->quits) {
         if (lines_next(&lines, &line, &ended, &err) != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
@@ -408,6 +412,7 @@ static enum cli_exit run_stream(struct shell *self) {
         }
     }
     if (exit != CLI_OK) { cli_warn(self->cli, "ended at line %" PRIu64, lines.number); }
+    self->script = NULL;
     lines_deinit(&lines);
     return exit;
 }

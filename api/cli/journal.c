@@ -48,6 +48,7 @@ static enum status parse_hex(struct slice digits, size_t size_max, struct buf *o
 }
 
 enum status journal_parse(struct slice line, struct buf *key, struct buf *value) {
+    if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
     const uint8_t *tab = line.size > 0 ? memchr(line.data, '\t', line.size) : NULL;
     if (tab == NULL || tab == line.data) { return STATUS_INVALID_ARGUMENT; }
     size_t at = (size_t)(tab - line.data);

@@ -18,14 +18,29 @@ void keyset_deinit(struct keyset *self) {
     *self = (struct keyset){0};
 }
 
-static bool insert(uint64_t *slots, size_t capacity, uint64_t hash) {
+static uint64_t hash_of(struct slice key) {
+    const uint64_t hash = hash64(key, KEYSET_SEED);
+    return hash == 0 ? 1 : hash;
+}
+
+// Returns the slot that holds the hash, or the free one where it belongs.
+static size_t place_of(const uint64_t *slots, size_t capacity, uint64_t hash) {
     size_t at = hash & (capacity - 1);
-    while (slots[at] != 0) {
-        if (slots[at] == hash) { return false; }
+    while (slots[at] != 0 && slots[at] != hash) {
         at = (at + 1) & (capacity - 1);
     }
+    return at;
+}
+
+static bool insert(uint64_t *slots, size_t capacity, uint64_t hash) {
+    const size_t at = place_of(slots, capacity, hash);
+    const bool is_new = slots[at] == 0;
     slots[at] = hash;
-    return true;
+    return is_new;
+}
+
+bool keyset_has(const struct keyset *self, struct slice key) {
+    return self->slots[place_of(self->slots, self->capacity, hash_of(key))] != 0;
 }
 
 static void grow(struct keyset *self) {
@@ -40,10 +55,8 @@ static void grow(struct keyset *self) {
 }
 
 bool keyset_add(struct keyset *self, struct slice key) {
-    uint64_t hash = hash64(key, KEYSET_SEED);
-    hash = hash == 0 ? 1 : hash;
     if (2 * (self->count + 1) > self->capacity) { grow(self); }
-    bool is_new = insert(self->slots, self->capacity, hash);
+    bool is_new = insert(self->slots, self->capacity, hash_of(key));
     self->count += is_new ? 1 : 0;
     return is_new;
 }

@@ -18,3 +18,4 @@ void keyset_init(struct keyset *self);
 void keyset_deinit(struct keyset *self);
 // False when it was there already.
 bool keyset_add(struct keyset *self, struct slice key);
+bool keyset_has(const struct keyset *self, struct slice key);

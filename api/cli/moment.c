@@ -70,8 +70,8 @@ static uint64_t from_calendar(const char *text, const char **why) {
     if (at == NULL) { return 0; }
     const uint64_t fraction = take_fraction(&at);
     at += strspn(at, " ");
-    *why =
-        "it needs a time of day and a zone, as in 2026-11-20T12:00:00Z or 2026-11-20T13:00:00+01:00";
+    *why = "it needs a time of day and a zone, as in 2026-11-20T12:00:00Z or "
+           "2026-11-20T13:00:00+01:00";
     if (strcasecmp(at, "z") != 0 && strcmp(at, "UTC") != 0) {
         at = strptime(at, "%z", &zone);
         if (at == NULL || *at != '\0' || labs(zone.tm_gmtoff) >= 24L * 3600) { return 0; }

@@ -10,6 +10,7 @@
 
 #include <stdint.h>
 
-// Sets *out to a timestamp. now_us is what "-5m" counts from. INVALID_ARGUMENT says what is missing.
+// Sets *out to a timestamp. now_us is what "-5m" counts from. INVALID_ARGUMENT says what is
+// missing.
 NODISCARD enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out,
                                    struct err *err);

@@ -1,232 +1,321 @@
 // SPDX-License-Identifier: Apache-2.0
-// A fixed array of slots, one a put in flight:
+// Each shard has a lane, whose newest commit gathers rows. All commits stand in one list, oldest
+// first. The sender takes the first that is due: full, or old enough, or to be sent again. One that
+// repeats a key waits until it is the oldest of its lane.
 //
-//     FREE -> FLYING -> FREE          done, or given up
-//               |  ^
-//               v  |
-//             WAITING                 to be sent again, after a pause
-//
-// The client's thread only moves FLYING on; sending is the caller's thread's part, so that no
-// callback ever waits. Looking for a key among the slots is linear: comparing a few thousand hashes
-// costs less than the commit it precedes.
+// The window is small on purpose: other clients' requests queue behind what it holds.
 #include "api/cli/pipeline.h"
 
+#include "api/cli/batch.h"
 #include "api/cli/progress.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
+#include <utlist.h>
+
 #include <pthread.h>
-#include <string.h>
 #include <time.h>
 
-#define PIPELINE_PAUSE_NS UINT64_C(100000000)
+enum {
+    COMMIT_ROWS_MAX = 1024,
+    COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
+    COMMITS_A_WINDOW = 4,
+    FLYING_SIZE_MAX = 4 << 20,
+    HELD_SIZE_MAX = 32 << 20,
+    HELD_WINDOWS_MAX = 16,
+    LINGER_NS = 20000000,
+    PAUSE_NS = 100000000,
+};
 
-enum slot_state { SLOT_FREE, SLOT_FLYING, SLOT_WAITING };
+struct lane {
+    struct bytes *start;  // NULL for the first
+    struct commit *open;
+    uint64_t walk;  // the latest walk of the list that has met a commit of this lane
+};
 
-struct slot {
+struct commit {
+    struct commit *prev;
+    struct commit *next;
     struct pipeline *pipeline;
-    enum slot_state state;  // guarded by mu
-    uint64_t key_hash;
-    uint64_t tag;
-    uint64_t begin_ns;
-    uint64_t due_ns;  // WAITING: when to send again; guarded by mu
-    struct bytes *key;
-    struct bytes *value;
+    struct lane *lane;
+    struct batch batch;
     uint8_t txn[LC_TXN_ID_SIZE];
+    uint64_t due_ns;
+    uint64_t begin_ns;  // of its first attempt; 0 = not in the window yet
+    bool flying;
+    bool maybe_applied;
+};
+
+struct amount {
+    size_t rows;
+    size_t size;
 };
 
 struct pipeline {
     struct pipeline_options options;
-    struct slot *slots;
-    pthread_mutex_t mu;
-    pthread_cond_t changed;           // with mu: a slot changed its state
-    uint32_t used;                    // guarded by mu: slots that are not FREE
-    uint32_t waiting;                 // guarded by mu
-    struct pipeline_stats stats;      // guarded by mu
-    bool failed;                      // guarded by mu
-    struct pipeline_failure failure;  // guarded by mu: the first one
+    uint32_t commit_rows_max;
+    pthread_t sender;
+    struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
+    pthread_mutex_t mu;                             // guards all below
+    pthread_cond_t work;                            // wakes the sender
+    pthread_cond_t room;                            // wakes the caller
+    struct lane *lanes;
+    struct commit *commits;
+    uint64_t walks;
+    struct amount held;
+    struct amount window;
+    bool waits;  // the caller does, for room or for the end
+    bool finishing;
+    struct pipeline_stats stats;
+    struct pipeline_failure failure;
 };
 
+// --- Commits, with mu held
+
+static struct commit *commit_create(struct pipeline *self, struct lane *lane) {
+    struct commit *commit = mem_alloc(sizeof(*commit));
+    *commit = (struct commit){.pipeline = self, .lane = lane};
+    batch_init(&commit->batch);
+    return commit;
+}
+
+static void subtract(struct amount *amount, const struct batch *batch) {
+    amount->rows -= batch->count;
+    amount->size -= batch->bytes.size;
+}
+
+static void release(struct pipeline *self, struct commit *commit) {
+    if (commit->lane->open == commit) { commit->lane->open = NULL; }
+    if (commit->begin_ns != 0) { subtract(&self->window, &commit->batch); }
+    subtract(&self->held, &commit->batch);
+    DL_DELETE(self->commits, commit);
+    batch_deinit(&commit->batch);
+    mem_free(commit);
+    (void)pthread_cond_signal(&self->room);
+}
+
+// Halves a commit that was refused, until it fits the node's limit or is the one wrong row.
+static void halve(struct pipeline *self, struct commit *commit) {
+    struct commit *second = commit_create(self, commit->lane);
+    subtract(&self->window, &commit->batch);
+    commit->begin_ns = 0;
+    commit->due_ns = 0;
+    batch_split(&commit->batch, &second->batch);
+    DL_APPEND_ELEM(self->commits, commit, second);
+}
+
+static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
+    if (!self->stats.failed) {
+        const struct slice text = result->message.size > 0
+                                      ? result->message
+                                      : slice_from_string(status_text(result->status));
+        self->failure =
+            (struct pipeline_failure){LC_ABORTED, .tag = batch_row(&commit->batch, 0).tag};
+        (void)err_set(&self->failure.err, result->status, "%.*s", (int)text.size,
+                      (const char *)text.data);
+    }
+    self->stats.failed = true;
+    if (commit->maybe_applied) { self->failure.outcome = LC_UNKNOWN; }
+    release(self, commit);
+}
+
+// A commit in the window is not given up for another one's failure: it has its own time.
+static void settle(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
+    const bool passes = result->outcome == LC_UNKNOWN || status_is_retryable(result->status) ||
+                        result->status == STATUS_DEADLINE_EXCEEDED;
+    commit->flying = false;
+    commit->maybe_applied |= result->outcome == LC_UNKNOWN;
+    commit->due_ns = progress_now_ns() + PAUSE_NS;
+    if (result->outcome == LC_COMMITTED) {
+        self->stats.rows += commit->batch.count;
+        self->stats.bytes += commit->batch.bytes.size;
+        release(self, commit);
+    } else if (passes &&
+               commit->due_ns < commit->begin_ns + self->options.retry_ms * UINT64_C(1000000)) {
+        self->stats.retries++;
+    } else if (result->status == STATUS_INVALID_ARGUMENT && commit->batch.count > 1 &&
+               !commit->maybe_applied) {
+        halve(self, commit);
+    } else {
+        fail(self, commit, result);
+    }
+}
+
+// --- The sender
+
+static void done(void *ctx, const struct lc_result *result) {
+    struct commit *commit = ctx;
+    struct pipeline *self = commit->pipeline;
+    (void)pthread_mutex_lock(&self->mu);
+    settle(self, commit, result);
+    (void)pthread_cond_signal(&self->work);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static bool fits_window(const struct pipeline *self, const struct batch *batch) {
+    return self->window.rows + batch->count <= self->options.outstanding_max &&
+           self->window.size < FLYING_SIZE_MAX;
+}
+
+// Returns the commit to send now, or NULL. Lowers *wake_ns to when another one is due.
+static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
+    struct commit *commit = NULL;
+    struct commit *next = NULL;
+    bool full = false;
+    self->walks++;
+    DL_FOREACH_SAFE(self->commits, commit, next) {
+        const bool is_oldest = commit->lane->walk != self->walks;
+        const bool is_new = commit->begin_ns == 0;
+        commit->lane->walk = self->walks;
+        if (is_new && self->stats.failed) {
+            release(self, commit);
+            continue;
+        }
+        if (commit->flying || (is_new && commit->batch.repeats && !is_oldest)) { continue; }
+        full = full || (is_new && !fits_window(self, &commit->batch));
+        if (is_new && full) { continue; }
+        if (commit->due_ns <= now || (is_new && self->waits)) { return commit; }
+        if (commit->due_ns < *wake_ns) { *wake_ns = commit->due_ns; }
+    }
+    return NULL;
+}
+
+// Gives mu up while it sends.
+static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
+    if (commit->begin_ns == 0) {
+        if (commit->lane->open == commit) { commit->lane->open = NULL; }
+        commit->begin_ns = now;
+        self->window.rows += commit->batch.count;
+        self->window.size += commit->batch.bytes.size;
+        lc_txn_id_make(commit->txn);
+    }
+    commit->flying = true;
+    (void)pthread_mutex_unlock(&self->mu);
+    const struct lc_commit body = {
+        .keyspace = self->options.keyspace,
+        .txn = commit->txn,
+        .mutations = self->mutations,
+        .mutation_count = batch_mutations(&commit->batch, self->options.deletes, self->mutations)};
+    const struct lc_call call = {
+        .timeout_ms = self->options.timeout_ms, .done = done, .ctx = commit};
+    const enum status st = self->options.commit(self->options.client, &body, &call);
+    if (st != STATUS_OK) { done(commit, &(struct lc_result){.outcome = LC_ABORTED, .status = st}); }
+    (void)pthread_mutex_lock(&self->mu);
+}
+
+static void *run_sender(void *ctx) {
+    struct pipeline *self = ctx;
+    (void)pthread_mutex_lock(&self->mu);
+    for (;;) {
+        const uint64_t now = progress_now_ns();
+        uint64_t wake_ns = INT64_MAX;
+        struct commit *commit = choose(self, now, &wake_ns);
+        if (commit != NULL) {
+            send(self, commit, now);
+            continue;
+        }
+        if (self->finishing && self->commits == NULL) { break; }
+        const struct timespec at = {(time_t)(wake_ns / 1000000000), (long)(wake_ns % 1000000000)};
+        (void)pthread_cond_clockwait(&self->work, &self->mu, CLOCK_MONOTONIC, &at);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return NULL;
+}
+
+// --- The caller
+
 struct pipeline *pipeline_create(const struct pipeline_options *options) {
-    ASSERT(options->outstanding_max > 0);
-    ASSERT(options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
+    ASSERT(options->outstanding_max > 0 && options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
     struct pipeline *self = mem_alloc(sizeof(*self));
     self->options = *options;
-    if (self->options.commit == NULL) { self->options.commit = lc_commit; }
-    self->slots = mem_alloc_array(options->outstanding_max, sizeof(*self->slots));
-    for (uint32_t i = 0; i < options->outstanding_max; i++) {
-        self->slots[i].pipeline = self;
+    if (options->commit == NULL) { self->options.commit = lc_commit; }
+    self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
+    if (self->commit_rows_max > COMMIT_ROWS_MAX) { self->commit_rows_max = COMMIT_ROWS_MAX; }
+    self->lanes = mem_alloc_array(options->cut_count + 1, sizeof(*self->lanes));
+    for (size_t i = 0; i < options->cut_count; i++) {
+        self->lanes[i + 1].start = bytes_copy(options->cuts[i]);
     }
-    pthread_condattr_t attributes;
-    (void)pthread_condattr_init(&attributes);
-    (void)pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&self->changed, &attributes);
-    (void)pthread_condattr_destroy(&attributes);
     (void)pthread_mutex_init(&self->mu, NULL);
+    (void)pthread_cond_init(&self->work, NULL);
+    (void)pthread_cond_init(&self->room, NULL);
+    if (pthread_create(&self->sender, NULL, run_sender, self) != 0) {
+        FATAL("cannot start a thread");
+    }
     return self;
 }
 
 void pipeline_destroy(struct pipeline *self) {
-    ASSERT(self->used == 0);
-    (void)pthread_cond_destroy(&self->changed);
+    ASSERT(self->finishing && self->commits == NULL);
+    for (size_t i = 1; i <= self->options.cut_count; i++) {
+        bytes_unref(self->lanes[i].start);
+    }
+    (void)pthread_cond_destroy(&self->work);
+    (void)pthread_cond_destroy(&self->room);
     (void)pthread_mutex_destroy(&self->mu);
-    mem_free(self->slots);
+    mem_free(self->lanes);
     mem_free(self);
 }
 
-// --- Outcomes
-
-// Holds mu.
-static void release(struct pipeline *self, struct slot *slot) {
-    ASSERT(slot->state != SLOT_FREE);
-    bytes_unref(slot->key);
-    bytes_unref(slot->value);
-    slot->key = NULL;
-    slot->value = NULL;
-    slot->state = SLOT_FREE;
-    self->used--;
-}
-
-// Holds mu.
-static void fail(struct pipeline *self, struct slot *slot, const struct lc_result *result) {
-    if (!self->failed) {
-        self->failed = true;
-        self->failure = (struct pipeline_failure){.outcome = result->outcome, .tag = slot->tag};
-        (void)err_set(&self->failure.err, result->status, "%.*s", (int)result->message.size,
-                      (const char *)result->message.data);
-        if (result->message.size == 0) {
-            (void)err_set(&self->failure.err, result->status, "%s", status_text(result->status));
+static struct lane *lane_of(const struct pipeline *self, struct slice key) {
+    size_t low = 0;
+    for (size_t high = self->options.cut_count; low < high;) {
+        const size_t middle = high - (high - low) / 2;
+        if (slice_compare(key, bytes_slice(self->lanes[middle].start)) < 0) {
+            high = middle - 1;
+        } else {
+            low = middle;
         }
     }
-    release(self, slot);
+    return &self->lanes[low];
 }
 
-static bool is_worth_retrying(const struct lc_result *result) {
-    return result->outcome == LC_UNKNOWN || status_is_retryable(result->status) ||
-           result->status == STATUS_DEADLINE_EXCEEDED;
-}
-
-// Holds mu. A put whose outcome is unknown is not given up for another one's failure: it is sent
-// again as long as its own time lasts.
-static void settle(struct pipeline *self, struct slot *slot, const struct lc_result *result) {
-    ASSERT(slot->state == SLOT_FLYING);
-    uint64_t now = progress_now_ns();
-    uint64_t end = slot->begin_ns + (uint64_t)self->options.retry_ms * 1000000;
-    if (result->outcome == LC_COMMITTED) {
-        self->stats.puts++;
-        self->stats.bytes += slot->key->size + slot->value->size;
-        release(self, slot);
-    } else if (is_worth_retrying(result) && now + PIPELINE_PAUSE_NS < end) {
-        slot->state = SLOT_WAITING;
-        slot->due_ns = now + PIPELINE_PAUSE_NS;
-        self->waiting++;
-        self->stats.retries++;
-    } else {
-        fail(self, slot, result);
+static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
+    if (lane->open == NULL) {
+        lane->open = commit_create(self, lane);
+        lane->open->due_ns = progress_now_ns() + LINGER_NS;
+        DL_APPEND(self->commits, lane->open);
+        (void)pthread_cond_signal(&self->work);
     }
-    (void)pthread_cond_signal(&self->changed);
+    struct batch *batch = &lane->open->batch;
+    batch_add(batch, row);
+    self->held.rows++;
+    self->held.size += row->key.size + row->value.size;
+    if (batch->count < self->commit_rows_max && batch->bytes.size < COMMIT_SIZE_MAX) { return; }
+    lane->open->due_ns = 0;
+    lane->open = NULL;
+    (void)pthread_cond_signal(&self->work);
 }
 
-static void done(void *ctx, const struct lc_result *result) {
-    struct slot *slot = ctx;
-    struct pipeline *self = slot->pipeline;
+bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
+    const size_t rows_max = (size_t)HELD_WINDOWS_MAX * self->options.outstanding_max;
     (void)pthread_mutex_lock(&self->mu);
-    settle(self, slot, result);
+    while (!self->stats.failed &&
+           (self->held.rows >= rows_max || self->held.size >= HELD_SIZE_MAX)) {
+        self->waits = true;
+        (void)pthread_cond_signal(&self->work);
+        (void)pthread_cond_wait(&self->room, &self->mu);
+    }
+    self->waits = false;
+    const bool taken = !self->stats.failed;
+    if (taken) { gather(self, lane_of(self, row->key), row); }
     (void)pthread_mutex_unlock(&self->mu);
-}
-
-// --- Sending. The slot is FLYING, hence ours until done is called.
-
-static void send(struct pipeline *self, struct slot *slot) {
-    struct lc_mutation mutation = {
-        .kind = LC_PUT, .key = bytes_slice(slot->key), .value = bytes_slice(slot->value)};
-    struct lc_commit commit = {.keyspace = self->options.keyspace,
-                               .txn = slot->txn,
-                               .mutations = &mutation,
-                               .mutation_count = 1};
-    struct lc_call call = {.timeout_ms = self->options.timeout_ms, .done = done, .ctx = slot};
-    enum status st = self->options.commit(self->options.client, &commit, &call);
-    if (st == STATUS_OK) { return; }
-    struct lc_result refused = {.outcome = LC_ABORTED, .status = st};
-    done(slot, &refused);
-}
-
-// Holds mu, which it gives up while it sends. Sends what waited long enough.
-static void resend(struct pipeline *self) {
-    for (uint32_t i = 0; i < self->options.outstanding_max && self->waiting > 0; i++) {
-        struct slot *slot = &self->slots[i];
-        if (slot->state != SLOT_WAITING || slot->due_ns > progress_now_ns()) { continue; }
-        slot->state = SLOT_FLYING;
-        self->waiting--;
-        (void)pthread_mutex_unlock(&self->mu);
-        send(self, slot);
-        (void)pthread_mutex_lock(&self->mu);
-    }
-}
-
-// Holds mu. Until a slot changes, or a pause is over.
-static void wait_for_change(struct pipeline *self) {
-    uint64_t until = progress_now_ns() + PIPELINE_PAUSE_NS;
-    struct timespec at = {.tv_sec = (time_t)(until / 1000000000),
-                          .tv_nsec = (long)(until % 1000000000)};
-    (void)pthread_cond_timedwait(&self->changed, &self->mu, &at);
-    if (self->waiting > 0) { resend(self); }
-}
-
-// Holds mu. A free slot, or NULL when there is none or the key is in flight.
-static struct slot *find_slot(struct pipeline *self, uint64_t key_hash) {
-    struct slot *found = NULL;
-    for (uint32_t i = 0; i < self->options.outstanding_max; i++) {
-        struct slot *slot = &self->slots[i];
-        if (slot->state == SLOT_FREE) {
-            found = found == NULL ? slot : found;
-        } else if (slot->key_hash == key_hash) {
-            return NULL;
-        }
-    }
-    return found;
-}
-
-bool pipeline_put(struct pipeline *self, struct slice key, struct slice value, uint64_t tag) {
-    uint64_t key_hash = hash64(key, 0);
-    (void)pthread_mutex_lock(&self->mu);
-    struct slot *slot = find_slot(self, key_hash);
-    while (slot == NULL && !self->failed) {
-        wait_for_change(self);
-        slot = find_slot(self, key_hash);
-    }
-    bool taken = slot != NULL && !self->failed;
-    if (taken) {
-        slot->state = SLOT_FLYING;
-        self->used++;
-    }
-    (void)pthread_mutex_unlock(&self->mu);
-    if (!taken) { return false; }
-    slot->key_hash = key_hash;
-    slot->tag = tag;
-    slot->begin_ns = progress_now_ns();
-    slot->key = bytes_copy(key);
-    slot->value = bytes_copy(value);
-    lc_txn_id_make(slot->txn);
-    send(self, slot);
-    return true;
+    return taken;
 }
 
 bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure) {
     (void)pthread_mutex_lock(&self->mu);
-    while (self->used > 0) {
-        wait_for_change(self);
-    }
-    bool ok = !self->failed;
-    if (!ok) { *out_failure = self->failure; }
+    self->waits = true;
+    self->finishing = true;
+    (void)pthread_cond_signal(&self->work);
     (void)pthread_mutex_unlock(&self->mu);
-    return ok;
+    (void)pthread_join(self->sender, NULL);
+    *out_failure = self->failure;
+    return !self->stats.failed;
 }
 
 struct pipeline_stats pipeline_stats(struct pipeline *self) {
     (void)pthread_mutex_lock(&self->mu);
-    struct pipeline_stats stats = self->stats;
+    const struct pipeline_stats stats = self->stats;
     (void)pthread_mutex_unlock(&self->mu);
     return stats;
 }

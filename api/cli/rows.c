@@ -3,17 +3,24 @@
 // file is known.
 #include "api/cli/rows.h"
 
+#include "api/cli/json_text.h"
 #include "api/cli/rows_internal.h"
 #include "api/cli/text.h"
-#include "dataplane/base/assert.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 // A value in JSON may take six bytes a byte (\u0000), and its key stands beside it.
 enum { ROWS_LINE_SIZE_MAX = 6 * (ROWS_VALUE_SIZE_MAX + ROWS_KEY_SIZE_MAX) + 256 };
 
-static const char *const rows_names[ROWS_FORMAT_COUNT] = {"auto", "jsonl", "debian"};
+static const char *const rows_names[ROWS_FORMAT_COUNT] = {"auto", "jsonl", "debian",
+                                                          "json", "csv",   "tsv"};
+
+const char *rows_format_name(enum rows_format format) {
+    return rows_names[format];
+}
 
 enum status rows_parse_format(const char *text, enum rows_format *out_format) {
     for (int i = 0; i < ROWS_FORMAT_COUNT; i++) {
@@ -30,70 +37,127 @@ void rows_init(struct rows *self, FILE *file, enum rows_format format) {
     lines_init(&self->lines, file, ROWS_LINE_SIZE_MAX);
     buf_init(&self->key, TEXT_BUF_MAX);
     buf_init(&self->value, TEXT_BUF_MAX);
+    buf_init(&self->scratch, TEXT_BUF_MAX);
+    keyset_init(&self->packages);
 }
 
 void rows_deinit(struct rows *self) {
     lines_deinit(&self->lines);
     buf_deinit(&self->key);
     buf_deinit(&self->value);
+    buf_deinit(&self->scratch);
+    keyset_deinit(&self->packages);
+    rows__free_table(self->table);
 }
 
-bool rows__is_blank(struct slice line) {
-    for (size_t i = 0; i < line.size; i++) {
-        uint8_t c = line.data[i];
-        if (c != ' ' && c != '\t' && c != '\r') { return false; }
+// Returns whether the lines from `at` on are fields of Debian's, up to one named Package.
+static bool is_debian(struct input *input, size_t at) {
+    for (;; at++) {
+        const size_t start = at;
+        while (isalnum(input_byte(input, at)) || input_byte(input, at) == '-') {
+            at++;
+        }
+        const int next = input_byte(input, at);
+        if (at > start ? next != ':' : !isblank(next)) { return false; }
+        if (at - start == strlen("Package") &&
+            strncasecmp((const char *)input_view(input).data + start, "Package", at - start) == 0) {
+            return true;
+        }
+        while (input_byte(input, at) != input->newline && input_byte(input, at) != EOF) {
+            at++;
+        }
     }
-    return true;
 }
 
-static enum status detect(struct rows *self, struct err *err) {
-    struct slice line = SLICE_EMPTY;
-    bool end = false;
-    do {
-        enum status st = lines_next(&self->lines, &line, &end, err);
-        if (st != STATUS_OK) { return st; }
-    } while (!end && rows__is_blank(line));
-    if (end) { return STATUS_OK; }
+// Returns ROWS_AUTO for a file without content.
+static enum rows_format detect(struct rows *self) {
+    struct input *input = &self->lines.input;
     size_t at = 0;
-    while (line.data[at] == ' ' || line.data[at] == '\t') {
+    while (json_text_is_blank(input_byte(input, at))) {
         at++;
     }
-    self->format = line.data[at] == '{' ? ROWS_JSONL : ROWS_DEBIAN;
-    lines_unread(&self->lines);
-    return STATUS_OK;
+    const int first = input_byte(input, at);
+    if (first == EOF) { return ROWS_AUTO; }
+    if (self->options.delimiter != 0 || self->options.no_header) { return ROWS_CSV; }
+    if (first == '{' || first == '[') { return ROWS_JSONL; }
+    return is_debian(input, at) ? ROWS_DEBIAN : ROWS_CSV;
 }
 
-static enum status check(const struct rows *self, uint64_t line, struct err *err) {
-    if (self->key.size == 0 || self->key.size > ROWS_KEY_SIZE_MAX) {
+static enum status read_row(struct rows *self, struct rows_row *row, struct err *err) {
+    const struct rows_options *options = &self->options;
+    if (self->format == ROWS_AUTO) { self->format = detect(self); }
+    if (self->format == ROWS_AUTO) { return STATUS_OK; }
+    if (self->format == ROWS_CSV || self->format == ROWS_TSV) {
+        return rows__next_table(self, row, err);
+    }
+    const bool picks = options->key_column != NULL || options->value_column != NULL;
+    if (options->delimiter != 0 || options->no_header || options->quotes != ROWS_QUOTES_AUTO ||
+        (picks && self->format == ROWS_DEBIAN)) {
+        row->line = self->lines.input.line;
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "line %" PRIu64 ": a key of %zu bytes; keys have 1 to %d", line,
+                       "the options for tables do not go with the format %s",
+                       rows_names[self->format]);
+    }
+    return self->format == ROWS_DEBIAN ? rows__next_debian(self, row, err)
+                                       : rows__next_json(self, row, err);
+}
+
+static enum status check(const struct rows *self, struct err *err) {
+    if (self->key.size == 0 || self->key.size > ROWS_KEY_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a key of %zu bytes; keys have 1 to %d",
                        self->key.size, ROWS_KEY_SIZE_MAX);
     }
     if (self->value.size > ROWS_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "line %" PRIu64 ": a value of %zu bytes; values have at most %d", line,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a value of %zu bytes; values have at most %d",
                        self->value.size, ROWS_VALUE_SIZE_MAX);
     }
     return STATUS_OK;
 }
 
 enum status rows_next(struct rows *self, struct rows_row *out_row, bool *out_end, struct err *err) {
+    struct rows_row row = {0};
     enum status st = STATUS_OK;
-    if (self->format == ROWS_AUTO) { st = detect(self, err); }
-    if (st != STATUS_OK) { return st; }
-    if (self->format == ROWS_AUTO) {  // the stream is empty
-        *out_end = true;
-        return STATUS_OK;
+    for (bool end = false;
+         st == STATUS_OK && !end && self->lines.input.line <= self->options.skip_lines;) {
+        struct slice skipped;
+        st = lines_next(&self->lines, &skipped, &end, err);
     }
-    uint64_t line = 0;
-    bool end = false;
     buf_reset(&self->key);
     buf_reset(&self->value);
-    st = self->format == ROWS_JSONL ? rows__next_jsonl(self, &line, &end, err)
-                                    : rows__next_debian(self, &line, &end, err);
-    if (st == STATUS_OK && !end) { st = check(self, line, err); }
-    if (st != STATUS_OK) { return st; }
-    *out_end = end;
-    *out_row = (struct rows_row){buf_slice(&self->key), buf_slice(&self->value), line};
+    if (st == STATUS_OK) { st = read_row(self, &row, err); }
+    // A reader takes a failure of the input for its end: the row may be cut short.
+    if (self->lines.input.failure.status != STATUS_OK) {
+        return input_status(&self->lines.input, err);
+    }
+    if (st == STATUS_OK && row.line != 0) { st = check(self, err); }
+    if (st != STATUS_OK) {
+        err_wrap(err, "line %" PRIu64, row.line);
+        return st;
+    }
+    row.key = buf_slice(&self->key);
+    row.value = buf_slice(&self->value);
+    self->count += row.line != 0;
+    *out_end = row.line == 0;
+    *out_row = row;
     return STATUS_OK;
+}
+
+bool rows_are_puts(const struct rows *self) {
+    return self->format == ROWS_JSONL && self->options.key_column == NULL;
+}
+
+void rows_describe(const struct rows *self, struct buf *out) {
+    static const char *const kinds[ROWS_FORMAT_COUNT] = {
+        "an empty file", "JSON lines", "a Debian package index", "a JSON array", "CSV", "TSV"};
+    const struct input *input = &self->lines.input;
+    text_addf(out, "%s (%s%s%s)", kinds[self->format], input->gzip != NULL ? "gzip, " : "",
+              input->encoding != NULL ? input->encoding : "UTF-8",
+              input->has_mark ? " with a byte order mark" : "");
+    if (self->table != NULL) {
+        rows__describe_table(self->table, out);
+    } else if (self->options.key_column != NULL) {
+        text_addf(out, "; key: %s; value: %s", self->options.key_column,
+                  self->options.value_column != NULL ? self->options.value_column
+                                                     : "the whole object");
+    }
 }

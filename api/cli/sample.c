@@ -68,8 +68,8 @@ static double pick(size_t first, size_t end, double *place, char *out) {
     return shares[at] / total;
 }
 
-// Digits follow a digit, small letters follow a letter. A key ends once it stands for less than half
-// a shard, so no two are equal.
+// Digits follow a digit, small letters follow a letter. A key ends once it stands for less than
+// half a shard, so no two are equal.
 void sample_add_text(struct sample *self, size_t shard_count) {
     enum { DIGITS = 10, SMALL = 36, KEY_SIZE_MAX = 16 };
     for (size_t i = 0; i < shard_count; i++) {

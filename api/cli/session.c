@@ -219,10 +219,10 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
     } else if (text_unescape(out, text, &err) != STATUS_OK) {
         return cli_usage(cli, "%s (--literal takes keys as they are)", err.message);
     } else if (text_has_letter_escape(text)) {
-        cli_warn(
-            cli,
-            "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal takes keys as they are",
-            text);
+        cli_warn(cli,
+                 "in \"%.80s\", \\t, \\n and \\r are read as control characters; "
+                 "--literal takes keys as they are",
+                 text);
     }
     return CLI_OK;
 }

@@ -2,6 +2,7 @@
 // JSON lines, appended under a lock and synced. The file is opened for each batch, so it may be
 // rotated. A line that a dead sender has left unfinished is cut off: its effect comes again.
 #include "api/cli/cli.h"
+#include "api/cli/output.h"
 #include "api/cli/progress.h"
 #include "api/cli/sink.h"
 #include "api/cli/text.h"
@@ -9,7 +10,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/file.h>
@@ -91,15 +91,6 @@ static bool end_last_line(int fd, off_t size) {
     return torn ? ftruncate(fd, size - (off_t)line.size) == 0 : write_all(fd, SLICE_LITERAL("\n"));
 }
 
-static bool sync_folder(const char *path) {
-    char *copy = mem_strdup(path);
-    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) { (void)close(fd); }
-    mem_free(copy);
-    return synced;
-}
-
 // Returns 0, or the error.
 static int append(const struct file *self) {
     const char *path = self->options.target;
@@ -107,7 +98,7 @@ static int append(const struct file *self) {
     if (fd < 0) { return errno; }
     struct stat about;
     const bool done = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &about) == 0 &&
-                      (about.st_size > 0 || sync_folder(path)) &&
+                      (about.st_size > 0 || output_sync_folder(path)) &&
                       end_last_line(fd, about.st_size) && write_all(fd, buf_slice(&self->lines)) &&
                       fdatasync(fd) == 0;
     const int error = done ? 0 : errno;

@@ -10,6 +10,7 @@
 #include "dataplane/hlc/hlc.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -72,6 +73,16 @@ size_t text_columns(struct slice in) {
         columns++;
     }
     return columns;
+}
+
+struct slice text_trim(struct slice s) {
+    while (s.size > 0 && isspace(s.data[0]) != 0) {
+        s = slice_make(s.data + 1, s.size - 1);
+    }
+    while (s.size > 0 && isspace(s.data[s.size - 1]) != 0) {
+        s.size--;
+    }
+    return s;
 }
 
 // --- Escapes

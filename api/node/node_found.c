@@ -71,21 +71,21 @@ static enum status check(const struct node *self, uint32_t replicas, struct err 
     const char *silent = find_seed(self, NODE_SEED_SILENT);
     const char *aloof = find_seed(self, NODE_SEED_ALOOF);
     if (taken != NULL) {
-        return err_set(
-            err, STATUS_ALREADY_EXISTS,
-            "the node at %s, which `join` names, belongs to a cluster already; this node joins it once that cluster has a majority",
-            taken);
+        return err_set(err, STATUS_ALREADY_EXISTS,
+                       "the node at %s, which `join` names, belongs to a cluster already; this "
+                       "node joins it once that cluster has a majority",
+                       taken);
     }
     if (replicas != 0 && (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%u is not an odd number from 1 to %d",
                        replicas, SHARD_REPLICAS_MAX);
     }
     if (replicas == 0 && (silent != NULL || aloof != NULL)) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "the node at %s, which `join` names, %s; to found without it, give the number of catalogue replicas: --replicas N",
-            silent != NULL ? silent : aloof,
-            silent != NULL ? "is silent" : "lacks this node in its own `join`");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the node at %s, which `join` names, %s; to found without it, give the "
+                       "number of catalogue replicas: --replicas N",
+                       silent != NULL ? silent : aloof,
+                       silent != NULL ? "is silent" : "lacks this node in its own `join`");
     }
     if (count_heard(self) < replicas) {
         return err_set(

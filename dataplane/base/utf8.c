@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/base/utf8.h"
 
+#include <string.h>
+
 static bool continues(struct slice in, size_t from, size_t count) {
     if (in.size < from + count) { return false; }
     for (size_t i = 0; i < count; i++) {
@@ -29,9 +31,16 @@ size_t utf8_character(struct slice in) {
     return 0;
 }
 
+// Looks at eight bytes at once.
+static bool begins_with_ascii(struct slice in) {
+    uint64_t word = UINT64_MAX;
+    if (in.size >= sizeof(word)) { memcpy(&word, in.data, sizeof(word)); }
+    return (word & UINT64_C(0x8080808080808080)) == 0;
+}
+
 bool utf8_is_valid(struct slice in) {
     while (in.size > 0) {
-        size_t size = utf8_character(in);
+        size_t size = begins_with_ascii(in) ? sizeof(uint64_t) : utf8_character(in);
         if (size == 0) { return false; }
         in = slice_make(in.data + size, in.size - size);
     }

@@ -11,7 +11,8 @@ import sys
 
 
 def stanzas(path):
-    """Yields (key, stanza) for each record: key is Package=Version."""
+    """Yields (key, stanza) for each record: key is Package=Version, or Package:Architecture=Version for a further architecture."""
+    first = {}
     with open(path, "rb") as handle:
         for stanza in handle.read().split(b"\n\n"):
             stanza = stanza.strip(b"\n")
@@ -21,7 +22,10 @@ def stanzas(path):
                 if colon and not line.startswith((b" ", b"\t")):
                     fields.setdefault(name.lower(), value.strip())
             if b"package" in fields and b"version" in fields:
-                yield fields[b"package"] + b"=" + fields[b"version"], stanza
+                package, version, architecture = fields[b"package"], fields[b"version"], fields.get(b"architecture", b"")
+                if first.setdefault((package, version), architecture) != architecture:
+                    package += b":" + architecture
+                yield package + b"=" + version, stanza
 
 
 def exported(path):

@@ -3,6 +3,7 @@
 // on a line. And the small files of a node, whose checksum is put right here.
 #include "api/cli/args.h"
 #include "api/cli/journal.h"
+#include "api/cli/moment.h"
 #include "api/cli/rows.h"
 #include "api/cli/secrets.h"
 #include "api/cli/statement.h"
@@ -139,7 +140,7 @@ static void run_rows(struct slice in) {
         ASSERT(row.key.size <= ROWS_KEY_SIZE_MAX && row.value.size <= ROWS_VALUE_SIZE_MAX);
         struct buf line;
         buf_init(&line, BUF_MAX);
-        rows_write_jsonl(&line, row.key, row.value);
+        rows_write_jsonl(&line, &row);
         buf_deinit(&line);
     }
     rows_deinit(&rows);
@@ -154,13 +155,15 @@ static void run_rows(struct slice in) {
 }
 
 static void seed_rows(const struct fuzz_seeds *seeds) {
-    seed_texts(seeds, (const char *const[]){
-                          "0{\"key\": \"a\", \"value\": \"1\"}\n{\"key_base64\": \"YQ==\", "
-                          "\"value_base64\": \"AAE=\"}\n",
-                          "1{\"value\": {\"x\": 1}, \"key\": \"\\u00e4\"}\n",
-                          "2Package: p\nVersion: 1.0\nDescription: d\n more\n\nPackage: q\n"
-                          "Version: 2\n",
-                          "06b6579 76616c7565\n", NULL});
+    seed_texts(seeds,
+               (const char *const[]){
+                   "0{\"key\": \"a\", \"value\": \"1\"}\n{\"key_base64\": \"YQ==\", "
+                   "\"value_base64\": \"AAE=\"}\n",
+                   "1{\"value\": {\"x\": 1}, \"key\": \"\\u00e4\"}\n",
+                   "2Package: p\nVersion: 1.0\nDescription: d\n more\n\nPackage: q\n"
+                   "Version: 2\n",
+                   "0sep=;\r\nid;a;\r\n1;\"x\"\"\ny\";\r\n", "0key\tv\tw\n1\t\"a\tb\"\t\n",
+                   "0[{\"id\": 1, \"a\": [null]}, {\"id\": \"b\"}]", "06b6579 76616c7565\n", NULL});
 }
 
 // --- Statements ---
@@ -206,6 +209,7 @@ static void run_value(struct slice in) {
         ASSERT(again.v == ts.v);
     }
     (void)!text_parse_duration(text, &number);
+    (void)!moment_parse(text, UINT64_C(1) << 50, &number, &err);
     (void)!text_parse_i64(text, &signed_number);
     (void)!args_parse_number(text, &number);
     (void)!log_level_parse(in, &level);

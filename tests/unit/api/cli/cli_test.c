@@ -84,7 +84,8 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
                  "--at does not go with --consistency any");
     assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--session", "9"),
                  "--session does not go with --at");
-    assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"), "--read-index does not");
+    assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"),
+                 "--read-index does not");
     assert_usage(RUN("kv", "scan", "a", "--consistency", "strict"), "strict is for single keys");
     assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is no number");
     assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"), "--min: \"1.5\" is no number");
@@ -136,7 +137,7 @@ static void test_cli_run_shows_help_of_a_command(void **state) {
     struct run run = RUN("kv", "import", "--help");
     assert_int_equal(run.exit, CLI_OK);
     assert_non_null(strstr(run.out, "usage: lightcone kv import [OPTIONS] KEYSPACE FILE|-"));
-    assert_non_null(strstr(run.out, "--format auto|jsonl|debian"));
+    assert_non_null(strstr(run.out, "auto|jsonl|json|csv|tsv|debian"));
     assert_null(strstr(run.out, "--format table|json"));
     end(&run);
 }
@@ -214,7 +215,7 @@ static void test_cli_run_names_bad_files(void **state) {
     end(&run);
     run = RUN("keyspace", "create", "a", "--shards", "2", "--sample", "/nonexistent");
     assert_int_equal(run.exit, CLI_FAILED);
-    assert_non_null(strstr(run.err, "--sample: /nonexistent: No such file"));
+    assert_non_null(strstr(run.err, "/nonexistent: No such file"));
     end(&run);
 }
 

@@ -127,7 +127,7 @@ static void test_completion_bash_completes(void **state) {
         "[[ $(try lightcone --format json shard transfer-) == transfer-leader ]] || exit 13\n"
         "[[ $(try lightcone kv scan ks --rev) == --reverse ]] || exit 14\n"
         "[[ $(try lightcone kv scan ks --add) == --address ]] || exit 15\n"
-        "[[ $(try lightcone kv import a b --format '') == 'auto jsonl debian' ]] || exit 16\n"
+        "[[ $(try lightcone kv import a b --format j) == 'jsonl json' ]] || exit 16\n"
         "[[ $(try lightcone kv get --format '') == 'table json' ]] || exit 17\n"
         "[[ $(try lightcone bench --op m) == mixed ]] || exit 18\n"
         "[[ $(try lightcone help no) == node ]] || exit 19\n"

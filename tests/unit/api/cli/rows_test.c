@@ -126,11 +126,12 @@ static void test_rows_jsonl_refuses_bad_lines(void **state) {
     (void)state;
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"value\":\"1\"}\n{"), ROWS_JSONL,
                    "line 2: is no JSON");
-    expect_refusal(SLICE_LITERAL("[]"), ROWS_JSONL, "line 1: is no JSON object");
+    expect_refusal(SLICE_LITERAL("[[]]"), ROWS_JSONL, "line 1: is no JSON object");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\"}"), ROWS_JSONL, "\"value\" or \"value_base64\"");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"key_base64\":\"YQ==\",\"value\":\"\"}"),
                    ROWS_JSONL, "either");
-    expect_refusal(SLICE_LITERAL("{\"key\":1,\"value\":\"\"}"), ROWS_JSONL, "\"key\" is no string");
+    expect_refusal(SLICE_LITERAL("{\"key\":true,\"value\":\"\"}"), ROWS_JSONL,
+                   "\"key\" is no string");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"vaule\":\"\"}"), ROWS_JSONL,
                    "unknown member \"vaule\"");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"value_base64\":\"!\"}"), ROWS_JSONL,
@@ -197,13 +198,16 @@ static void test_rows_write_jsonl_reads_back(void **state) {
         }
         struct buf line;
         buf_init(&line, TEXT_BUF_MAX);
-        rows_write_jsonl(&line, slice_make(key, key_size), slice_make(value, value_size));
+        rows_write_jsonl(&line, &(struct rows_row){slice_make(key, key_size),
+                                                   slice_make(value, value_size),
+                                                   .type = (uint8_t)(round % 6)});
         struct fixture f;
         open_text(&f, buf_slice(&line), ROWS_AUTO);
         bool end = true;
         assert_int_equal(rows_next(&f.rows, &f.row, &end, &f.err), STATUS_OK);
         assert_false(end);
         assert_true(slice_equal(f.row.key, slice_make(key, key_size)));
+        assert_int_equal(f.row.type, round % 6);
         assert_true(slice_equal(f.row.value, slice_make(value, value_size)));
         close_text(&f);
         buf_deinit(&line);

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/bulk.h"
+
+#include "api/cli/admin_json.h"
+#include "api/cli/progress.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000 };
+
+static int by_bytes(const void *a, const void *b) {
+    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+enum cli_exit bulk_open(struct cli *cli, const struct session *session,
+                        struct pipeline_options options, struct pipeline **out) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    struct err err = {0};
+    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
+    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
+        if (range.keyspace == session->keyspace && range.start.size > 0) {
+            cuts[options.cut_count++] = range.start;
+        }
+    }
+    qsort(cuts, options.cut_count, sizeof(*cuts), by_bytes);
+    options.cuts = cuts;
+    options.client = session->client;
+    options.keyspace = session->keyspace;
+    options.timeout_ms = cli->timeout_ms;
+    *out = pipeline_create(&options);
+    mem_free(cuts);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return CLI_OK;
+}
+
+enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipeline_stats *out) {
+    struct pipeline_failure failure;
+    const bool ok = pipeline_finish(pipeline, &failure);
+    *out = pipeline_stats(pipeline);
+    pipeline_destroy(pipeline);
+    if (ok) { return CLI_OK; }
+    char message[ERR_MESSAGE_SIZE + 64];
+    if (failure.tag != 0) { err_wrap(&failure.err, "row of line %" PRIu64, failure.tag); }
+    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows are done",
+                   failure.err.message, out->rows);
+    const enum cli_exit exit = cli_fail(
+        cli, &(struct cli_error){failure.err.status, .message = message,
+                                 .hint = "run it again: rows that are done already do no harm"});
+    return failure.outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
+}
+
+struct deleting {
+    struct pipeline *pipeline;
+    struct progress progress;
+};
+
+static enum cli_exit delete_row(void *ctx, const struct lc_row *row) {
+    struct deleting *self = ctx;
+    progress_show(&self->progress, pipeline_stats(self->pipeline).rows, 0);
+    return pipeline_put(self->pipeline, &(struct pipeline_row){.key = row->key}) ? CLI_OK
+                                                                                 : CLI_FAILED;
+}
+
+enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const struct range *range,
+                          uint64_t *out_count) {
+    struct deleting self = {0};
+    const struct pipeline_options options = {
+        .deletes = true, .outstanding_max = DELETE_OUTSTANDING, .retry_ms = DELETE_RETRY_MS};
+    enum cli_exit exit = bulk_open(cli, session, options, &self.pipeline);
+    if (exit != CLI_OK) { return exit; }
+    progress_init(&self.progress, cli, "keys deleted");
+    exit = range_walk(cli, session, range,
+                      &(struct range_walk){.keys_only = true, .row = delete_row, .ctx = &self});
+    progress_end(&self.progress);
+    struct pipeline_stats stats;
+    const enum cli_exit closed = bulk_close(cli, self.pipeline, &stats);
+    *out_count = stats.rows;
+    if (closed != CLI_OK) { return closed; }
+    if (exit != CLI_OK) { cli_warn(cli, "%" PRIu64 " keys were deleted before that", stats.rows); }
+    return exit;
+}

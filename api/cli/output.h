@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// output.h - a file that takes the place of its target only when it is whole and durable.
+// Invariants: until then the target is untouched. A device or pipe is written directly.
+// Ownership:  owns the stream; one output is open at a time.
+// Thread:     the main thread. SIGINT, SIGTERM and SIGHUP remove the unfinished file.
+// See:        docs/COMMAND.md "Export"; tests/clients/files_test.py
+#pragma once
+
+#include <limits.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+enum { OUTPUT_SIGNAL_COUNT = 3 };
+
+struct output {
+    FILE *file;
+    char target[PATH_MAX];                         // private: empty = written directly
+    struct sigaction before[OUTPUT_SIGNAL_COUNT];  // private
+};
+
+// Both return 0 or an errno. Without `keep`, the target stays as it was.
+int output_open(struct output *self, const char *path);
+int output_close(struct output *self, bool keep);
+
+// Makes the name of a file durable.
+bool output_sync_folder(const char *path);
