@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A deletion is a commit like any other: it has a timestamp and an id, also when there was nothing.
+#include "api/cli/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/text.h"
 #include "api/cli/write.h"
 
-static enum cli_exit run(struct cli *cli) {
+#include <inttypes.h>
+
+static enum cli_exit delete_key(struct cli *cli) {
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
     enum cli_exit exit =
@@ -21,21 +24,70 @@ static enum cli_exit run(struct cli *cli) {
     return exit;
 }
 
+static enum cli_exit delete_range(struct cli *cli) {
+    struct range range;
+    struct session session;
+    uint64_t count = 0;
+    enum cli_exit exit = range_init(cli, &range);
+    if (exit != CLI_OK) { return exit; }
+    exit = session_open(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)},
+                        &session);
+    if (exit == CLI_OK) {
+        exit = bulk_delete(cli, &session, &range, &count);
+        session_close(&session);
+    }
+    range_deinit(&range);
+    if (exit != CLI_OK) { return exit; }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:s,s:I}", "keyspace", args_operand(&cli->args, 0),
+                                      "deleted", (json_int_t)count));
+    } else {
+        (void)fprintf(cli->out, "%" PRIu64 " key%s deleted\n", count, count == 1 ? "" : "s");
+    }
+    return CLI_OK;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    static const char *const bounds[] = {"prefix", "start", "end"};
+    const bool has_key = cli->args.operand_count == 2;
+    bool has_bound = false;
+    for (size_t i = 0; i < sizeof(bounds) / sizeof(bounds[0]); i++) {
+        const char *bound = args_text(&cli->args, bounds[i]);
+        // An unset variable of a script must not delete everything.
+        if (bound != NULL && bound[0] == '\0') {
+            return cli_usage(cli, "--%s is empty; leave it out, or say --all", bounds[i]);
+        }
+        has_bound |= bound != NULL;
+    }
+    if (has_key + has_bound + args_flag(&cli->args, "all") != 1) {
+        return cli_usage(cli, "wants one of KEY, --prefix, --start and --end, --all");
+    }
+    if (!has_key && (args_has(&cli->args, "if-exists") || args_has(&cli->args, "txn-id"))) {
+        return cli_usage(cli, "--if-exists and --txn-id go with one KEY");
+    }
+    return has_key ? delete_key(cli) : delete_range(cli);
+}
+
 static const struct args_option options[] = {
     {.name = "if-exists", .kind = ARGS_FLAG, .help = "fail when the key has no value"},
-    SESSION_OPTION_LITERAL,
+    RANGE_OPTIONS,
+    {.name = "all", .kind = ARGS_FLAG, .help = "every key of the keyspace"},
     WRITE_OPTION_TXN_ID,
 };
 
 const struct cli_command commands_kv_delete = {
     .noun = "kv",
     .verb = "delete",
-    .operands = "KEYSPACE KEY",
-    .summary = "delete a key",
+    .operands = "KEYSPACE [KEY]",
+    .summary = "delete a key, or a range of any size",
+    .details =
+        "A range goes in many commits: readers may see a part of it gone, and a key that is\n"
+        "written meanwhile may stay. `kv count` with the same bounds shows how many will go.",
     .examples = "  lightcone kv delete users 42\n"
-                "  lightcone kv delete users 42 --if-exists\n",
+                "  lightcone kv delete users 42 --if-exists\n"
+                "  lightcone kv delete events --prefix 2024-05/\n",
     .takes_data = true,
-    .operand_min = 2,
+    .operand_min = 1,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

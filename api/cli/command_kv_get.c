@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+// `kv get` and `kv members`.
 // The value alone goes to out, so that it can be captured; version and certificate are remarks.
 #include "api/cli/commands.h"
+#include "api/cli/elements.h"
 #include "api/cli/read_options.h"
 #include "api/cli/text.h"
 
@@ -8,7 +10,7 @@
 
 static void print_value(struct cli *cli, struct slice value) {
     if (args_flag(&cli->args, "raw") || !(cli->out_terminal || cli->escapes)) {
-        (void)fwrite(value.data, 1, value.size, cli->out);
+        if (value.size > 0) { (void)fwrite(value.data, 1, value.size, cli->out); }
         return;
     }
     struct buf text;
@@ -22,6 +24,30 @@ static void print_value(struct cli *cli, struct slice value) {
     buf_deinit(&text);
 }
 
+static void print_elements(struct cli *cli, struct slice set) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    for (struct slice element; elements_next(&set, &element);) {
+        cli_add_field(cli, &text, element, '\n');
+    }
+    if (text.size > 0) { (void)fwrite(text.data, 1, text.size, cli->out); }
+    buf_deinit(&text);
+}
+
+static json_t *elements_json(struct slice set) {
+    json_t *list = json_array();
+    for (struct slice element; elements_next(&set, &element);) {
+        json_t *item = json_object();
+        cli_json_bytes(item, "value", element);
+        (void)json_array_append_new(list, item);
+    }
+    return list;
+}
+
+static bool wants_set(const struct cli *cli) {
+    return cli->command == &commands_kv_members;
+}
+
 static void print_json(struct cli *cli, const struct session *session, struct slice key,
                        const struct lc_result *result) {
     const struct lc_row *row = &result->rows[0];
@@ -29,7 +55,11 @@ static void print_json(struct cli *cli, const struct session *session, struct sl
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
     cli_json_bytes(object, "key", key);
     cli_json_bool(object, "found", row->found);
-    if (row->found) { cli_json_bytes(object, "value", row->value); }
+    if (wants_set(cli)) {
+        (void)json_object_set_new(object, "members", elements_json(row->value));
+    } else if (row->found) {
+        cli_json_bytes(object, "value", row->value);
+    }
     cli_json_timestamp(object, "version", row->version);
     session_json_token(object, session);
     (void)json_object_set_new(object, "header", session_header_json(result));
@@ -38,6 +68,10 @@ static void print_json(struct cli *cli, const struct session *session, struct sl
 
 static enum cli_exit report(struct cli *cli, const struct session *session, struct slice key,
                             const struct lc_result *result) {
+    struct err err = {0};
+    if (wants_set(cli) && elements_check(result->rows[0].value, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "lightcone kv get");
+    }
     if (cli->format == CLI_JSON) {
         print_json(cli, session, key, result);
         return result->rows[0].found ? CLI_OK : CLI_FAILED;
@@ -51,7 +85,7 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));
     if (!cli->verbose) { session_note_header(cli, result); }
-    print_value(cli, result->rows[0].value);
+    (wants_set(cli) ? print_elements : print_value)(cli, result->rows[0].value);
     return CLI_OK;
 }
 
@@ -74,7 +108,7 @@ static enum cli_exit take_read(struct cli *cli, struct lc_read *out) {
     struct lc_snapshot read;
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit != CLI_OK) { return exit; }
-    if (args_flag(&cli->args, "read-index")) {
+    if (!wants_set(cli) && args_flag(&cli->args, "read-index")) {
         if (read.consistency != LC_STRONG && read.consistency != LC_STRONG_READ_INDEX) {
             return cli_usage(cli, "--read-index does not go with another consistency");
         }
@@ -126,5 +160,21 @@ const struct cli_command commands_kv_get = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};
+
+static const struct args_option members_options[] = {SESSION_OPTION_LITERAL, READ_OPTIONS};
+
+const struct cli_command commands_kv_members = {
+    .noun = "kv",
+    .verb = "members",
+    .operands = "KEYSPACE KEY",
+    .summary = "print the elements of a set",
+    .details = "One element a line, in order; exit code 1 when the key has no value.",
+    .examples = "  lightcone kv members users 42/roles\n",
+    .takes_data = true,
+    .operand_min = 2,
+    .operand_max = 2,
+    .options = {members_options, sizeof(members_options) / sizeof(members_options[0])},
     .run = run,
 };

@@ -14,8 +14,11 @@ static enum cli_exit take_merge(struct cli *cli, struct lc_merge *out) {
     const char *amount = args_operand(&cli->args, 2);
     const char *min = args_text(&cli->args, "min");
     const char *max = args_text(&cli->args, "max");
-    *out = (struct lc_merge){
-        .type = LC_COUNTER, .amount = 1, .has_min = min != NULL, .has_max = max != NULL};
+    *out =
+        (struct lc_merge){.type = args_flag(&cli->args, "grow-only") ? LC_GROW_COUNTER : LC_COUNTER,
+                          .amount = 1,
+                          .has_min = min != NULL,
+                          .has_max = max != NULL};
     enum cli_exit exit = CLI_OK;
     if (amount != NULL) { exit = take_number(cli, "N", amount, &out->amount); }
     if (exit == CLI_OK && min != NULL) { exit = take_number(cli, "--min", min, &out->min); }
@@ -50,6 +53,7 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "N",
      .help = "fail, exit code 1, when the number would rise above"},
+    {.name = "grow-only", .kind = ARGS_FLAG, .help = "the counter is one that never falls"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
 };

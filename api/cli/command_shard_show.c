@@ -122,6 +122,9 @@ static void add_leader(struct table *table, const struct showing *self) {
     table_cell(table, "leader");
     if (shard->leader == 0) {
         table_cell(table, "unknown");
+    } else if (lease_us(self) > UINT32_MAX) {  // a group of one needs no renewal
+        table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", lease without end", shard->leader,
+                   shard->term);
     } else {
         uint64_t lease = lease_us(self);
         table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", %s%s", shard->leader, shard->term,

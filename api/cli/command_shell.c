@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // `shell`: statements of the small language (statement.h), and every other command without the
 // program's name in front. Outside of begin and commit each statement is a transaction of its own,
-// tried again by itself; inside, what was read may have been used by whoever types, so a conflict
-// is told and not tried again.
+// tried again by itself; inside, what was read may have been used by the person, so a conflict
+// is reported and not tried again.
+#include "api/cli/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/line_editor.h"
 #include "api/cli/lines.h"
@@ -125,6 +126,7 @@ static enum cli_exit commit(struct shell *self) {
 // --- Statements that read and write
 
 struct single {
+    struct cli *cli;
     const struct statement *statement;
     struct buf *out;
     struct err *err;
@@ -133,36 +135,48 @@ struct single {
 // A get is answered by values alone.
 static void add_row(void *ctx, const struct statement *statement, struct slice key,
                     const struct lc_row *row) {
-    struct buf *out = ctx;
-    if (statement->kind == STATEMENT_SCAN) {
-        text_escape(out, key, TEXT_LINE);
-        text_add_string(out, "\t");
-    }
-    if (row->found) {
-        text_escape(out, row->value, TEXT_LINE);
-    } else {
-        text_add_string(out, "(no value)");
-    }
-    text_add_string(out, "\n");
+    const struct single *single = ctx;
+    if (statement->kind == STATEMENT_SCAN) { cli_add_field(single->cli, single->out, key, '\t'); }
+    cli_add_field(single->cli, single->out, row->found ? row->value : SLICE_LITERAL("(no value)"),
+                  '\n');
 }
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {
     struct single *single = ctx;
-    const struct statement_sink sink = {add_row, single->out};
+    const struct statement_sink sink = {add_row, single};
     buf_reset(single->out);
     return statement_run(single->statement, txn, &sink, single->err);
+}
+
+static enum cli_exit delete_in_parts(struct shell *self, const struct statement *statement) {
+    struct range range;
+    uint64_t count = 0;
+    buf_init(&range.start, TEXT_BUF_MAX);
+    buf_init(&range.end, TEXT_BUF_MAX);
+    text_add(&range.start, statement->words[1]);
+    text_add(&range.end, statement->words[2]);
+    const enum cli_exit exit = bulk_delete(self->cli, &self->session, &range, &count);
+    if (exit == CLI_OK) {
+        cli_warn(self->cli, "%" PRIu64 " keys deleted in parts: too many for one transaction",
+                 count);
+    }
+    range_deinit(&range);
+    return exit;
 }
 
 static enum cli_exit run_alone(struct shell *self, const struct statement *statement,
                                struct buf *out) {
     struct err err = {0};
-    struct single single = {statement, out, &err};
+    struct single single = {self->cli, statement, out, &err};
     struct lc_reply reply = {0};
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = self->cli->timeout_ms};
     (void)!lc_txn_run(self->session.client, &options, run_single, &single, &reply);
     enum cli_exit exit = CLI_OK;
-    if (reply.result.status != STATUS_OK && err.status == reply.result.status) {
+    if (statement->kind == STATEMENT_DELETE_RANGE &&
+        reply.result.status == STATUS_RESOURCE_EXHAUSTED) {
+        exit = delete_in_parts(self, statement);
+    } else if (reply.result.status != STATUS_OK && err.status == reply.result.status) {
         exit = cli_fail_err(self->cli, &err, NULL);
     } else {
         exit = tell(self, &reply.result, statement_writes(statement->kind));
@@ -174,7 +188,7 @@ static enum cli_exit run_alone(struct shell *self, const struct statement *state
 static enum cli_exit run_inside(struct shell *self, const struct statement *statement,
                                 struct buf *out) {
     struct err err = {0};
-    const struct statement_sink sink = {add_row, out};
+    const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out}};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     if (st == STATUS_OK) { return CLI_OK; }
     if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }
@@ -188,7 +202,7 @@ static enum cli_exit run_data(struct shell *self, const struct statement *statem
     buf_init(&out, TEXT_BUF_MAX);
     const enum cli_exit exit =
         self->txn != NULL ? run_inside(self, statement, &out) : run_alone(self, statement, &out);
-    if (exit == CLI_OK) { (void)fwrite(out.data, 1, out.size, self->cli->out); }
+    if (exit == CLI_OK && out.size > 0) { (void)fwrite(out.data, 1, out.size, self->cli->out); }
     buf_deinit(&out);
     return exit;
 }
@@ -199,22 +213,35 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
     struct cli *cli = self->cli;
     const char *noun = (const char *)statement->words[0].data;
     if (!commands_has_noun(noun) || strcmp(noun, "shell") == 0) {
-        char message[160];
-        (void)snprintf(message, sizeof(message), "\"%.80s\": no such statement; try help", noun);
+        char message[256];
+        struct suggest suggest = {.typed = noun};
+        statement_suggest(&suggest);
+        for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
+            suggest_offer(&suggest, "", commands_nouns[i].name);
+        }
+        (void)snprintf(message, sizeof(message), "\"%.80s\": no such statement; try help%s", noun,
+                       suggest.text);
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
     }
     char address[SESSION_ADDRESSES_SIZE + 16];
-    char *words[STATEMENT_WORDS_MAX + 3];
+    char timeout[TEXT_SIZE];
+    char *words[STATEMENT_WORDS_MAX + 4];
     static char program[] = "lightcone";
     int count = 0;
     words[count++] = program;
+    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32, cli->timeout_ms);
+    words[count++] = timeout;
     if (cli->address != NULL) {
         (void)snprintf(address, sizeof(address), "--address=%s", cli->address);
         words[count++] = address;
     }
     for (uint32_t i = 0; i < statement->word_count; i++) {
         words[count++] = (char *)(uintptr_t)statement->words[i].data;
+        if (strlen(words[count - 1]) != statement->words[i].size) {
+            return cli_usage(
+                cli, "the words of a command cannot hold \\x00; write such a key within '...'");
+        }
     }
     words[count] = NULL;
     struct cli inner = {.in = self->script != NULL ? input_rest(self->script) : cli->in,
@@ -279,6 +306,7 @@ static enum cli_exit run_statement(struct shell *self, const struct statement *s
     case STATEMENT_DELETE:
     case STATEMENT_DELETE_RANGE:
     case STATEMENT_INCR:
+    case STATEMENT_MERGE:
     case STATEMENT_EMIT:
     case STATEMENT_CONSUME:
     case STATEMENT_SCAN:
@@ -295,6 +323,10 @@ static enum cli_exit run_line(struct shell *self, struct slice line) {
     struct err err = {0};
     enum cli_exit exit = CLI_USAGE;
     if (statement_parse(&statement, line, &err) == STATUS_OK) {
+        if (statement.warning != NULL) {
+            cli_warn(self->cli, "%.*s: %s", (int)(line.size < 60 ? line.size : 60),
+                     (const char *)line.data, statement.warning);
+        }
         exit = run_statement(self, &statement);
     } else {
         (void)cli_fail_err(self->cli, &err, "help");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The whole file is one transaction, tried again when it meets others: statements of the shell, a
-// line each. What its reads bring is kept and printed once it is committed: before that it is
-// nobody's truth.
+// line each. What its reads bring is kept and printed once it is committed: an earlier try
+// may have read something else.
 #include "api/cli/commands.h"
 #include "api/cli/lines.h"
 #include "api/cli/session.h"
@@ -128,7 +128,7 @@ static void print_text(struct txn_run *self, const struct lc_result *result) {
                   text_format_timestamp(result->timestamp, timestamp));
     session_txn_text(result->txn, txn);
     cli_note(cli, "transaction %s, attempt %" PRIu32, txn, result->attempts);
-    // One that only read needs nobody's log.
+    // A transaction that only read has no entry in a log.
     if (result->certificate.method != LC_METHOD_NONE) { session_note_header(cli, result); }
 }
 
@@ -184,13 +184,16 @@ static enum status add_step(struct txn_run *self, struct slice line, uint64_t nu
     struct txn_run_step *step = &self->steps[self->count++];
     *step = (struct txn_run_step){.line = number};
     enum status st = statement_parse(&step->statement, line, err);
+    if (st == STATUS_OK && step->statement.warning != NULL) {
+        cli_warn(self->cli, "line %" PRIu64 ": %s", number, step->statement.warning);
+    }
     if (st == STATUS_OK && step->statement.kind == STATEMENT_EMPTY) {
         statement_free(&step->statement);
         self->count--;
     } else if (st == STATUS_OK && !statement_is_data(step->statement.kind)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT,
                      "\"%.40s\" is none of get, scan, put, incr, delete, delete-range, assert, "
-                     "assert-absent, emit, consume",
+                     "assert-absent, emit, consume, add, remove, members, register",
                      (const char *)step->statement.words[0].data);
     }
     return st;
@@ -262,6 +265,7 @@ const struct cli_command commands_txn_run = {
     .details =
         "One statement of the shell a line: get KEY..., scan [START [END]] [limit N], put KEY\n"
         "VALUE, incr KEY [N], delete KEY..., delete-range START END, assert KEY VALUE,\n"
+        "add KEY ELEMENT, remove KEY ELEMENT, members KEY..., register KEY VALUE,\n"
         "emit TOPIC KEY PAYLOAD [HEADER=VALUE...], consume TOPIC KEY POSITION,\n"
         "assert-absent KEY. Words with blanks stand in quotes, escapes are those of `kv get`, #\n"
         "begins a comment. All steps see one snapshot and what was written before them. When\n"

@@ -74,6 +74,10 @@ bool commands_stands_alone(const char *noun);
     X(kv_put)                \
     X(kv_delete)             \
     X(kv_incr)               \
+    X(kv_add)                \
+    X(kv_remove)             \
+    X(kv_members)            \
+    X(kv_register)           \
     X(kv_scan)               \
     X(kv_count)              \
     X(kv_import)             \

@@ -10,6 +10,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <langinfo.h>
+#include <locale.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -96,7 +98,10 @@ static unsigned char on_tab(EditLine *edit, int key) {
     buf_reset(&self->common);
     buf_reset(&self->list);
     self->config.complete(self->config.ctx, self, line, self->word);
-    if (self->count == 0) { return CC_REFRESH_BEEP; }
+    // Behind the first word, a tab that completes nothing is one of a pasted line.
+    if (self->count == 0) {
+        return start > 0 && el_insertstr(edit, "\t") == 0 ? CC_REFRESH : CC_REFRESH_BEEP;
+    }
     if (self->common.size > self->word.size || self->count == 1) { return insert(self); }
     (void)fprintf(self->config.out, "\n%.*s\n", (int)self->list.size,
                   (const char *)self->list.data);
@@ -151,6 +156,11 @@ static char *on_prompt(EditLine *edit) {
 }
 
 struct line_editor *line_editor_open(const struct line_editor_config *config) {
+    // libedit drops what is no character of the locale, and the C locale has only ASCII.
+    (void)setlocale(LC_CTYPE, "");
+    if (strcmp(nl_langinfo(CODESET), "ANSI_X3.4-1968") == 0) {
+        (void)setlocale(LC_CTYPE, "C.UTF-8");
+    }
     EditLine *edit = el_init("lightcone", config->in, config->out, config->err);
     if (edit == NULL) { return NULL; }
     struct line_editor *self = mem_alloc(sizeof(*self));

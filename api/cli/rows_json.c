@@ -195,7 +195,7 @@ static int next_sign(struct input *input) {
     }
 }
 
-// Moves to the next object, or to the end of the file.
+// Moves to the next object, or to the end of the file. Lines may end with a comma, as in an array.
 static enum status seek(struct rows *self, struct err *err) {
     struct input *input = &self->lines.input;
     for (bool behind_object = self->in_array;; behind_object = false) {
@@ -207,7 +207,7 @@ static enum status seek(struct rows *self, struct err *err) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
                            "the file is cut short: its array has no ]");
         } else if (!behind_object) {
-            return STATUS_OK;
+            if (c != ',' || self->in_array || self->count == 0) { return STATUS_OK; }
         } else if (c != ',') {
             return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON: a comma or ] is missing");
         }

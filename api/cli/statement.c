@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The language is as small as can be: no variables and no conditions but `assert`. Who needs those
-// has a client library.
+// The language is as small as can be: no variables and no conditions but `assert`. Programs that
+// need them use a client library.
 #include "api/cli/statement.h"
 
 #include "api/cli/args.h"
+#include "api/cli/elements.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
@@ -18,6 +19,10 @@ const struct statement_help statement_helps[] = {
     {"delete", "KEY...", "delete keys"},
     {"delete-range", "START END", "delete the keys from START up to, not including, END"},
     {"incr", "KEY [N]", "add to a counter (1, or N, which may be negative)"},
+    {"add", "KEY ELEMENT", "add to a set"},
+    {"remove", "KEY ELEMENT", "take out of a set"},
+    {"members", "KEY...", "print the elements of sets"},
+    {"register", "KEY VALUE", "write a register"},
     {"emit", "TOPIC KEY PAYLOAD [HEADER=VALUE...]", "ask for an effect, with headers"},
     {"consume", "TOPIC KEY POSITION", "remove an effect; the commit fails unless it is there"},
     {"scan", "[START [END]] [limit N]", "print rows in key order"},
@@ -45,6 +50,10 @@ static const struct form forms[] = {
     {"delete", STATEMENT_DELETE, 1, STATEMENT_WORDS_MAX},
     {"delete-range", STATEMENT_DELETE_RANGE, 2, 2},
     {"incr", STATEMENT_INCR, 1, 2},
+    {"add", STATEMENT_MERGE, 2, 2},
+    {"remove", STATEMENT_MERGE, 2, 2},
+    {"register", STATEMENT_MERGE, 2, 2},
+    {"members", STATEMENT_GET, 1, STATEMENT_WORDS_MAX},
     {"emit", STATEMENT_EMIT, 3, STATEMENT_WORDS_MAX},
     {"consume", STATEMENT_CONSUME, 3, 3},
     {"scan", STATEMENT_SCAN, 0, 4},
@@ -58,100 +67,6 @@ static const struct form forms[] = {
     {"quit", STATEMENT_QUIT, 0, 0},
     {"exit", STATEMENT_QUIT, 0, 0},
 };
-
-// --- Words
-
-static bool is_blank(uint8_t c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
-struct cutting {
-    struct slice line;
-    size_t at;
-    struct buf raw;  // of one word, with escapes as text_unescape knows them
-};
-
-// A backslash and what follows it. Of what text_unescape does not know the backslash goes.
-static enum status take_escape(struct cutting *self, struct err *err) {
-    if (self->at + 1 == self->line.size) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the line ends with a backslash");
-    }
-    const uint8_t next = self->line.data[self->at + 1];
-    const bool own = is_blank(next) || next == '"' || next == '\'' || next == '#';
-    text_add(&self->raw, slice_make(self->line.data + self->at + (own ? 1 : 0), own ? 1 : 2));
-    self->at += 2;
-    return STATUS_OK;
-}
-
-// Up to the closing quote; nothing within '...' is an escape.
-static enum status take_quoted(struct cutting *self, struct err *err) {
-    const uint8_t quote = self->line.data[self->at++];
-    while (self->at < self->line.size && self->line.data[self->at] != quote) {
-        const uint8_t c = self->line.data[self->at];
-        if (c == '\\' && quote == '"') {
-            const enum status st = take_escape(self, err);
-            if (st != STATUS_OK) { return st; }
-            continue;
-        }
-        if (c == '\\') { text_add_string(&self->raw, "\\"); }
-        text_add(&self->raw, slice_make(&c, 1));
-        self->at++;
-    }
-    if (self->at == self->line.size) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a %c is not closed", quote);
-    }
-    self->at++;
-    return STATUS_OK;
-}
-
-static enum status take_word(struct cutting *self, struct buf *text, struct err *err) {
-    enum status st = STATUS_OK;
-    buf_reset(&self->raw);
-    while (st == STATUS_OK && self->at < self->line.size && !is_blank(self->line.data[self->at])) {
-        const uint8_t c = self->line.data[self->at];
-        if (c == '"' || c == '\'') {
-            st = take_quoted(self, err);
-        } else if (c == '\\') {
-            st = take_escape(self, err);
-        } else if (c == '\0') {
-            st = err_set(err, STATUS_INVALID_ARGUMENT, "a NUL byte; write it as \\x00");
-        } else {
-            text_add(&self->raw, slice_make(&c, 1));
-            self->at++;
-        }
-    }
-    if (st != STATUS_OK) { return st; }
-    text_add(&self->raw, slice_make("", 1));
-    return text_unescape(text, (const char *)self->raw.data, err);
-}
-
-// Positions first: the text moves while it grows.
-static enum status cut(struct statement *out, struct slice line, struct err *err) {
-    struct cutting cutting = {.line = line};
-    size_t starts[STATEMENT_WORDS_MAX + 1];
-    enum status st = STATUS_OK;
-    buf_init(&cutting.raw, TEXT_BUF_MAX);
-    while (st == STATUS_OK) {
-        while (cutting.at < line.size && is_blank(line.data[cutting.at])) {
-            cutting.at++;
-        }
-        if (cutting.at == line.size || line.data[cutting.at] == '#') { break; }
-        if (out->word_count == STATEMENT_WORDS_MAX) {
-            st = err_set(err, STATUS_INVALID_ARGUMENT, "more than %d words", STATEMENT_WORDS_MAX);
-            break;
-        }
-        starts[out->word_count] = out->text.size;
-        st = take_word(&cutting, &out->text, err);
-        text_add(&out->text, slice_make("", 1));
-        out->word_count++;
-    }
-    buf_deinit(&cutting.raw);
-    starts[out->word_count] = out->text.size;
-    for (uint32_t i = 0; i < out->word_count; i++) {
-        out->words[i] = slice_make(out->text.data + starts[i], starts[i + 1] - starts[i] - 1);
-    }
-    return st;
-}
 
 // --- Meaning
 
@@ -227,9 +142,7 @@ static enum status check(struct statement *self, const struct form *form, struct
 }
 
 enum status statement_parse(struct statement *out, struct slice line, struct err *err) {
-    *out = (struct statement){.kind = STATEMENT_EMPTY};
-    buf_init(&out->text, TEXT_BUF_MAX);
-    const enum status st = cut(out, line, err);
+    const enum status st = statement_cut(out, line, err);
     if (st != STATUS_OK || out->word_count == 0) { return st; }
     out->kind = STATEMENT_OTHER;
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
@@ -242,6 +155,12 @@ enum status statement_parse(struct statement *out, struct slice line, struct err
 
 void statement_free(struct statement *self) {
     buf_deinit(&self->text);
+}
+
+void statement_suggest(struct suggest *suggest) {
+    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+        suggest_offer(suggest, "", forms[i].name);
+    }
 }
 
 bool statement_is_data(enum statement_kind kind) {
@@ -267,7 +186,15 @@ static enum status run_get(const struct statement *self, struct lc_txn *txn,
     enum status st = lc_txn_read(txn, &read, &reply);
     if (st != STATUS_OK) { st = failed(&reply, st, err); }
     for (uint32_t i = 0; st == STATUS_OK && i < reply.result.row_count; i++) {
-        sink->row(sink->ctx, self, read.keys[i], &reply.result.rows[i]);
+        struct lc_row row = reply.result.rows[i];
+        if (!is_word(self, 0, "members")) {
+            sink->row(sink->ctx, self, read.keys[i], &row);
+            continue;
+        }
+        st = elements_check(row.value, err);
+        for (struct slice rest = row.value; st == STATUS_OK && elements_next(&rest, &row.value);) {
+            sink->row(sink->ctx, self, read.keys[i], &row);
+        }
     }
     lc_reply_free(&reply);
     return st;
@@ -291,7 +218,9 @@ static enum status run_scan(const struct statement *self, struct lc_txn *txn,
             const struct lc_row *row = &reply.result.rows[i];
             sink->row(sink->ctx, self, row->key, row);
         }
-        more = reply.result.more && self->limit == 0;
+        // A page of large values ends before the limit.
+        if (self->limit != 0) { scan.limit -= reply.result.row_count; }
+        more = reply.result.more && (self->limit == 0 || scan.limit > 0);
         buf_reset(&start);
         text_add(&start, reply.result.resume);
         lc_reply_free(&reply);
@@ -367,6 +296,12 @@ static enum status run_write(const struct statement *self, struct lc_txn *txn, s
         st = lc_txn_delete_range(txn, self->words[1], self->words[2]);
     } else if (self->kind == STATEMENT_EMIT || self->kind == STATEMENT_CONSUME) {
         st = run_effect(self, txn);
+    } else if (self->kind == STATEMENT_MERGE) {
+        const struct lc_merge merge = {is_word(self, 0, "register") ? LC_REGISTER : LC_SET,
+                                       .remove = is_word(self, 0, "remove")};
+        st = lc_txn_write(
+            txn, &(struct lc_mutation){LC_MERGE, self->words[1], self->words[2], .merge = merge},
+            1);
     } else {
         st = lc_txn_add(txn, self->words[1], self->amount);
     }
@@ -382,6 +317,10 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
 }
 
 const char *statement_hint(const struct lc_result *result) {
+    if (result->status == STATUS_RESOURCE_EXHAUSTED &&
+        slice_has_prefix(result->message, SLICE_LITERAL("delete_range"))) {
+        return "nothing was changed; `kv delete --start --end` deletes a range in parts";
+    }
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
     return "nothing was changed: an effect to consume is not there, or a counter would overflow";
 }

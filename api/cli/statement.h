@@ -8,6 +8,7 @@
 // See:        api/cli/README.md "The shell"; tests/unit/api/cli/statement_test.c
 #pragma once
 
+#include "api/cli/suggest.h"
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/err.h"
 
@@ -15,11 +16,12 @@ enum { STATEMENT_WORDS_MAX = 64 };
 
 enum statement_kind {
     STATEMENT_EMPTY,  // nothing, or a comment
-    STATEMENT_GET,
+    STATEMENT_GET,    // and members
     STATEMENT_PUT,
     STATEMENT_DELETE,
     STATEMENT_DELETE_RANGE,
     STATEMENT_INCR,
+    STATEMENT_MERGE,  // add, remove, register
     STATEMENT_EMIT,
     STATEMENT_CONSUME,
     STATEMENT_SCAN,
@@ -42,14 +44,19 @@ struct statement {
     struct buf text;                          // private
     int64_t amount;                           // INCR
     uint32_t limit;                           // SCAN; 0 = all rows
+    const char *warning;  // a word was read in a way that may surprise; NULL = none
 };
 
 // Blanks separate words, quotes of either kind hold them together, '#' at the beginning of a word
 // begins a comment. Escapes as in keys (\xNN, \n, \t, \r, \\), and \" and \' and \# and a blank
-// behind a backslash; within '...' everything is as it stands. INVALID_ARGUMENT says what is wrong;
-// the statement is to be freed in any case.
+// behind a backslash; within '...' and in JSON everything is as it stands. INVALID_ARGUMENT says
+// what is wrong; the statement is to be freed in any case.
 NODISCARD enum status statement_parse(struct statement *out, struct slice line, struct err *err);
+// Fills in the words alone.
+NODISCARD enum status statement_cut(struct statement *out, struct slice line, struct err *err);
 void statement_free(struct statement *self);
+// Offers the names of all statements.
+void statement_suggest(struct suggest *suggest);
 // Whether it reads or writes, and so wants a transaction.
 bool statement_is_data(enum statement_kind kind);
 bool statement_writes(enum statement_kind kind);

@@ -54,7 +54,7 @@ class ImportTest(CommandCase):
                 (b'id,v\n1,5" disk\n1,5" disk\n', "", b'5" disk'), (b"id,v\n1,x\n1,y\n", "--last-wins", b"y"),
                 (b"id,v\n1,\x80\n", "--encoding windows-1252", "€".encode()),
                 (b"[" + record + b"]", "", record), (record, "--value-column x", b"[1.10, null]"),
-                (b'{"key":1,"value":"x"}\n\xef\xbb\xbf{"key":1,"value":' + record + b"}", "", record)]:
+                (b'{"key":1,"value":"x"},\n\xef\xbb\xbf{"key":1,"value":' + record + b"}", "", record)]:
             with self.subTest(text=text):
                 self.renew()
                 self.sh(IMPORT + options, text)

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// `kv add`, `kv remove` and `kv register`: typed writes of sets and registers.
+#include "api/cli/commands.h"
+#include "api/cli/text.h"
+#include "api/cli/write.h"
+
+static enum cli_exit run(struct cli *cli, struct lc_merge merge) {
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    enum cli_exit exit =
+        session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
+    if (exit == CLI_OK) {
+        const struct slice value = slice_from_string(args_operand(&cli->args, 2));
+        exit = write_run(
+            cli, &(struct write){.mutation = {LC_MERGE, buf_slice(&key), value, .merge = merge}});
+    }
+    buf_deinit(&key);
+    return exit;
+}
+
+static enum cli_exit run_add(struct cli *cli) {
+    return run(
+        cli, (struct lc_merge){.type = args_flag(&cli->args, "grow-only") ? LC_GROW_SET : LC_SET});
+}
+
+static enum cli_exit run_remove(struct cli *cli) {
+    return run(cli, (struct lc_merge){.type = LC_SET, .remove = true});
+}
+
+static enum cli_exit run_register(struct cli *cli) {
+    return run(cli, (struct lc_merge){.type = LC_REGISTER});
+}
+
+static const struct args_option options[] = {SESSION_OPTION_LITERAL, WRITE_OPTION_TXN_ID};
+static const struct args_option add_options[] = {
+    {.name = "grow-only", .kind = ARGS_FLAG, .help = "the set is one that nothing is removed from"},
+    SESSION_OPTION_LITERAL,
+    WRITE_OPTION_TXN_ID,
+};
+
+const struct cli_command commands_kv_add = {
+    .noun = "kv",
+    .verb = "add",
+    .operands = "KEYSPACE KEY ELEMENT",
+    .summary = "add an element to a set",
+    .details = "A key without a value is an empty set. Additions of others never conflict.",
+    .examples = "  lightcone kv add users 42/roles admin\n",
+    .takes_data = true,
+    .operand_min = 3,
+    .operand_max = 3,
+    .options = {add_options, sizeof(add_options) / sizeof(add_options[0])},
+    .run = run_add,
+};
+
+const struct cli_command commands_kv_remove = {
+    .noun = "kv",
+    .verb = "remove",
+    .operands = "KEYSPACE KEY ELEMENT",
+    .summary = "take an element out of a set",
+    .details = "An element that is not in the set is no error.",
+    .examples = "  lightcone kv remove users 42/roles admin\n",
+    .takes_data = true,
+    .operand_min = 3,
+    .operand_max = 3,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run_remove,
+};
+
+const struct cli_command commands_kv_register = {
+    .noun = "kv",
+    .verb = "register",
+    .operands = "KEYSPACE KEY VALUE",
+    .summary = "write a register",
+    .details = "Writes of others never conflict: the latest commit stays. `kv get` reads it.",
+    .examples = "  lightcone kv register users 42/status online\n",
+    .takes_data = true,
+    .operand_min = 3,
+    .operand_max = 3,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run_register,
+};

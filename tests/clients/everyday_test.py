@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Everyday commands: bytes come out as they went in, and mistakes get an answer that helps."""
+import json
+import unittest
+
+from command_case import CommandCase
+from shell_test import Terminal
+
+
+class EverydayTest(CommandCase):
+    def test_values_through_pipes(self):
+        for value in (b"", b"no newline", b"a\r\nb\r\n", bytes(range(256)), b"\xef\xbb\xbfmarked"):
+            self.sh("lightcone kv put $KS k --value-file -", value)
+            self.assertEqual(self.sh("lightcone kv get $KS k"), value)
+        self.sh("lightcone kv put $KS k --value-file -", b'"C:\\temp"\t\xff')
+        self.assertEqual(self.sh("lightcone kv scan $KS; echo scan | lightcone shell $KS"), b'k\t"C:\\temp"\t\xff\n' * 2)
+        self.assertEqual(self.sh("lightcone kv scan $KS --escape"), b'k\t"C:\\\\temp"\\t\\xff\n')
+        self.sh("lightcone kv put $KS k --value-file -", b"two\nlines")
+        self.assertEqual(self.sh("lightcone kv scan $KS", says="shown escaped"), b"k\ttwo\\nlines\n")
+
+    def test_words_with_dashes(self):
+        words = ["-5", "-hello", "-", "-----BEGIN KEY-----", "-- note", "-x=1"]
+        self.sh("".join(f"lightcone kv put $KS '{word}' '{word}' --if-absent\n" for word in words) + "lightcone kv put $KS -- --help --help")
+        for word in ("-h", "--help", "--force"):
+            self.sh(f"lightcone kv put $KS k {word}", code=2, says="behind --")
+        self.assertEqual(self.rows(), {word.encode(): word.encode() for word in [*words, "--help"]})
+        self.assertEqual(self.sh("lightcone kv incr $KS n -3"), b"-3\n")
+        self.assertIn(b"--value-file", self.sh("lightcone kv put -h"))
+
+    def test_statements_keep_their_data(self):
+        pairs = {"a": '{"name":"Ada"}', "b": '[{"p": "C:\\\\t\\n", "n": 12345678901234567890}, "# x"]', "O'Brien": "it's", "Zürich": '5"'}
+        for command in ("shell $KS", "txn run $KS -"):
+            for end, encoding in (("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-8")):
+                self.renew()
+                self.sh(f"lightcone {command}", "".join(f"put {key} {value}{end}" for key, value in pairs.items()).encode(encoding))
+                self.assertEqual(self.rows(), {key.encode(): value.encode() for key, value in pairs.items()})
+            self.sh(f"lightcone {command}", b"put p C:\\temp\n", says="control characters")
+            self.sh(f"lightcone {command}", b'put p a="b"\n', says="quotes within a word")
+            self.sh(f"lightcone {command}", b"put p 'a\0b'\n", 2, "NUL")
+        self.sh("lightcone shell", b"kv import %s -\nid,v\np,inline\n" % self.keyspace.encode())
+        self.assertEqual(self.rows()[b"p"], b"inline")
+
+    def test_letters_and_tabs_on_a_terminal(self):
+        for locale in ("C", "C.UTF-8", "xx_XX.UTF-8"):
+            terminal = Terminal({**self.environment, "TERM": "xterm", "LC_ALL": locale}, "shell", self.keyspace)
+            self.addCleanup(terminal.close)
+            terminal.type(f"put Müller/{locale} '東\t京'\r".encode())
+            terminal.expect(b"committed")
+            self.assertEqual(self.rows()[f"Müller/{locale}".encode()], "東\t京".encode())
+
+    def test_a_range_is_the_same_in_every_command(self):
+        keys = [b"a", b"l", b"m", b"m1", b"n", b"\xff\xff", b"\xff\xff1"]
+        for bounds, wanted in (("--prefix m", keys[2:4]), ("--start l --end n", keys[1:4]), ("--end m", keys[:2]),
+                               (r"--prefix '\xff\xff'", keys[5:])):
+            self.sh("lightcone txn run $KS -", b"".join(b"put %s v\n" % key for key in keys))
+            self.assertEqual(self.sh(f"lightcone kv scan $KS --keys-only {bounds}").split(), wanted)
+            self.assertEqual(self.sh(f"lightcone kv scan $KS --keys-only --reverse {bounds}").split(), wanted[::-1])
+            for command in ("count $KS %s", "export $KS %s | wc -l", "delete $KS %s"):
+                self.assertEqual(int(self.sh("lightcone kv " + command % bounds).split()[0]), len(wanted))
+            self.assertEqual(list(self.rows()), [key for key in keys if key not in wanted])
+
+    def test_large_ranges(self):
+        self.sh("seq 100000 139999 | lightcone kv import $KS - --no-header")
+        self.sh("lightcone kv scan $KS | head -1; lightcone kv export $KS | head -1; lightcone watch $KS --scan | head -1")
+        for wrong in ("--prefix ''", "", "k --all", "--start 1 --end ''"):
+            self.sh(f"lightcone kv delete $KS {wrong}", code=2, says="--all")
+        self.sh("echo delete-range 10 12 | lightcone txn run $KS -", code=1, says="kv delete")
+        self.sh("echo delete-range 10 12 | lightcone shell $KS", says="20000 keys deleted in parts")
+        self.assertEqual((self.sh("lightcone kv delete $KS --all"), self.rows()), (b"20000 keys deleted\n", {}))
+        self.sh("lightcone shell $KS", b"".join(b"put %d %s\n" % (i, b"x" * 1000000) for i in range(9)))
+        self.assertEqual(self.sh("echo scan limit 8 | lightcone shell $KS | wc -l"), b"8\n")
+
+    def test_sets_and_registers(self):
+        self.sh("for it in b -a c b; do lightcone kv add $KS s $it; done; lightcone kv remove $KS s c; lightcone kv register $KS r on")
+        self.assertEqual(self.sh("lightcone kv members $KS s; lightcone kv get $KS r"), b"-a\nb\non")
+        self.assertEqual(self.sh("lightcone shell $KS", b"add s d\nremove s b\nregister r off\nmembers s\nget r\n"), b"-a\nd\noff\n")
+        self.assertEqual(json.loads(self.sh("lightcone kv members $KS s --format json"))["members"], [{"value": "-a"}, {"value": "d"}])
+        self.sh("lightcone kv members $KS r", code=1, says="no set")
+        self.sh("lightcone kv add $KS s x --grow-only", code=1, says="another type")
+
+    def test_typos_and_the_version(self):
+        for line, meant in (("kv sacn", "kv scan"), ("clutser status", "cluster"), ("put", "kv put"), ("--adress x", "--address"),
+                            ("kv scan $KS -limit 1", "--limit"), ("help kv del", "kv delete"), ("shell <<<'gte a'", "get")):
+            self.sh(f"lightcone {line}", code=2, says=f"did you mean {meant}\\?")
+        self.sh("lightcone kv get x$KS k", code=1, says=f"did you mean {self.keyspace}\\?")
+        self.assertEqual(self.sh("lightcone --version"), self.sh("lightcone version"))
+
+    def test_times_and_large_numbers(self):
+        self.sh("lightcone kv put $KS k v; sleep 0.1")
+        self.assertEqual(self.sh("lightcone kv count $KS --at -5m; lightcone kv count $KS --at $(TZ=JST-9 date -Ins)"), b"0\n1\n")
+        replica = json.loads(self.sh("lightcone shard show 1 --format json"))["replicas"][0]
+        self.assertEqual(int(replica["lease_remaining_us_string"]), replica["lease_remaining_us"])
+
+
+if __name__ == "__main__":
+    unittest.main()
