@@ -35,7 +35,7 @@ static enum status create_keyspace(struct session *session, const char *name, st
     request.shard_count = BENCH_SHARDS;
     enum status st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
-    // Two benches that start together: whoever comes second finds it.
+    // Two benches that start together: the second finds it.
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }
 

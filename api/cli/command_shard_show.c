@@ -106,7 +106,7 @@ static void add_key(struct table *table, const char *name, struct slice key, boo
     }
 }
 
-// How long the lease still lasts, of the replica that holds one; 0 = nobody does.
+// Returns how long the lease still lasts; 0 = no replica holds one.
 static uint64_t lease_us(const struct showing *self) {
     uint64_t longest = 0;
     for (size_t i = 0; i < self->show->n_replicas; i++) {

@@ -132,7 +132,7 @@ static void add_outcome(const struct tracing *self, const Lightcone__V1__TraceEv
     text_addf(out, ", %s %+.3f ms", prepared ? "p" : "c", (double)us / 1e3);
 }
 
-// Whoever applies what it did not propose, as far as it remembers, follows.
+// A node that applies what it did not propose, as far as it remembers, follows.
 static bool is_follower(const struct tracing *self, const struct entry *entry) {
     for (size_t i = 0; i < self->count; i++) {
         const struct entry *other = &self->entries[i];

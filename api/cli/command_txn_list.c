@@ -61,7 +61,7 @@ static void add_up(struct listing *self) {
     qsort(self->rows, self->row_count, sizeof(self->rows[0]), older_first);
 }
 
-// Who drives this attempt: its gateway rather than somebody who recovers it.
+// Finds the driver of this attempt: its gateway rather than a recovery.
 static const Lightcone__V1__TxnDriven *driver_of(const struct listing *self,
                                                  const Lightcone__V1__TxnHolder *holder) {
     const Lightcone__V1__TxnDriven *found = NULL;

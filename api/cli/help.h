@@ -3,7 +3,7 @@
 // Invariants: every command and option of the table is shown; lines have at most 80 columns.
 // Ownership:  nothing is kept.
 // Thread:     one.
-// See:        api/cli/commands.h; tests/unit/api/cli/help_test.c
+// See:        api/cli/commands.h; tests/unit/api/cli/commands_test.c
 #pragma once
 
 #include "api/cli/cli.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Waiting is polling: an operation runs in the shard's leader whoever watches it, and its end shows
+// Waiting is polling: an operation runs in the shard's leader, watched or not, and its end shows
 // in the catalogue. An error on the way (a node that restarts) is no reason to stop looking.
 #include "api/cli/shard_order.h"
 

@@ -29,8 +29,8 @@ static bool lc_is_beyond(const struct buf *bound, struct slice key, int sign) {
     return sign * slice_compare(key, now) > 0;
 }
 
-// One of several keys that the request touches, or the excluded end of a range. Who does not say
-// where it is sends everything to the leader of the first.
+// One of several keys that the request touches, or the excluded end of a range. A client that does
+// not say where it is sends everything to the leader of the first.
 static enum status lc_touches(struct lc_request *request, uint32_t keyspace, struct slice key) {
     const struct lc_client *self = request->client;
     enum status st = STATUS_OK;

@@ -44,17 +44,18 @@ struct lc_config {
     const char *zone;
 };
 
-// Waits until a node told the shard map. UNAVAILABLE when none does in time.
+// Waits until a node has sent the shard map. UNAVAILABLE when none does in time.
 NODISCARD enum status lc_connect(const struct lc_config *config, struct lc_client **out_client,
                                  struct err *err);
 // Ends what is in flight (UNKNOWN or ABORTED, with status CANCELLED) and frees the client. Not from
 // a callback; nothing else may be running in the client. Waits. NULL is allowed.
 void lc_close(struct lc_client *self);
 
-// The number that requests name a keyspace by. Asks the cluster when the name is new; waits.
+// Returns the number that requests name a keyspace by. Asks the cluster when the name is new;
+// waits.
 NODISCARD enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                                   struct err *err);
-// A new transaction id. It begins with the time, which spares the servers work; any 16 bytes that
+// Makes a transaction id. It begins with the time, which spares the servers work; any 16 bytes that
 // are not all zero and never used before will do as well.
 void lc_txn_id_make(uint8_t out[LC_TXN_ID_SIZE]);
 
@@ -129,7 +130,7 @@ struct lc_result {
 
 typedef void (*lc_done_fn)(void *ctx, const struct lc_result *result);
 
-// --- Requests. OK: done will be called. INVALID_ARGUMENT (err says why), OVERLOADED
+// --- Requests. OK: done will be called. INVALID_ARGUMENT, OVERLOADED
 // (outstanding_max): it will not. ---
 
 struct lc_call {
@@ -175,8 +176,8 @@ struct lc_read {
 NODISCARD enum status lc_read(struct lc_client *self, const struct lc_read *read,
                               const struct lc_call *call);
 
-// The largest snapshot or commit timestamp that an answer has brought: reads at least there see
-// what this client wrote and read. May be handed to another client. 0 = none yet.
+// Returns the largest snapshot or commit timestamp that an answer has brought: reads at least there
+// see what this client wrote and read. May be handed to another client. 0 = none yet.
 uint64_t lc_session_token(struct lc_client *self);
 // Takes the token of another client over; a smaller one changes nothing.
 void lc_session_raise(struct lc_client *self, uint64_t token);
@@ -260,17 +261,17 @@ struct lc_commit {
 NODISCARD enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
                                 const struct lc_call *call);
 
-// What became of a transaction; key is the first key that it wrote (tested, or read, when it wrote
-// none): its shard keeps the outcome. The outcome is LC_UNKNOWN while none is kept (see `known` and
-// `pending`); the status CANCELLED says that it was settled as aborted.
+// Asks what became of a transaction; key is the first key that it wrote (tested, or read, when it
+// wrote none): its shard keeps the outcome. The outcome is LC_UNKNOWN while none is kept (see
+// `known` and `pending`); the status CANCELLED says that it was settled as aborted.
 NODISCARD enum status lc_txn_status(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
                                     struct slice key, const struct lc_call *call);
-// The same; when no outcome is known, the transaction is aborted for good, whatever is still on its
-// way.
+// Asks as lc_txn_status does; when no outcome is known, the transaction is aborted for good,
+// whatever is still on its way.
 NODISCARD enum status lc_txn_settle(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
                                     struct slice key, const struct lc_call *call);
 
-// --- The same, waiting ---
+// --- Requests that wait ---
 
 // A result and the memory behind it.
 struct lc_reply {
@@ -279,7 +280,7 @@ struct lc_reply {
 };
 void lc_reply_free(struct lc_reply *self);
 
-// The status of the result; the reply holds the rest and is filled in any case.
+// Each returns the status of the result; the reply holds the rest and is filled in any case.
 NODISCARD enum status lc_read_wait(struct lc_client *self, const struct lc_read *read,
                                    uint32_t timeout_ms, struct lc_reply *out);
 NODISCARD enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commit,
@@ -290,7 +291,7 @@ NODISCARD enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspa
 NODISCARD enum status lc_txn_settle_wait(struct lc_client *self, uint32_t keyspace,
                                          const uint8_t *txn, struct slice key,
                                          struct lc_reply *out);
-// One key. NOT_FOUND when it has no value.
+// Reads one key. NOT_FOUND when it has no value.
 NODISCARD enum status lc_get_wait(struct lc_client *self, uint32_t keyspace, struct slice key,
                                   struct lc_reply *out);
 NODISCARD enum status lc_put_wait(struct lc_client *self, uint32_t keyspace, struct slice key,
@@ -322,13 +323,13 @@ struct lc_scan;
 
 NODISCARD enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
                                    struct lc_scan **out_scan, struct err *err);
-// The next row, valid until the next call; *out_row is NULL at the end. A stream that breaks is
-// taken up again behind the last row, while there is time.
+// Returns the next row, valid until the next call; *out_row is NULL at the end. A stream that
+// breaks is taken up again behind the last row, while there is time.
 NODISCARD enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row,
                                    struct err *err);
-// The certificate of the page that the last row came from.
+// Returns the certificate of the page that the last row came from.
 const struct lc_certificate *lc_scan_certificate(const struct lc_scan *self);
-// NULL is allowed.
+// Ends the scan; NULL is allowed.
 void lc_scan_close(struct lc_scan *self);
 
 // Counts the keys of a range on the nodes, at one snapshot; waits. Of the options it takes

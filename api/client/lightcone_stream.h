@@ -5,7 +5,7 @@
 // Ownership:  options are copied. Close a stream before its client.
 // Thread:     the functions wait, so no callback may call them. One thread at a time uses a stream;
 //             lc_answer may come from any until the close.
-// See:        api/client/README.md; lightcone.proto
+// See:        api/client/README.md; api/proto/lightcone.proto
 #pragma once
 
 #include "api/client/lightcone.h"

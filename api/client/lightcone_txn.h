@@ -26,11 +26,11 @@ struct lc_txn_options {
 // --- Step by step ---
 
 // Sends nothing yet: the node is chosen by the first key, and what is known to need no answer goes
-// with what does. So a write that is refused is told by the next call that waits for an answer.
+// with what does. So the next call that waits for an answer returns the refusal of a write.
 struct lc_txn *lc_txn_begin(struct lc_client *self, const struct lc_txn_options *options);
-// LC_TXN_ID_SIZE bytes.
+// Returns the id, LC_TXN_ID_SIZE bytes.
 const uint8_t *lc_txn_id(const struct lc_txn *self);
-// When the first try began, as the server counts; 0 before the first answer.
+// Returns when the first try began, as the server counts; 0 before the first answer.
 uint64_t lc_txn_started(const struct lc_txn *self);
 
 // Values as of the snapshot, or as this transaction wrote them (then with version 0). The status
@@ -44,7 +44,7 @@ struct lc_txn_read {
 };
 NODISCARD enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read,
                                   struct lc_reply *out);
-// One key. NOT_FOUND when it has no value, which does not end the transaction.
+// Reads one key. NOT_FOUND when it has no value, which does not end the transaction.
 NODISCARD enum status lc_txn_get(struct lc_txn *self, struct slice key, struct lc_reply *out);
 struct lc_txn_scan {
     struct slice start;  // inclusive; empty = from the beginning
@@ -52,13 +52,13 @@ struct lc_txn_scan {
     uint32_t limit;      // rows, up to 10000; 0 = 1000
     bool reverse;
 };
-// Rows in key order. With result.more, result.resume is the `start` (reverse: the `end`) of the
-// next call.
+// Reads rows in key order. With result.more, result.resume is the `start` (reverse: the `end`) of
+// the next call.
 NODISCARD enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan,
                                   struct lc_reply *out);
 
-// Kept until the commit; a later write of a key replaces the one before. OK, or the error that
-// ended the transaction before.
+// Keeps the writes until the commit; a later write of a key replaces the one before. OK, or the
+// error that ended the transaction before.
 NODISCARD enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutations,
                                    uint32_t count);
 NODISCARD enum status lc_txn_put(struct lc_txn *self, struct slice key, struct slice value);
@@ -68,7 +68,7 @@ NODISCARD enum status lc_txn_delete_range(struct lc_txn *self, struct slice star
 // Adds to a counter.
 NODISCARD enum status lc_txn_add(struct lc_txn *self, struct slice key, int64_t amount);
 
-// All of it or nothing, if everything that was read is still the newest and the conditions hold.
+// Commits all or nothing, if everything that was read is still the newest and the conditions hold.
 // When the answer is lost, what became of it is asked for, and settled, until the deadline.
 // ABORTED_RETRY: something in the way was newer; begin again with the same id and `begin`.
 // CANCELLED with `known`: it was settled as aborted; begin again with another id.
@@ -76,7 +76,7 @@ NODISCARD enum status lc_txn_commit(struct lc_txn *self, const struct lc_conditi
                                     uint32_t count, struct lc_reply *out);
 // Gives everything up, if it is not over anyway.
 void lc_txn_rollback(struct lc_txn *self);
-// What was not committed is rolled back. NULL is allowed.
+// Rolls back what was not committed, and frees the transaction. NULL is allowed.
 void lc_txn_close(struct lc_txn *self);
 
 // --- All at once ---
@@ -86,9 +86,9 @@ void lc_txn_close(struct lc_txn *self);
 // besides the transaction's but what the caller takes from its last run.
 typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 
-// Runs the body and commits, again and again with jittered back-off while that promises luck,
+// Runs the body and commits, again and again with jittered back-off while a retry may succeed,
 // under the same id and with the age of the first try, until it is committed, refused for good, or
-// out of time; then the reason of the last try that was refused is told, or else the deadline.
+// out of time; then the reason of the last try that was refused is returned, or else the deadline.
 // A try that was refused for a key is followed by tries that have it held (for_update) where the
 // body reads it alone or with up to 7 others, unless the body asks for keys to be held itself.
 // result.attempts counts the tries; result.outcome is what is known. A status of the body's own is

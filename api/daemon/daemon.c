@@ -35,7 +35,7 @@ struct daemon {
     struct data *data;
     struct admin *admin;
     struct streams streams;
-    // Whether the node stands in the catalogue, and who waits for that.
+    // Whether the node stands in the catalogue, for daemon_wait_usable.
     pthread_mutex_t mu;
     pthread_cond_t changed;
     bool usable;

@@ -631,8 +631,8 @@ static void data_batch_message(void *ctx, struct rpc_call *call, struct slice me
         data_end_post(stream, DATA_END_GARBAGE);
         return;
     }
-    // A completion, because the number is bounded by what streams may have in flight and a client
-    // that was read from is owed its replies.
+    // Posts a completion, which the mailbox cannot refuse: a message that was read needs its
+    // replies. The streams' limit of requests in flight bounds them.
     rpc_call_ref(call);
     loop_post_completion(data->config.loop, &batch->task);
     data_stream_read_next(stream);

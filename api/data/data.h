@@ -7,7 +7,7 @@
 // Ownership:  borrows server, loop, session and clock, which outlive it; owns the requests.
 // Thread:     handlers decode on poller threads; the session is touched on the loop only, and so is
 //             data_turn. data_set_directory: any.
-// See:        api/data/README.md; api.md; tests/unit/api/data
+// See:        api/data/README.md; docs/GUARANTEES.md; tests/unit/api/data
 #pragma once
 
 #include "api/data/directory.h"

@@ -65,7 +65,7 @@ struct node_config {
     uint64_t clock_max_lead_ms;
     // disk.slow_ms: a sync that takes so long makes the node give its leaderships away, 500.
     uint64_t disk_slow_ms;
-    // disk.sick_ms: and one that takes so long makes it lead nothing and count for nobody, 3000.
+    // disk.sick_ms: a sync this slow ends all leading and all requests for support, 3000.
     uint64_t disk_sick_ms;
     // disk.stop_ms: and after so long the process stops, 10000.
     uint64_t disk_stop_ms;

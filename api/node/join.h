@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // join.h - the two messages by which a node without identity gets one: JOIN asks, WELCOME gives.
 // Invariants: an identity is given once per incarnation; a WELCOME repeats the same answer to the
-//             same
-//             incarnation; the founding members and their ids are fixed in the initiator's durable
-//             identity before anybody hears of them.
+//             same incarnation; the founding members and their ids are fixed in the initiator's
+//             durable identity before another node hears of them.
 // Ownership:  values; decoded text is copied.
 // Thread:     pure.
-// See:        api/node/README.md "How a cluster comes into being"; tests/unit/api/node/join_test.c
+// See:        api/node/node_bootstrap.c; tests/clients/found_test.py
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

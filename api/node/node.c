@@ -80,7 +80,7 @@ static void log_job_done(struct worker_job *job) {
 
 static void log_start(void *ctx, struct raftlog_group *group) {
     struct node *self = ctx;
-    if (self->stopping) { return; }  // what this group holds was promised to nobody
+    if (self->stopping) { return; }  // nothing of this group was acknowledged
     self->log_job.node = self;
     self->log_job.group = group;
     self->log_job.job = (struct worker_job){.run = log_job_run, .done = log_job_done};
@@ -344,7 +344,7 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
     struct rocksdb_engine_options options = {
         .use = use,
         .path = path,
-        // Who belongs to a cluster had both stores once: a new empty one would forget votes and
+        // A member of a cluster had both stores once: a new empty one would forget votes and
         // acknowledged writes.
         .create_if_missing = !is_founded(self),
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
@@ -460,7 +460,7 @@ void node_stop(struct node *self) {
         self->loop_started = false;
     } else {
         // It never ran. Sockets and threads are given back in its turns, and tasks that were posted
-        // belong to somebody who waits for their answers.
+        // belong to a caller that waits for their answers.
         loop_run(self->loop);
     }
 }

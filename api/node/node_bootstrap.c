@@ -72,7 +72,7 @@ static void leave_names(struct node *self) {
     }
 }
 
-// The connections stay open, so that a WELCOME comes at the moment somebody founds the cluster.
+// The connections stay open, so that a WELCOME comes at the moment a node founds the cluster.
 void node__join_on_time(struct node *self, uint64_t now_ns) {
     if (is_initialised(self) || now_ns < self->join_due_ns) { return; }
     self->join_due_ns = now_ns + JOIN_INTERVAL_NS;

@@ -17,7 +17,7 @@
 
 enum { NODE_JOINERS_MAX = 64, NODE_PEERS_SIZE_MAX = 1 << 20 };
 
-// A node that asked to join while nobody here had an identity, or whose id is being fetched from
+// A node that asked to join while this one had no identity, or whose id is being fetched from
 // the catalogue.
 struct node_joiner {
     struct catalog_node self;

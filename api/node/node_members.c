@@ -114,7 +114,7 @@ static void place_replica(struct node_core *self, const struct shard_descriptor 
 }
 
 void node_core__place_replicas(struct node_core *self) {
-    // Beyond its version a catalogue may hold single objects: those are looked at again.
+    // Checks objects above the catalogue's version again: a lost delta leaves such objects.
     uint64_t seen = self->opened_version;
     self->opened_version = catalog_version(self->catalog);
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {

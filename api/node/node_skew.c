@@ -39,8 +39,7 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 
-// Whom the catalogue has taken out counts no more; whom it does not know yet does, if it founded
-// the cluster.
+// Counts no decommissioned node, and of those that the catalogue lacks only the founders.
 static bool counts(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known != NULL) { return known->state != CATALOG_NODE_DECOMMISSIONED; }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Settings of the C core. What is switched off costs CPU in every call and serves nobody here:
+// Settings of the C core. What is switched off costs CPU in every call and is not used here:
 // channelz and census bookkeeping, per-message compression (identity is the only encoding offered,
 // which also disarms compression bombs), and the core's timer per call (deadlines are handed to the
 // handlers, which keep them; a sweep ends streams whose client does not). On a quiet machine these

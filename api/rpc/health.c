@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// grpc.health.v1.Health. Watchers are told under the mutex, so that the last message a watcher gets
-// is the status that holds; gathering joins statuses that a slow reader missed, and the last of two
-// equal fields wins in protobuf.
+// grpc.health.v1.Health. Watchers are notified under the mutex, so that the last message a watcher
+// gets is the status that holds; gathering joins statuses that a slow reader missed, and the last
+// of two equal fields wins in protobuf.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
 
@@ -22,7 +22,7 @@ struct rpc_watch {
     struct rpc_watch *previous;
     char service[RPC_SERVICE_NAME_SIZE];
     bool linked;
-    bool finished;  // guarded by the health mutex: who sets it finishes the call
+    bool finished;  // guarded by the health mutex: the thread that sets it finishes the call
 };
 
 void rpc__health_init(struct rpc_server *server) {
@@ -139,7 +139,7 @@ static void rpc_watch_start(void *ctx, struct rpc_call *call, struct slice reque
     if (!room) { rpc_health_refuse(call, STATUS_OVERLOADED, "too many watchers"); }
 }
 
-// The client went away, or the server stops: whoever comes first ends the call.
+// The client went away, or the server stops: the first of the two ends the call.
 static void rpc_watch_end(void *ctx, struct rpc_call *call) {
     struct rpc_health *self = &((struct rpc_server *)ctx)->health;
     struct rpc_watch *watch = rpc_call_state(call);

@@ -103,7 +103,7 @@ struct rpc_config {
     uint64_t bytes_max;         // of requests in flight; 0 = 256 MiB
     size_t stream_bytes_max;    // gathered per stream; 0 = 32 MiB
     uint32_t streams_max;       // concurrent calls per connection; 0 = 4096
-    uint32_t retry_after_ms;    // told to whom is refused; 0 = 50
+    uint32_t retry_after_ms;    // sent with a refusal; 0 = 50
     const struct rpc_tls *tls;  // NULL = plain text; borrowed for the call of rpc_create
     struct slice descriptors;  // serialized FileDescriptorSet for reflection; empty = no reflection
 };
@@ -115,7 +115,7 @@ NODISCARD enum status rpc_create(const struct rpc_config *config, struct rpc_ser
 // Before rpc_start. Copies the method, borrows its handler.
 void rpc_register(struct rpc_server *self, const struct rpc_method *method);
 // Before rpc_start. burst_end is told on a poller when the calls that came together have all been
-// handed to their handlers, before it sleeps: the time to wake whoever works on them.
+// handed to their handlers, before it sleeps: the time to wake the loop that works on them.
 void rpc_set_burst_end(struct rpc_server *self, void (*burst_end)(void *ctx), void *ctx);
 // Serves.
 void rpc_start(struct rpc_server *self);
@@ -123,7 +123,7 @@ void rpc_start(struct rpc_server *self);
 uint16_t rpc_port(const struct rpc_server *self);
 // Refuses what is new, lets calls end for drain_ms, of which a tenth passes in any case so that
 // clients hear the refusal, cancels the rest, waits for their handlers to finish them, and ends the
-// pollers. Whoever finishes calls (loops) must still be running.
+// pollers. The loops that finish calls must still be running.
 void rpc_stop(struct rpc_server *self, uint32_t drain_ms);
 // After rpc_stop, or before rpc_start. NULL is allowed.
 void rpc_destroy(struct rpc_server *self);

@@ -67,10 +67,10 @@ struct rpc_call {
     grpc_call_details details;  // of unknown methods only
     struct rpc_payload payload;
     uint64_t bytes;  // counted in server->bytes_in_flight
-    // Released with release order, the last drop acquires: who frees sees all that was done.
+    // Released with release order, the last drop acquires: its thread sees all earlier writes.
     atomic_uint_fast32_t refs;
     atomic_bool cancelled;  // relaxed: a hint
-    atomic_bool finishing;  // relaxed: a hint that nobody needs to hear of a cancellation
+    atomic_bool finishing;  // relaxed: a hint that a cancellation needs no callback
     int close_cancelled;    // written by the core before RPC_OP_CLOSE completes
     struct rpc_arena arena;
 
@@ -139,7 +139,7 @@ struct rpc_server {
     struct rpc_config config;  // address and tls are not kept
     char address[256];
     grpc_server *server;
-    void (*burst_end)(void *ctx);  // NULL = nobody is told
+    void (*burst_end)(void *ctx);  // NULL = no callback
     void *burst_ctx;
     struct rpc_slot *slots[RPC_METHODS_MAX + 1];
     uint32_t slot_count;

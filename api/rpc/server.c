@@ -59,7 +59,7 @@ static bool rpc_is_overloaded(const struct rpc_server *server, uint64_t in_fligh
     return in_flight > server->config.calls_max || bytes > server->config.bytes_max;
 }
 
-// A stream is listed once it has started, so that nobody drains what does not exist yet; one that
+// A stream is listed once it has started, so that a stop drains only started ones; one that
 // starts while rpc_stop walks the list is drained here.
 static void rpc_open_stream(struct rpc_call *call, struct slice request) {
     const struct rpc_method *method = &call->slot->method;

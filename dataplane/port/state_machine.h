@@ -53,7 +53,7 @@ struct state_machine {
     // A replica was closed for good: drop its data.
     void (*remove)(void *ctx, struct shard_id shard);
 
-    // --- Snapshots (replication.md "Replica") ---
+    // --- Snapshots ---
     // A view of the shard as of applied(), called between turns (after end()). Later applies do not
     // show in it. Never NULL.
     struct state_export *(*export_open)(void *ctx, struct shard_id shard);
@@ -99,7 +99,7 @@ struct state_machine {
     // Drops the stage of a whole shard, if it has one.
     void (*stage_drop)(void *ctx, struct shard_id shard);
 
-    // --- Digests: equal on replicas that applied the same (replication.md "Replica") ---
+    // --- Digests: equal on replicas that applied the same ---
     // A view of the shard as of applied(), called right after end(). Later applies do not show in
     // it. At most one a shard at a time; it pins what the store would drop. To be closed before
     // ingest_begin and remove of the shard. NULL when the shard is hollow.

@@ -11,8 +11,8 @@
 //             ring that doubles up to config.cache_count_max, and a small catch-up buffer while a
 //             peer lags.
 // Thread:     confined to the shard loop.
-// See:        dataplane/raft/README.md; Ongaro, Consensus (2014), chapters 3, 4, 6, 9.6; time.md
-//             "Leases"; tests/unit/dataplane/raft
+// See:        dataplane/raft/README.md; Ongaro, Consensus (2014), chapters 3, 4, 6, 9.6;
+//             docs/protocols/time.md "The lease"; tests/unit/dataplane/raft
 #pragma once
 
 #include "dataplane/base/err.h"
@@ -262,16 +262,19 @@ NODISCARD enum status raft_create(const struct raft_config *config, uint64_t now
 void raft_destroy(struct raft_core *core);
 
 // One event; afterwards out holds what is to be done, in order. Errors leave the protocol state as
-// it was: STATUS_NOT_LEADER        PROPOSE, READ, TRANSFER on a replica that does not lead;
-// STATUS_OVERLOADED        PROPOSE when the entry ring is full (nothing of the batch was taken);
-// STATUS_UNAVAILABLE       PROPOSE, TRANSFER while a transfer is under way;
-// STATUS_INVALID_ARGUMENT  TRANSFER to a node that is no voter, PROPOSE of a membership that does
-// not follow from the one in use; STATUS_FAILED_PRECONDITION CAMPAIGN while bound by a promise or
-// quiet after a boot, or by one that is no voter or not whole; TRANSFER to a voter that is not
-// ready; PROPOSE of a membership too early; SNAPSHOT_INSTALLED of one that does not reach far
-// enough; STATUS_NOT_FOUND a message to another replica or a reply of one that is no member;
-// STATUS_CORRUPT a message that no correct peer sends. TICK, PERSISTED, APPLIED, LEADER_LOST,
-// FRONTIER, STEP_DOWN, SNAPSHOT_SENT, HOLLOWED and LINK_FREE always succeed.
+// it was:
+//   NOT_LEADER           PROPOSE, READ, TRANSFER on a replica that does not lead
+//   OVERLOADED           PROPOSE when the entry ring is full (nothing of the batch was taken)
+//   UNAVAILABLE          PROPOSE, TRANSFER while a transfer is under way
+//   INVALID_ARGUMENT     TRANSFER to a node that is no voter; PROPOSE of a membership that does not
+//                        follow from the one in use
+//   FAILED_PRECONDITION  CAMPAIGN while bound by a promise or quiet after a boot, or by a replica
+//                        that is no voter or not whole; TRANSFER to a voter that is not ready;
+//                        PROPOSE of a membership too early; SNAPSHOT_INSTALLED that ends too soon
+//   NOT_FOUND            a message to another replica, or a reply of one that is no member
+//   CORRUPT              a message that no correct peer sends
+// TICK, PERSISTED, APPLIED, LEADER_LOST, FRONTIER, STEP_DOWN, SNAPSHOT_SENT, HOLLOWED and LINK_FREE
+// always succeed.
 //
 // RAFT_SNAPSHOT_OFFER answers by its status: STATUS_OK, the snapshot is wanted, the replica is
 // hollow from now on (unless it keeps_state) and waits for SNAPSHOT_INSTALLED;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Design note. The two ends of a lease (time.md, Leases).
+// Design note. The two ends of a lease (docs/protocols/time.md, Leases).
 //
 // Follower end: the promise. Acknowledging an append of term T while this node supports the
 // leader's node under epoch E promises that for as long as E is live here this replica neither
@@ -62,7 +62,7 @@ uint64_t raft__promise_renew(struct raft_core *core, struct node_id leader, uint
     // A promise to an earlier leader ends here in any case (design note). If it stayed because the
     // new leader's node is not supported right now, nobody would be left to release it.
     if (!same) { *promise = (struct raft_promise){0}; }
-    // Who has no vote to withhold, or cannot be trusted with one, fortifies nobody.
+    // A replica fortifies a leader only when it has a vote and can be trusted with it.
     if (epoch == 0 || !(core->voter || core->outgoing)) { return 0; }
     if (core->health == RAFT_DAMAGED) { return 0; }
     promise->sequence = raft__max(promise->sequence, sequence);

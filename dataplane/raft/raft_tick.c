@@ -127,8 +127,8 @@ uint64_t raft__leader_deadline(struct raft_core *core) {
     return raft__max(deadline_ns, core->now_ns);
 }
 
-// Who had better not lead campaigns when all others had their chances and have failed: theirs may
-// be the logs that lack an entry.
+// A reluctant replica campaigns only after the others have failed for many time-outs: their logs
+// may lack a committed entry.
 static bool raft_holds_back(struct raft_core *core) {
     enum { RELUCTANCE = 16 };  // election timeouts without a leader
     if (!core->config.support->reluctant || raft__is_alone(core)) { return false; }

@@ -5,15 +5,15 @@
 // Every entry carries the ceiling its leader claims and the closed timestamp it vouches for. A new
 // leader starts its clock at the
 // largest ceiling in its log, committed or not, so nothing it assigns can lie below anything an
-// earlier leader served (time.md,
+// earlier leader served (docs/protocols/time.md,
 // "The ceiling"). Rejected: a bound on clock skew, which would make truth depend on clocks.
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
-// A leader may serve and close only once an entry of its own term is applied (time.md, Leases, last
-// sentence).
+// A leader may serve and close only once an entry of its own term is applied
+// (docs/protocols/time.md, Leases, last sentence).
 bool replica__ready(const struct replica *self) {
     if (MUTANT(SERVE_BEFORE_OWN_TERM)) { return raft_is_leader(self->raft); }
     return raft_is_leader(self->raft) && self->applied >= raft_term_start_index(self->raft);

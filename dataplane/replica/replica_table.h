@@ -6,7 +6,7 @@
 //             an idle shard is touched by no timer.
 // Ownership:  the table owns its replicas; ports are borrowed and outlive it.
 // Thread:     confined to the shard loop.
-// See:        dataplane/replica/README.md; architecture.md "Threads of a node";
+// See:        dataplane/replica/README.md; docs/ARCHITECTURE.md "Threads";
 //             tests/unit/dataplane/replica
 #pragma once
 

@@ -144,7 +144,7 @@ bool shard_descriptor_is_joint(const struct shard_descriptor *self);
 // The members are what the targets want, no more and no less, and nothing overlaps. False without
 // targets.
 bool shard_descriptor_is_reached(const struct shard_descriptor *self);
-// (epoch, config_epoch, term) larger: only then may a replace b (control-plane.md, routing rules).
+// (epoch, config_epoch, term) larger: only then may a replace b.
 bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard_descriptor *b);
 // Encoded in format 2. Format 1, which knew neither incarnations nor overlapping configurations nor
 // targets, is still decoded: its replicas are first members.

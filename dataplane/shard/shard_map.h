@@ -7,7 +7,7 @@
 //             would never be asked for.
 // Ownership:  the map owns its descriptors; pointers returned are valid until the next change.
 // Thread:     confined to its owner.
-// See:        dataplane/shard/README.md; control-plane.md "Who is right";
+// See:        dataplane/shard/README.md;
 //             tests/unit/dataplane/shard/shard_map_test.c
 #pragma once
 

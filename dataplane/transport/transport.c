@@ -3,7 +3,7 @@
 //
 //   transport_connection.c  life and writing of a connection     transport_frame.c    wire format
 //   transport_receive.c     bytes to messages                    transport_queue.c    what waits
-//   transport_handshake.c   who may talk                         transport_input.c    what came in
+//   transport_handshake.c   admits a peer                        transport_input.c    what came in
 //   transport_peer.c        dialling, back-off, known boots      transport_timer.c    deadlines
 //
 // A stranger is a connection without an identity: one that has not shaken hands, or a join.
@@ -110,7 +110,7 @@ static void on_connection(uv_stream_t *listener, int rc) {
     transport__connection_accepted(conn);
 }
 
-// A name to listen on is resolved while the node starts, when waiting harms nobody.
+// A name to listen on is resolved while the node starts, when waiting does no harm.
 static enum status resolve_now(struct transport *self, const char *text,
                                struct transport_places *out, struct err *err) {
     struct transport_address address;
@@ -311,7 +311,7 @@ void transport_set_identity(struct transport *self, const struct transport_ident
                    !node_id_equal(self->hello.node, identity->node);
     set_hello(self, identity);
     for (uint32_t i = self->connections_count; changed && i > 0; i--) {
-        // What was agreed under the old identity has to be agreed anew. Joins go on: their answer
+        // What was agreed under the old identity has to be agreed again. Joins go on: their answer
         // is still to be sent. A handler may have closed others meanwhile.
         struct transport_connection *conn =
             i <= self->connections_count ? self->connections[i - 1] : NULL;

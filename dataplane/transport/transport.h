@@ -8,7 +8,7 @@
 //             network are checked before they are believed, and memory is claimed for bytes that
 //             came, never for bytes announced.
 // Ownership:  the transport copies addresses and bodies it is given; a body received is a view into
-//             `owner`, valid for the call; who keeps it takes a reference of owner.
+//             `owner`, valid for the call; to keep it, take a reference of owner.
 // Thread:     the loop's thread. create and listen may come before the loop runs, destroy after.
 // See:        dataplane/transport/README.md; tests/unit/dataplane/transport/transport_test.c
 #pragma once
@@ -144,14 +144,14 @@ NODISCARD enum status transport_set_peer(struct transport *self, struct node_id 
                                          const char *address);
 
 // What a file or another node says of a peer. It counts until the peer itself says better: a lie
-// costs an attempt, since the handshake proves who answers.
+// costs an attempt, since the handshake proves which node answers.
 void transport_note_address(struct transport *self, const struct transport_whereabouts *heard);
 // The peers that have announced an address, by place from 0; false beyond the last one.
 bool transport_address_at(const struct transport *self, uint32_t place,
                           struct transport_whereabouts *out);
 
-// Asks who lives at an address, and at each that its name stands for: those of this cluster become
-// peers, in both directions. For nodes that moved while nobody could be told.
+// Greets the node at an address, and at each that its name stands for: those of this cluster become
+// peers, in both directions. For nodes that moved while no peer was reachable.
 void transport_seek(struct transport *self, const char *address);
 // True when messages can be sent to every peer.
 bool transport_is_whole(const struct transport *self);
@@ -181,7 +181,7 @@ void transport_send(struct transport *self, struct node_id node, enum peer_messa
 // Writes what gathered: one frame per peer when the socket takes it. For the loop's on_turn, last.
 void transport_turn(struct transport *self);
 
-// The join phase: one attempt at an address, without knowing who lives there. Messages may be sent
+// The join phase: one attempt at an address, whose node is unknown. Messages may be sent
 // at once; they leave after the handshake. on_closed tells when it failed or ended.
 NODISCARD enum status transport_dial_address(struct transport *self, const char *address,
                                              struct transport_connection_id *out);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // transact.js - moves an amount from one account to another in an interactive transaction, once, whatever happens on the way:
 // others may be in the way, a node may die, an answer may be lost. It tries again, at the next address where it must.
+// needs: npm install @grpc/grpc-js @grpc/proto-loader
 // usage: PROTO_DIR=api/proto node transact.js ADDRESS[,ADDRESS...] KEYSPACE FROM TO AMOUNT
 // Accounts are keys whose values are decimal numbers.
 'use strict';

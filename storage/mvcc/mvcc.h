@@ -5,7 +5,7 @@
 //             when that is a delete.
 // Ownership:  the reader owns its cursors; values are views valid until its next call.
 // Thread:     a reader is confined to the loop; encoders are pure.
-// See:        storage/mvcc/README.md; replication.md "MVCC"; tests/unit/storage/mvcc
+// See:        storage/mvcc/README.md; tests/unit/storage/mvcc
 #pragma once
 
 #include "dataplane/hlc/hlc.h"

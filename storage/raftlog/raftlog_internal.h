@@ -21,7 +21,8 @@ enum {
     RAFTLOG_KEY_SIZE = 8 + 1 + 8,    // shard, kind, index
     RAFTLOG_SHARD_KEY_SIZE = 8 + 1,  // shard, kind: hard state, trim point, bounds of ranges
     RAFTLOG_POINT_REMOVES_MAX = 32,  // beyond that many, one range costs readers less
-    // Of a record other than an entry. A start holds a membership, once an entry's payload.
+    // Bounds records other than entries. A start holds a membership, as large as an entry's
+    // payload.
     RAFTLOG_RECORD_SIZE_MAX = LOG_ENTRY_PAYLOAD_SIZE_MAX + 128,
 };
 

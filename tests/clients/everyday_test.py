@@ -1,13 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Everyday commands: bytes come out as they went in, and mistakes get an answer that helps."""
 import json
+import re
 import unittest
 
+from cluster import ROOT
 from command_case import CommandCase
 from shell_test import Terminal
 
 
 class EverydayTest(CommandCase):
+    def test_the_examples_of_the_manual(self):
+        for page, section, last in (("README.md", "From a CSV file to a query", b'{"name":"Ada","city":"London"}'),
+                                    ("docs/COMMAND.md", "Keys and values", b"1 key deleted\n")):
+            script = re.search(rf"(?s)## {section}\n.*?```sh\n(?:eval[^\n]*)?(.*?)```", (ROOT / page).read_text())[1]
+            self.assertTrue(self.sh(script.replace("/tmp/", ""), says="1 of 3 replicas").endswith(last))
+
     def test_values_through_pipes(self):
         for value in (b"", b"no newline", b"a\r\nb\r\n", bytes(range(256)), b"\xef\xbb\xbfmarked"):
             self.sh("lightcone kv put $KS k --value-file -", value)

@@ -156,7 +156,7 @@ class FaultTest(unittest.TestCase):
         self.assertEqual((words["Commit"][0].status, words["Commit"][0].txn_id), ("UNKNOWN_OUTCOME", txn))
 
     def test_a_member_that_is_missing_when_the_cluster_is_founded_is_named(self):
-        """And no keyspace gets fewer replicas because of it."""
+        """A keyspace that names its replicas gets no fewer because of it."""
         cluster = Cluster(3)
         cluster.__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
@@ -165,14 +165,14 @@ class FaultTest(unittest.TestCase):
         def all_asked():
             with self.assertRaises(grpc.RpcError) as caught:
                 admin.ClusterInit(pb.ClusterInitRequest(replicas=5), timeout=5)
-            return "only 3 nodes" in caught.exception.details()
+            return "only 3 of the nodes" in caught.exception.details()
         wait(all_asked, 30, "three nodes that know each other")
         late = cluster.nodes[2]
         late.pause()
         self.assertIn(f"member at {late.peer} has not answered",
                       cli("cluster", "init", "--replicas", "3", address=cluster.nodes[0].rpc).stderr)
         with self.assertRaises(grpc.RpcError) as caught:
-            admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t"), timeout=10)
+            admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=3), timeout=10)
         self.assertEqual(caught.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
         self.assertIn("3 wanted, but 2 nodes", caught.exception.details())
         late.resume()

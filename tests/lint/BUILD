@@ -10,6 +10,7 @@ sh_test(
         "$(location //:WORKSPACE)",
     ],
     data = [
+        "signposts.py",
         "tidy.py",
         "//:WORKSPACE",
     ],
@@ -26,6 +27,7 @@ sh_test(
     srcs = ["run_python.sh"],
     args = ["$(location tidy_rules.py)"],
     data = [
+        "signposts.py",
         "tidy.py",
         "tidy_rules.py",
         "//:.clang-format",

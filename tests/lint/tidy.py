@@ -18,6 +18,8 @@ import shutil
 import subprocess
 import sys
 
+import signposts
+
 # --------------------------------------------------------------------------- the tables
 
 TOP_LEVEL = {"WORKSPACE", "BUILD", "controlplane", "dataplane", "txn", "storage", "api", "tests",
@@ -32,7 +34,7 @@ DATAPLANE = {
     "base": set(),
     "obs": {"base"},
     "hlc": {"base", "obs", "codec"},
-    "codec": {"base", "obs", "hlc"},
+    "codec": {"base", "obs"},
     "shard": _VALUES - {"port"},
     "port": _VALUES,
     "support": _VALUES,
@@ -308,6 +310,7 @@ class Tidy:
         self.check_unfinished()
         self.check_cycles()
         self.check_readmes()
+        self.check_signposts()
         self.check_marks()
         if self.check_format:
             self.check_clang_format()
@@ -493,6 +496,11 @@ class Tidy:
         for package in sorted(packages):
             if not self.exists(package + "/README.md"):
                 self.report(package, 1, "readme", "a package with code has a README.md")
+
+    def check_signposts(self):
+        for path in self.files:
+            for line, text in signposts.check(self.root, path):
+                self.report(path, line, "signpost", text)
 
     def check_marks(self):
         marks, claims = {}, []

@@ -108,6 +108,11 @@ def added(line):
 
 # (name, changed files, [(path, line, rule)] wanted; other rules must stay silent)
 BAD = [
+    ("see_a_missing_file", {RAFT_C: GOOD_C + "// See: tests/unit/gone_test.c\n"}, [(RAFT_C, GOOD_C.count("\n") + 1, "signpost")]),
+    ("see_a_missing_section", {RAFT_C: GOOD_C + '// README.md\n// "Gone"\n'}, [(RAFT_C, GOOD_C.count("\n") + 1, "signpost")]),
+    ("dead_links", {"README.md": "# Top\n[a](#top)\n[b](#gone)\n[c](gone.md)\n"}, [("README.md", line, "signpost") for line in (3, 4)]),
+    ("file_table_differs", {"dataplane/base/README.md": "| file | what |\n|---|---|\n| `{mark,gone}.h` | all but mem.c |\n"},
+     [("dataplane/base/README.md", 1, "signpost")] * 2),
     ("top_level_stray", {"notes.txt": ""}, [("notes.txt", 1, "top-level")]),
     ("c_outside_layers", {"deploy/x.c": c_file("")}, [("deploy/x.c", 1, "top-level")]),
     ("c_without_spdx", {RAFT_C: "//\n" + GOOD_C[len(SPDX):]}, [(RAFT_C, 1, "header")]),

@@ -7,7 +7,8 @@
 //             are grouped into turns changes no effect and no result.
 // Ownership:  borrows the engine; owns its batch and reader.
 // Thread:     the shard loop.
-// See:        txn/apply/README.md; transactions.md; tests/unit/txn/apply/apply_test.c
+// See:        txn/apply/README.md; docs/protocols/transactions.md;
+//             tests/unit/txn/apply/apply_test.c
 #pragma once
 
 #include "dataplane/port/state_machine.h"
@@ -78,7 +79,7 @@ void apply_set_kept(struct apply *self, uint64_t kept_us);
 // What a shard's record says of a transaction: state NONE when there is none. For inspection.
 enum command_txn_state apply_txn_state(struct apply *self, struct shard_id shard,
                                        struct txn_id txn);
-// The same with all that the record says. The shard is one of which something was applied.
+// Returns the whole record of a transaction. The shard must have applied an entry.
 struct apply_txn_view {
     enum command_txn_state state;
     struct txn_attempt attempt;

@@ -3,7 +3,7 @@
 //
 // Merges of one key share their locks, so their transactions may be resolved in another order than
 // that of their commit timestamps. One that comes late is folded into every later merge of the key
-// as well. Nobody has read those yet: a reader at or above its timestamp waits for its lock, whose
+// as well. Those are still unread: a reader at or above its timestamp waits for its lock, whose
 // prepare lies below it. Two that commit at one timestamp become one version.
 //
 // A bound holds whatever becomes of what is prepared and not resolved: all that could push the

@@ -7,7 +7,8 @@
 // Ownership:  decoded structs hold views into their input; arrays come from the caller's scratch.
 // Thread:     pure; requests are encoded on the thread of the client's call, decoded on the shard
 //             loop.
-// See:        txn/command/README.md; transactions.md; tests/unit/txn/command/command_commit_test.c
+// See:        txn/command/README.md; docs/protocols/transactions.md;
+//             tests/unit/txn/command/command_commit_test.c
 #pragma once
 
 #include "dataplane/base/err.h"
@@ -162,7 +163,7 @@ void command_outcome_encode(struct codec_writer *w, const struct command_outcome
 NODISCARD enum status command_outcome_decode(struct codec_reader *r, struct command_outcome *out);
 
 // --- Reads ---
-// transactions.md "Reads". By value on the wire: append only.
+// docs/protocols/transactions.md "Reads". By value on the wire: append only.
 enum command_consistency {
     COMMAND_STRONG,
     COMMAND_STRONG_READ_INDEX,
@@ -262,11 +263,11 @@ enum command_method {
     COMMAND_METHOD_READ_INDEX,
     COMMAND_METHOD_LOG,
     COMMAND_METHOD_CLOSED,   // any replica: nothing more commits at or below the snapshot
-    COMMAND_METHOD_APPLIED,  // the same where nobody asked how old the snapshot is (ANY)
+    COMMAND_METHOD_APPLIED,  // as CLOSED, for a snapshot of any age (ANY)
     COMMAND_METHOD_COUNT
 };
 
-// The evidence behind an answer (api.md: certificate). Method NONE backs nothing: the answer was
+// The evidence behind an answer. Method NONE backs nothing: the answer was
 // given before the shard's history was asked.
 struct command_certificate {
     enum command_method method;
@@ -306,8 +307,8 @@ struct command_response {
     struct slice detail;       // text for a human when status is not OK
     struct slice payload;      // outcome, rows
     // Reads over several shards (command_snapshot): the leader's clock at first contact; and when
-    // not zero, the snapshot has to be raised to this (transactions.md "uncertain"), and payload is
-    // empty.
+    // not zero, the snapshot has to be raised to this (docs/protocols/transactions.md "Reads"), and
+    // payload is empty.
     struct hlc_ts contact;
     struct hlc_ts uncertain;
 };

@@ -4,7 +4,7 @@
 //   | slice element
 //
 // Operations are few bytes and values are whole: a read costs what any read costs, and nothing is
-// folded later. Rejected: deltas that readers fold, whose number nobody bounds on a hot key.
+// folded later. Rejected: deltas that readers fold, whose number has no bound on a hot key.
 #include "txn/command/command_merge.h"
 
 #include "dataplane/base/assert.h"

@@ -9,7 +9,7 @@
 //   gateway_split.c  which operation lies where
 //   gateway_held.c   what waits for a verdict about the clock
 //   gateway_hold.c   keys that interactive transactions hold
-//   gateway_settle.c ids that are to be aborted if nobody knows them
+//   gateway_settle.c ids that are to be aborted if no shard knows them
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"

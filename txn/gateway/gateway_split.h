@@ -17,7 +17,7 @@ enum { GATEWAY_OPS_MAX = 4 * COMMAND_OPS_MAX };  // of all parts, after cutting
 
 struct gateway_part {
     struct shard_id shard;
-    // Smallest key of the part; of a span that begins at a bound without user part, the bound.
+    // The smallest key of the part; the bare keyspace prefix, where a span begins there.
     struct slice anchor;
     uint32_t read_at;  // first in the split's reads
     uint32_t read_count;

@@ -41,8 +41,8 @@ enum participant_wake {
     PARTICIPANT_EXPIRED,  // the deadline passed
 };
 
-// Who waits in line waits under a name for something that one of those waiting gets at a time;
-// participant_pass, not the end of a transaction, ends the wait.
+// A line is a named queue of waiters for a key that one of them holds at a time. Only
+// participant_pass wakes the next waiter; the end of a transaction does not.
 enum participant_line {
     PARTICIPANT_NOT_IN_LINE,
     PARTICIPANT_TAKES,

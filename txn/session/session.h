@@ -8,7 +8,7 @@
 // Ownership:  the caller owns struct session_call until done; payload views live until done; views
 //             in a result live during done.
 // Thread:     confined to the shard loop.
-// See:        txn/session/README.md; control-plane.md "Routing rules"; tests/unit/txn/session
+// See:        txn/session/README.md; tests/unit/txn/session
 #pragma once
 
 #include "dataplane/port/env.h"

@@ -3,9 +3,9 @@
 // answer comes when the entry was applied.
 //
 // Whether something commits or prepares is decided there. Looking at the locks before only decides
-// who waits: a commit of one shard holds nothing and always waits; a prepare waits for younger ones
-// only, and otherwise is proposed, to be refused for good (wait-die: who holds locks never waits
-// for a younger one, so there is no circle).
+// which request waits: a commit of one shard holds nothing and always waits; a prepare waits for
+// younger ones only, and otherwise is proposed, to be refused for good (wait-die: a holder of locks
+// never waits for a younger one, so there is no circle).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -102,11 +102,11 @@ static void note_prepare(struct session_exec *self, const struct replica_proposa
     if (self->kind != COMMAND_PREPARE || !txn_answer(result, &answer)) { return; }
     struct participant *room = self->session->room;
     if (answer.state == COMMAND_TXN_PREPARED) { participant_note(room, self->shard); }
-    // An attempt before this one was left behind: whoever recovers it need not wait to notice.
+    // An attempt before this one was left behind: its recovery need not wait to notice.
     if (answer.state == COMMAND_TXN_BUSY) { participant_hurry(room, self->shard, answer.holder); }
 }
 
-// The log has decided. Whoever waits for what is prepared now goes on waiting.
+// The log has decided. Waiters for what is now prepared go on waiting.
 static void unlatch(struct session_exec *self, const struct replica_proposal_result *result) {
     struct session *session = self->session;
     struct command_txn_answer answer;
@@ -190,7 +190,7 @@ bool session__propose(struct session_exec *self, struct replica *replica,
     }
     self->pending = true;
     self->session->pending++;
-    // Whoever sent it has it still; here it is gone with this turn.
+    // The sender still has the payload; here it is gone with this turn.
     if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
     return false;
 }

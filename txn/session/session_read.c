@@ -6,7 +6,7 @@
 // held after it ran. A read over several shards names its snapshot, `at`, and remembers this
 // leader's clock when it first asked, `contact`: what was prepared here up to then may have been
 // acknowledged before the read began, so a lock up to there is waited for, and a version above `at`
-// that was prepared by then makes the snapshot uncertain (transactions.md, "Reads").
+// that was prepared by then makes the snapshot uncertain (docs/protocols/transactions.md, "Reads").
 //
 // At any replica: at or below closed nothing more commits and nothing is prepared; the rows are the
 // answer. A replica that is a little behind waits for its closed timestamp, then sends the call to
@@ -185,7 +185,7 @@ static void on_confirmed(struct replica_read *read, enum status status) {
     self->done(self, &response);
 }
 
-// Executed first, confirmed after (time.md, "Leases").
+// Executed first, confirmed after (docs/protocols/time.md, "The read").
 static bool read_confirm(struct session_exec *self, struct replica *replica,
                          struct command_response *out) {
     const enum status st = replica_read_confirm(replica, &self->read);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The routing rules of control-plane.md as functions of values, so that a table can test them.
+// The routing rules as functions of values, so that a table can test them.
 //
 // What an attempt may end with, and why:
 //   certified                      the shard decided: this is the result of the call; only a

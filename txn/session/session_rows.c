@@ -2,7 +2,7 @@
 // Reads and scans evaluated at a snapshot, rows encoded as they come.
 //
 // A page of a scan ends at the border of the shard: the answer then says "more" and where to go on,
-// and the next page is routed anew. So a scan over many shards needs nobody who knows the map. Each
+// and the next page is routed by itself. So the caller of a scan needs no map. Each
 // page has its own snapshot.
 // LIMIT: a page passes over deleted keys without counting them; a range full of deletes is one long
 // walk until versions are collected.

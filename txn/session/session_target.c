@@ -72,7 +72,7 @@ static bool is_silent(const struct session *self, struct node_id node, uint64_t 
                                       self->config.attempt_ns + 2 * farthest_ns);
 }
 
-// Puts the nodes that answer first, in their order; returns how many they are.
+// Sorts the nodes that answer to the front, in their order, and returns their number.
 static uint32_t put_silent_last(const struct session *self, struct node_id *nodes, uint32_t count,
                                 uint64_t now_ns) {
     uint32_t kept = 0;

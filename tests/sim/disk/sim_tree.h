@@ -7,7 +7,7 @@
 //             returns the next root, or drops it by sim_tree_unref. NULL is the empty map.
 // Thread:     one thread; the counts are plain integers.
 // See:        Seidel and Aragon, Randomized Search Trees (1996); Driscoll et al., Making Data
-//             Structures Persistent (1989); tests/unit/storage/engine/sim_tree_test.c
+//             Structures Persistent (1989); tests/unit/storage/engine
 #pragma once
 
 #include "dataplane/base/bytes.h"
