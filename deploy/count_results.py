@@ -18,16 +18,18 @@ import urllib.parse
 
 CASE_OK = re.compile(r"^\[ +OK \] (\S+)", re.M)
 CASE_FAILED = re.compile(r"^\[  (?:FAILED|ERROR )  \] (\w+)$", re.M)
+CASE_SKIPPED = re.compile(r"^\[  SKIPPED \] (\w+)$", re.M)
+SUITE_SKIPPED = re.compile(r"^!!!! NOT TESTED: (.*)$", re.M)
 SUITE_LINE = re.compile(r"^(\d+) passed, (\d+) failed$")
 NO_TESTS_FOUND = 4  # bazel's exit code for "built, but there is nothing to test"
 
 
 def count_log(text, passed_by_exit_code):
-    """(passed, failed) of one log; never (0, 0)."""
+    """(passed, failed) of one log; (0, 0) only when all its cases were skipped."""
     good = len(CASE_OK.findall(text))
     bad = len(set(CASE_FAILED.findall(text)))
     if passed_by_exit_code:
-        return (good, bad) if good + bad > 0 else (1, 0)
+        return (good, bad) if good + bad > 0 or CASE_SKIPPED.search(text) else (1, 0)
     return good, max(bad, 1)
 
 
@@ -70,7 +72,7 @@ def read_events(path):
     return wanted, runs
 
 
-def count_bazel(path):
+def count_bazel(path, skipped):
     passed, failed, broken = 0, 0, []
     wanted, runs = read_events(path)
     for label in sorted(set(wanted) | set(runs)):
@@ -86,6 +88,7 @@ def count_bazel(path):
                            if output.get("name") == "test.log")
             good, bad = count_log(text, result.get("status") == "PASSED")
             passed += good
+            skipped += [label + "  " + name for name in sorted(set(CASE_SKIPPED.findall(text)))]
             target_failed += bad
         failed += target_failed
         if target_failed:
@@ -93,10 +96,11 @@ def count_bazel(path):
     return passed, failed, broken, len(runs)
 
 
-def count_suite(spec):
+def count_suite(spec, skipped):
     area, status, log = spec.split(":", 2)
     with open(log, encoding="utf-8", errors="replace") as file:
         lines = [line.strip() for line in file if line.strip()]
+    skipped += ["tests/%s/run  %s" % (area, why) for why in SUITE_SKIPPED.findall("\n".join(lines))]
     match = SUITE_LINE.match(lines[-1]) if lines else None
     good, bad = (int(match.group(1)), int(match.group(2))) if match else (0, 0)
     if (status != "0" or not match) and bad == 0:
@@ -106,9 +110,10 @@ def count_suite(spec):
 
 def main():
     bazel_status, events = int(sys.argv[1]), sys.argv[2]
-    passed, failed, broken, targets = count_bazel(events)
+    skipped = []
+    passed, failed, broken, targets = count_bazel(events, skipped)
     for spec in sys.argv[3:]:
-        good, bad, names = count_suite(spec)
+        good, bad, names = count_suite(spec, skipped)
         passed, failed, broken = passed + good, failed + bad, broken + names
     if bazel_status not in (0, NO_TESTS_FOUND) and failed == 0:
         failed += 1
@@ -117,8 +122,12 @@ def main():
         failed += 1
         broken.append("no test ran")
     print("deploy/test: %d test programs" % targets)
+    for line in skipped:
+        print("SKIPPED  " + line)
     for line in broken:
         print("FAILED  " + line)
+    if skipped:
+        print("%d skipped" % len(skipped))
     print("%d passed, %d failed" % (passed, failed))
     sys.exit(1 if failed else 0)
 

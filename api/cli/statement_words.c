@@ -115,7 +115,7 @@ enum status statement_cut(struct statement *out, struct slice line, struct err *
     }
     if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
     struct cutting cutting = {.line = line, .out = out};
-    size_t starts[STATEMENT_WORDS_MAX + 1];
+    size_t starts[STATEMENT_WORDS_MAX + 1] = {0};
     enum status st = STATUS_OK;
     buf_init(&cutting.raw, TEXT_BUF_MAX);
     while (st == STATUS_OK) {

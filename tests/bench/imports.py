@@ -1,7 +1,8 @@
+#!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures `kv import` into three nodes, alone and beside a client that puts one key after the other.
 
-usage: /usr/bin/python3 tests/bench/imports.py [OTHER_LIGHTCONE...]    other releases of the command take turns with this one
+usage: tests/bench/imports.py [OTHER_LIGHTCONE...]    other releases of the command take turns with this one
 """
 import json
 import pathlib

@@ -35,6 +35,8 @@ BAD_LOG = ("[       OK ] a\n[  FAILED  ] b\n[==========] 2 test(s) run.\n"
 # (name, bazel status, [(label, status or None or "filtered", log)], suites, wanted line)
 CASES = [
     ("cases_of_a_program", 0, [("//a", "PASSED", OK_LOG)], [], "2 passed, 0 failed"),
+    ("skipped_is_not_passed", 0, [("//a", "PASSED", "[  SKIPPED ] a\n[  SKIPPED ] a\n")],
+     [(0, "!!!! NOT TESTED: b: no root\n3 passed, 0 failed\n")], "2 skipped\n3 passed, 0 failed"),
     ("other_test_is_one", 0, [("//a", "PASSED", "fine\n")], [], "1 passed, 0 failed"),
     ("failed_case", 3, [("//a", "FAILED", BAD_LOG)], [], "1 passed, 1 failed"),
     ("crash_is_a_failure", 3, [("//a", "FAILED", OK_LOG)], [], "2 passed, 1 failed"),
@@ -75,7 +77,7 @@ def run_case(case):
             specs.append("area%d:%s:%s" % (number, code, log))
         done = subprocess.run([sys.executable, PROGRAM, str(status), events] + specs,
                               stdout=subprocess.PIPE, text=True, check=False)
-    last = done.stdout.strip().split("\n")[-1]
+    last = "\n".join(done.stdout.splitlines()[-len(wanted.splitlines()):])
     return last == wanted and (done.returncode == 0) == wanted.endswith(" 0 failed"), done.stdout
 
 
