@@ -89,7 +89,7 @@ static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cu
     if (shards < 2) { return cli_usage(cli, "--sample wants --shards of 2 or more"); }
     struct rows_file file;
     const enum cli_exit exit =
-        rows_file_open(cli, path, args_text(&cli->args, "sample-format"), &file);
+        rows_file_open(cli, "--sample: ", path, args_text(&cli->args, "sample-format"), &file);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
     struct sample sample;

@@ -29,12 +29,12 @@ static enum cli_exit take_options(struct cli *cli, struct rows_options *out) {
     return CLI_OK;
 }
 
-enum cli_exit rows_file_open(struct cli *cli, const char *path, const char *format,
-                             struct rows_file *out) {
+enum cli_exit rows_file_open(struct cli *cli, const char *lead, const char *path,
+                             const char *format, struct rows_file *out) {
     struct rows_options options;
     const enum cli_exit exit = take_options(cli, &options);
     if (exit != CLI_OK) { return exit; }
-    *out = (struct rows_file){.path = path};
+    *out = (struct rows_file){.lead = lead, .path = path};
     FILE *file = cli->in;
     if (strcmp(path, "-") != 0) { file = out->owned = fopen(path, "re"); }
     if (file == NULL) {
@@ -63,6 +63,6 @@ void rows_file_close(struct rows_file *self) {
 enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, const struct err *err,
                              const char *hint) {
     char message[PATH_MAX + ERR_MESSAGE_SIZE];
-    (void)snprintf(message, sizeof(message), "%s: %s", self->path, err->message);
+    (void)snprintf(message, sizeof(message), "%s%s: %s", self->lead, self->path, err->message);
     return cli_fail(cli, &(struct cli_error){err->status, .message = message, .hint = hint});
 }

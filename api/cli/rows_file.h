@@ -11,14 +11,15 @@
 
 struct rows_file {
     struct rows rows;
+    const char *lead;
     const char *path;
     FILE *owned;    // NULL for standard input
     uint64_t size;  // 0 = not known
 };
 
-// `format` is one of ROWS_FORMATS.
-NODISCARD enum cli_exit rows_file_open(struct cli *cli, const char *path, const char *format,
-                                       struct rows_file *out);
+// `format` is one of ROWS_FORMATS. Messages begin with `lead` and the path.
+NODISCARD enum cli_exit rows_file_open(struct cli *cli, const char *lead, const char *path,
+                                       const char *format, struct rows_file *out);
 void rows_file_close(struct rows_file *self);
 // Reports an error of rows_next, behind the name of the file.
 enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, const struct err *err,

@@ -215,7 +215,7 @@ static void test_cli_run_names_bad_files(void **state) {
     end(&run);
     run = RUN("keyspace", "create", "a", "--shards", "2", "--sample", "/nonexistent");
     assert_int_equal(run.exit, CLI_FAILED);
-    assert_non_null(strstr(run.err, "/nonexistent: No such file"));
+    assert_non_null(strstr(run.err, "--sample: /nonexistent: No such file"));
     end(&run);
 }
 

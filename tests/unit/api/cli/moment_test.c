@@ -43,6 +43,8 @@ static void test_moment_has_many_spellings(void **state) {
     }
     assert_int_equal(parse("2026-11-20T12:00:00.000000Z+7"), NOON_US * 4096 + 7);
     assert_int_equal(parse("2026-11-20T13:00:00,123456789+01:00"), (NOON_US + 123456) * 4096);
+    assert_int_equal(parse("7364414672896000007"), UINT64_C(7364414672896000007));
+    assert_int_equal(parse("1999-12-31T23:59:59Z"), UINT64_C(946684799000000) * 4096);
     assert_int_equal(parse("1795176000.25"), (NOON_US + 250000) * 4096);
     assert_int_equal(parse("1795176000250"), (NOON_US + 250000) * 4096);
 }
@@ -56,6 +58,7 @@ static void test_moment_is_not_guessed(void **state) {
                                           {"20261120", "Unix"},
                                           {"20261120120000", "Unix"},
                                           {"1795176000ms", "Unix"},
+                                          {"noon", "no timestamp"},
                                           {"5m", "-5m"},
                                           {"30s", "-5m"},
                                           {"-5", "-5m"},

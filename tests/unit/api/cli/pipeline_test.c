@@ -41,6 +41,7 @@ static void apply_once(const struct lc_commit *commit) {
 static enum status fake_commit(struct lc_client *client, const struct lc_commit *commit,
                                const struct lc_call *call) {
     (void)client;
+    ASSERT(commit->keyspace == 5);
     bool refused = commit->mutation_count > store.rows_max;
     for (uint32_t i = 0; i < commit->mutation_count; i++) {
         const struct lc_mutation *it = &commit->mutations[i];
@@ -64,7 +65,8 @@ static struct pipeline *make(const char *script, uint32_t rows_max, uint32_t ret
     store.script = script;
     store.rows_max = rows_max;
     const struct slice cut = slice_make(&(uint8_t){CUT}, 1);
-    return pipeline_create(&(struct pipeline_options){.cuts = &cut,
+    return pipeline_create(&(struct pipeline_options){.keyspace = 5,
+                                                      .cuts = &cut,
                                                       .cut_count = 1,
                                                       .outstanding_max = 64,
                                                       .retry_ms = retry_ms,
@@ -124,6 +126,8 @@ static void test_pipeline_stops_at_the_wrong_row(void **state) {
     assert_false(pipeline_finish(pipeline, &failure));
     assert_int_equal(failure.tag, POISON);
     assert_int_equal(failure.outcome, LC_ABORTED);
+    assert_int_equal(failure.err.status, STATUS_INVALID_ARGUMENT);
+    assert_false(put(pipeline, CUT, 1, false));
     assert_string_equal(failure.err.message, status_text(STATUS_INVALID_ARGUMENT));
     assert_int_equal(pipeline_stats(pipeline).rows, 21);
     pipeline_destroy(pipeline);
@@ -141,12 +145,25 @@ static void test_pipeline_gives_up_with_what_is_known(void **state) {
     pipeline_destroy(pipeline);
 }
 
+static void test_pipeline_gives_up_when_time_is_up(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("R", 100, 0);
+    struct pipeline_failure failure;
+    assert_true(put(pipeline, 1, 7, false));
+    assert_false(pipeline_finish(pipeline, &failure));
+    assert_int_equal(failure.tag, 7);
+    assert_int_equal(failure.outcome, LC_UNKNOWN);
+    assert_int_equal(failure.err.status, STATUS_UNKNOWN_OUTCOME);
+    pipeline_destroy(pipeline);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
         cmocka_unit_test(test_pipeline_repeats_under_one_id_while_the_caller_is_quiet),
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
+        cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
