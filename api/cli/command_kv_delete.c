@@ -2,26 +2,14 @@
 // A deletion is a commit like any other: it has a timestamp and an id, also when there was nothing.
 #include "api/cli/bulk.h"
 #include "api/cli/commands.h"
-#include "api/cli/text.h"
 #include "api/cli/write.h"
 
 #include <inttypes.h>
 
 static enum cli_exit delete_key(struct cli *cli) {
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    enum cli_exit exit =
-        session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
-    if (exit == CLI_OK) {
-        struct write write = {
-            .mutation = {.kind = LC_DELETE, .key = buf_slice(&key)},
-            .condition = {.kind = LC_EXISTS, .key = buf_slice(&key)},
-            .conditional = args_flag(&cli->args, "if-exists"),
-        };
-        exit = write_run(cli, &write);
-    }
-    buf_deinit(&key);
-    return exit;
+    return write_run(cli, (struct write){.mutation = {.kind = LC_DELETE},
+                                         .condition = {.kind = LC_EXISTS},
+                                         .conditional = args_flag(&cli->args, "if-exists")});
 }
 
 static enum cli_exit delete_range(struct cli *cli) {

@@ -27,21 +27,11 @@ static enum cli_exit take_merge(struct cli *cli, struct lc_merge *out) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct buf key;
-    struct write write = {.refusal = "the number would leave its bounds", .shows_value = true};
-    buf_init(&key, TEXT_BUF_MAX);
-    enum cli_exit exit = take_merge(cli, &write.mutation.merge);
-    if (exit == CLI_OK) {
-        exit =
-            session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
-    }
-    if (exit == CLI_OK) {
-        write.mutation.kind = LC_MERGE;
-        write.mutation.key = buf_slice(&key);
-        exit = write_run(cli, &write);
-    }
-    buf_deinit(&key);
-    return exit;
+    struct write write = {.mutation = {.kind = LC_MERGE},
+                          .refusal = "the number would leave its bounds",
+                          .shows_value = true};
+    const enum cli_exit exit = take_merge(cli, &write.mutation.merge);
+    return exit == CLI_OK ? write_run(cli, write) : exit;
 }
 
 static const struct args_option options[] = {

@@ -4,18 +4,14 @@
 #include "api/cli/text.h"
 #include "api/cli/write.h"
 
+static enum cli_exit take_value(struct cli *cli, struct buf *out) {
+    text_add_string(out, args_operand(&cli->args, 2));
+    return CLI_OK;
+}
+
 static enum cli_exit run(struct cli *cli, struct lc_merge merge) {
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    enum cli_exit exit =
-        session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
-    if (exit == CLI_OK) {
-        const struct slice value = slice_from_string(args_operand(&cli->args, 2));
-        exit = write_run(
-            cli, &(struct write){.mutation = {LC_MERGE, buf_slice(&key), value, .merge = merge}});
-    }
-    buf_deinit(&key);
-    return exit;
+    return write_run(
+        cli, (struct write){.mutation = {LC_MERGE, .merge = merge}, .take_value = take_value});
 }
 
 static enum cli_exit run_add(struct cli *cli) {

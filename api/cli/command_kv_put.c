@@ -47,24 +47,10 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct buf key;
-    struct buf value;
-    buf_init(&key, TEXT_BUF_MAX);
-    buf_init(&value, TEXT_BUF_MAX);
-    enum cli_exit exit =
-        session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
-    if (exit == CLI_OK) { exit = take_value(cli, &value); }
-    if (exit == CLI_OK) {
-        struct write write = {
-            .mutation = {.kind = LC_PUT, .key = buf_slice(&key), .value = buf_slice(&value)},
-            .condition = {.kind = LC_ABSENT, .key = buf_slice(&key)},
-            .conditional = args_flag(&cli->args, "if-absent"),
-        };
-        exit = write_run(cli, &write);
-    }
-    buf_deinit(&key);
-    buf_deinit(&value);
-    return exit;
+    return write_run(cli, (struct write){.mutation = {.kind = LC_PUT},
+                                         .condition = {.kind = LC_ABSENT},
+                                         .conditional = args_flag(&cli->args, "if-absent"),
+                                         .take_value = take_value});
 }
 
 static const struct args_option options[] = {

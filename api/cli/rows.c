@@ -10,7 +10,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 // A value in JSON may take six bytes a byte (\u0000), and its key stands beside it.
 enum { ROWS_LINE_SIZE_MAX = 6 * (ROWS_VALUE_SIZE_MAX + ROWS_KEY_SIZE_MAX) + 256 };
@@ -59,8 +58,7 @@ static bool is_debian(struct input *input, size_t at) {
         }
         const int next = input_byte(input, at);
         if (at > start ? next != ':' : !isblank(next)) { return false; }
-        if (at - start == strlen("Package") &&
-            strncasecmp((const char *)input_view(input).data + start, "Package", at - start) == 0) {
+        if (text_is_named(slice_make(input_view(input).data + start, at - start), "Package")) {
             return true;
         }
         while (input_byte(input, at) != input->newline && input_byte(input, at) != EOF) {

@@ -7,7 +7,6 @@
 #include "api/cli/text.h"
 
 #include <string.h>
-#include <strings.h>
 
 struct paragraph {
     struct buf package;
@@ -15,11 +14,6 @@ struct paragraph {
     struct buf architecture;
     uint64_t line;
 };
-
-static bool is_named(struct slice field, const char *name) {
-    return field.size == strlen(name) &&
-           strncasecmp((const char *)field.data, name, field.size) == 0;
-}
 
 // Keeps the value of Package and Version; a second one in the same paragraph is refused.
 static enum status keep(struct buf *out, const char *name, struct slice value, struct err *err) {
@@ -43,9 +37,9 @@ static enum status read_field(struct paragraph *self, struct slice line, struct 
     }
     struct slice field = slice_make(line.data, (size_t)(colon - line.data));
     struct slice value = text_trim(slice_make(colon + 1, line.size - field.size - 1));
-    if (is_named(field, "Package")) { return keep(&self->package, "Package", value, err); }
-    if (is_named(field, "Architecture")) { text_add(&self->architecture, value); }
-    if (is_named(field, "Version")) { return keep(&self->version, "Version", value, err); }
+    if (text_is_named(field, "Package")) { return keep(&self->package, "Package", value, err); }
+    if (text_is_named(field, "Architecture")) { text_add(&self->architecture, value); }
+    if (text_is_named(field, "Version")) { return keep(&self->version, "Version", value, err); }
     return STATUS_OK;
 }
 

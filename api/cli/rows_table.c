@@ -8,7 +8,6 @@
 #include "dataplane/base/mem.h"
 
 #include <string.h>
-#include <strings.h>
 
 #define NO_COLUMN SIZE_MAX
 
@@ -76,10 +75,7 @@ static size_t find_column(const struct rows_table *table, const char *wanted) {
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = name_of(table, i);
         if (slice_equal(name, slice_from_string(wanted))) { return i; }
-        if (found == NO_COLUMN && name.size == strlen(wanted) &&
-            strncasecmp((const char *)name.data, wanted, name.size) == 0) {
-            found = i;
-        }
+        if (found == NO_COLUMN && text_is_named(name, wanted)) { found = i; }
     }
     return found;
 }

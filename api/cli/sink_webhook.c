@@ -60,8 +60,7 @@ static bool is_plain(const struct lc_header *header, const char *name) {
     for (size_t i = 0; i < header->value.size; i++) {
         if (header->value.data[i] < ' ' || header->value.data[i] > '~') { return false; }
     }
-    return header->name.size == strlen(name) &&
-           strncasecmp((const char *)header->name.data, name, header->name.size) == 0;
+    return text_is_named(header->name, name);
 }
 
 // An effect's headers get a prefix, so that no commit decides how a request is routed or trusted.

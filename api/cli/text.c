@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 static_assert((int)TEXT_SIZE >= (int)HLC_TEXT_SIZE, "a timestamp fits");
 
@@ -73,6 +74,10 @@ size_t text_columns(struct slice in) {
         columns++;
     }
     return columns;
+}
+
+bool text_is_named(struct slice text, const char *name) {
+    return text.size == strlen(name) && strncasecmp((const char *)text.data, name, text.size) == 0;
 }
 
 struct slice text_trim(struct slice s) {

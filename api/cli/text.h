@@ -38,6 +38,8 @@ NODISCARD enum status text_unescape(struct buf *out, const char *text, struct er
 // Returns whether the text holds \t, \n or \r, which may be meant as a part of a Windows path.
 bool text_has_letter_escape(const char *text);
 
+// Compares without regard to case.
+bool text_is_named(struct slice text, const char *name);
 // Returns the text without white space at its ends.
 struct slice text_trim(struct slice s);
 // LIMIT: counts characters; wide and combining ones are not told apart, their columns misalign.

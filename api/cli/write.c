@@ -126,10 +126,22 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     return exit;
 }
 
-enum cli_exit write_run(struct cli *cli, const struct write *write) {
+enum cli_exit write_run(struct cli *cli, struct write write) {
     uint8_t txn[LC_TXN_ID_SIZE];
     const char *given = args_text(&cli->args, "txn-id");
+    struct buf key;
+    struct buf value;
+    buf_init(&key, TEXT_BUF_MAX);
+    buf_init(&value, TEXT_BUF_MAX);
+    enum cli_exit exit =
+        session_key(cli, args_operand(&cli->args, 1), args_flag(&cli->args, "literal"), &key);
+    if (exit == CLI_OK && write.take_value != NULL) { exit = write.take_value(cli, &value); }
     lc_txn_id_make(txn);
-    enum cli_exit exit = given == NULL ? CLI_OK : session_txn_id(cli, given, txn);
-    return exit == CLI_OK ? commit(cli, write, txn) : exit;
+    if (exit == CLI_OK && given != NULL) { exit = session_txn_id(cli, given, txn); }
+    write.mutation.key = write.condition.key = buf_slice(&key);
+    write.mutation.value = buf_slice(&value);
+    if (exit == CLI_OK) { exit = commit(cli, &write, txn); }
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return exit;
 }

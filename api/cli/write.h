@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// write.h - one commit to one key, as `kv put`, `kv delete` and `kv incr` make it.
+// write.h - one commit to one key, as `kv put`, `kv incr` and their kin make it.
 // Invariants: an outcome that is not known is reported with the id to ask about, exit code
 //             CLI_UNKNOWN.
 // Ownership:  everything is borrowed for the call.
@@ -9,16 +9,18 @@
 
 #include "api/cli/session.h"
 
+// write_run fills in the keys and the value.
 struct write {
     struct lc_mutation mutation;
     struct lc_condition condition;
     bool conditional;
+    enum cli_exit (*take_value)(struct cli *cli, struct buf *out);  // NULL = no value
     const char *refusal;  // what CONDITION_FAILED means; NULL = the condition's
     bool shows_value;     // the value right after the commit goes to out
 };
 
-// Operand 0 is the keyspace; the option is --txn-id. Connects, commits, reports.
-enum cli_exit write_run(struct cli *cli, const struct write *write);
+// Connects, commits, reports. Reads KEYSPACE and KEY, --literal and --txn-id from the line.
+enum cli_exit write_run(struct cli *cli, struct write write);
 
 // An option that all of them have.
 #define WRITE_OPTION_TXN_ID                                                              \
