@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // daemon.h - one running lightconed: a node, its gRPC server and the services on it.
-// Invariants: services are registered before the server starts; the health of the Data service is
-//             SERVING only while the node
-//             has an identity; stop order is server, loop, stores.
+// Invariants: services are registered before the server starts; the health of the Data service
+//             follows node_health; stop order is server, loop, stores.
 // Ownership:  the daemon owns everything it creates; options are borrowed for daemon_start.
 // Thread:     start and stop: the owner.
 // See:        api/daemon/README.md

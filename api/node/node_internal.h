@@ -147,10 +147,10 @@ struct node {
 void node__on_join(void *ctx, struct transport_connection_id from, struct bytes *owner,
                    struct slice body);
 void node__on_join_closed(void *ctx, struct transport_connection_id id, enum status why);
-// Asks the next address of the join list; no effect once there is an identity.
 NODISCARD enum status node__take_identity(struct node *self, const struct join_cluster *cluster,
                                           struct err *err);
 void node__send_welcome(struct node *self, struct transport_connection_id to, struct node_id id);
+// Asks the next address of the join list; no effect once there is an identity.
 void node__join_on_time(struct node *self, uint64_t now_ns);
 // Brings the core to life under self->cluster.
 enum status node__start_core(struct node *self, struct err *err);
