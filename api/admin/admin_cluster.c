@@ -3,9 +3,9 @@
 
 #include "api/admin/admin_internal.h"
 #include "api/node/node_health.h"
+#include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 
-#define ADMIN_VERSION "0.1"
 enum { INCOMPLETE_MAX = 1000, LEADERLESS_MAX = 1000 };
 
 static ProtobufCBinaryData cluster_id_field(struct admin_call *call) {
@@ -122,7 +122,7 @@ static void fill_incomplete(struct admin_call *call, struct node_core *core,
 
 void admin__cluster_status(struct admin_call *call) {
     Lightcone__V1__ClusterStatusResponse response = LIGHTCONE__V1__CLUSTER_STATUS_RESPONSE__INIT;
-    response.version = admin__text(call, ADMIN_VERSION);
+    response.version = admin__text(call, RELEASE_VERSION);
     struct node_core *core = admin__core(call);
     if (core != NULL) {
         struct catalog *catalog = node_core_catalog(core);
@@ -224,7 +224,7 @@ void admin__node_show(struct admin_call *call) {
     response.calls_total = stats.calls;
     response.overloaded_total = stats.overloaded;
     response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
-    response.version = admin__text(call, ADMIN_VERSION);
+    response.version = admin__text(call, RELEASE_VERSION);
     response.disk_healthy = disk.state == NODE_DISK_OK;
     response.disk_state = admin__text(call, node_disk_state_text(disk.state));
     response.disk_last_sync_us = disk.last_ns / 1000;

@@ -189,7 +189,6 @@ lightcone_cc_library(
         "sink.h",
         "statement.h",
         "txn_show.h",
-        "version.h",
         "write.h",
     ],
     visibility = ["//visibility:public"],

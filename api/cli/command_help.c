@@ -2,7 +2,7 @@
 // `help` and `version`: what needs no cluster and no options.
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
-#include "api/cli/version.h"
+#include "dataplane/base/release.h"
 
 static enum cli_exit run_help(struct cli *cli) {
     const char *noun = args_operand(&cli->args, 0);
@@ -42,10 +42,10 @@ const struct cli_command commands_help = {
 static enum cli_exit run_version(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         json_t *object = json_object();
-        cli_json_string(object, "version", VERSION_TEXT);
+        cli_json_string(object, "version", RELEASE_VERSION);
         cli_print_json(cli, object);
     } else {
-        (void)fprintf(cli->out, "lightcone %s\n", VERSION_TEXT);
+        (void)fprintf(cli->out, "lightcone %s\n", RELEASE_VERSION);
     }
     return CLI_OK;
 }

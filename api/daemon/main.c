@@ -9,6 +9,7 @@
 #include "api/daemon/watch.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/release.h"
 #include "dataplane/obs/log.h"
 
 #include <popt.h>
@@ -224,7 +225,7 @@ int main(int argc, const char **argv) {
     if (code < 0) {
         code = EXIT_SUCCESS;
     } else if (code == 0 && arguments.version != 0) {
-        (void)puts("lightconed 0.1");
+        (void)puts("lightconed " RELEASE_VERSION);
     } else if (code == 0) {
         code = serve(&arguments);
     }

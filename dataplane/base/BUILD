@@ -29,6 +29,7 @@ lightcone_cc_library(
         "mem.h",
         "mutant.h",
         "prng.h",
+        "release.h",
         "status.h",
         "tables.h",
         "timers.h",

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+// release.h - the version of the programs and packages. cluster_version.h numbers the formats.
+// Invariants: major.minor; deploy/package reads it from this file.
+// Ownership:  a constant.
+// Thread:     any.
+// See:        docs/OPERATIONS.md "Upgrades"
+#pragma once
+
+#define RELEASE_VERSION "0.2"
