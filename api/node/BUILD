@@ -127,6 +127,7 @@ lightcone_cc_library(
         "node_found.c",
         "node_internal.h",
         "node_peers.c",
+        "node_roster.c",
     ],
     hdrs = ["node.h"],
     visibility = ["//visibility:public"],

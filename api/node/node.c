@@ -169,6 +169,7 @@ static void on_turn(void *ctx) {
     if (self->core != NULL) {
         node_core_turn(self->core);
         watch_disk(self);
+        node__roster_turn(self);
         // A follower gets the work of many clients in one message.
         const uint64_t entries = raftlog_stats(self->log).entries;
         thread_worked((uint32_t)(entries - self->entries_seen));
@@ -305,6 +306,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     enum status st = node_core_create(&config, &self->core, err);
     if (st != STATUS_OK) { return st; }
     LOG_INFO("node.core.started", LOG_U64("node", self->self.id.v), LOG_U64("boot", config.boot));
+    node__tell_started(self);
     if (self->options.ready != NULL) { self->options.ready(self->options.ctx); }
     schedule(self);
     return STATUS_OK;

@@ -87,6 +87,7 @@ enum status node__take_identity(struct node *self, const struct join_cluster *cl
     enum status st = identity_found(self->identity, cluster, err);
     if (st != STATUS_OK) { return st; }
     self->cluster = *cluster;
+    node__tell_joined(self);
     for (uint32_t i = 0; i < self->options.join_count; i++) {
         if (self->join_dialled[i].v != 0) {
             transport_close_connection(self->transport, self->join_dialled[i]);

@@ -26,7 +26,7 @@ void node_core__disk_turn(struct node_core *self) {
     if (is_sick && !was_sick) {
         replica_table_resign(self->table, true);
     } else if (self->disk == NODE_DISK_SLOW && before == NODE_DISK_OK) {
-        replica_table_give_away(self->table);
+        replica_table_give_away(self->table, RAFT_REASON_DISK);
     } else if (was_sick && !is_sick) {
         replica_table_set_sick(self->table, false);
     }

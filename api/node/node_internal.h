@@ -97,6 +97,18 @@ struct node_peers {
     uint64_t seek_wait_ns;
 };
 
+// The nodes of the catalogue, as told to the log.
+struct node_roster_item {
+    struct node_id node;
+    uint64_t addresses;  // a hash of both
+};
+struct node_roster {
+    bool begun;
+    uint64_t version;  // of the catalogue
+    uint32_t count;
+    struct node_roster_item items[CATALOG_NODES_MAX];
+};
+
 struct node {
     struct node_options options;
     char data_dir[NODE_PATH_SIZE_MAX];
@@ -137,6 +149,7 @@ struct node {
     struct transport_connection_id join_dialled[NODE_JOIN_MAX];
     enum node_seed join_ended[NODE_JOIN_MAX];  // as the end of its latest connection has shown
     struct node_peers peers;
+    struct node_roster roster;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
     bool loop_started;
@@ -163,6 +176,11 @@ enum status node__on_addresses(struct node *self, struct node_id from, struct sl
 // What the data directory remembers of where the others were.
 void node__peers_load(struct node *self);
 void node__peers_on_time(struct node *self, uint64_t now_ns);
+
+// node_roster.c
+void node__tell_joined(const struct node *self);
+void node__tell_started(const struct node *self);
+void node__roster_turn(struct node *self);
 
 // node_flush.c
 void node__flush_on_time(struct node *self, uint64_t now_ns);

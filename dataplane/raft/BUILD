@@ -24,6 +24,7 @@ lightcone_cc_library(
         "raft_propose.c",
         "raft_quorum.c",
         "raft_read.c",
+        "raft_reason.c",
         "raft_replicate.c",
         "raft_role.c",
         "raft_snapshot.c",
@@ -37,6 +38,7 @@ lightcone_cc_library(
         "raft_membership.h",
         "raft_patience.h",
         "raft_progress.h",
+        "raft_reason.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -78,6 +78,8 @@ enum status raft__on_leader_lost(struct raft_core *core, const struct raft_event
     if (of_leader) {
         ASSERT(core->role == RAFT_FOLLOWER);
         core->leader = (struct node_id){0};
+        core->reasons.campaign =
+            sequence != 0 ? RAFT_REASON_LEADER_RESIGNED : RAFT_REASON_LEADER_SILENT;
         core->election_deadline_ns = raft__soon_ns(core, core->now_ns);
     }
     return STATUS_OK;
@@ -110,7 +112,7 @@ enum status raft__on_campaign(struct raft_core *core) {
 
 enum status raft__on_step_down(struct raft_core *core) {
     if (core->role == RAFT_FOLLOWER) { return STATUS_OK; }
-    raft__become_follower(core, core->term, (struct node_id){0});
+    raft__step_aside(core, RAFT_REASON_STOP);
     // The others first.
     core->election_deadline_ns = raft__add(core->election_deadline_ns, raft__patience_ns(core));
     return STATUS_OK;

@@ -14,6 +14,7 @@
 #include "dataplane/raft/raft.h"
 #include "dataplane/raft/raft_patience.h"
 #include "dataplane/raft/raft_progress.h"
+#include "dataplane/raft/raft_reason.h"
 
 enum {
     RAFT_PEERS_MAX = RAFT_MEMBERS_MAX,
@@ -125,6 +126,7 @@ struct raft_core {
     uint64_t fort_round_min;    // leader: no answer to an earlier round fortifies (TIMEOUT_NOW)
     struct raft_reads reads;
     struct raft_transfer transfer;
+    struct raft_reasons reasons;
 
     // Of the step that runs.
     uint64_t now_ns;
@@ -282,6 +284,13 @@ void raft__start_prevote(struct raft_core *core);
 void raft__start_election(struct raft_core *core, uint64_t transfer_sequence);
 void raft__count_votes(struct raft_core *core);
 void raft__update_deadline(struct raft_core *core);
+
+// --- reasons (raft_reason.c)
+// Both are called before the role changes.
+void raft__reasons_follow(struct raft_core *core, uint64_t term, struct node_id leader);
+void raft__reasons_campaign(struct raft_core *core);
+// Ends a leadership or a campaign within its term.
+void raft__step_aside(struct raft_core *core, enum raft_reason reason);
 
 // --- progress (raft_progress.c)
 struct raft_progress *raft__progress(struct raft_core *core, struct node_id node);

@@ -22,6 +22,7 @@
 void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id leader) {
     ASSERT(term >= core->term);
     ASSERT(term <= RAFT_NUMBER_MAX);
+    raft__reasons_follow(core, term, leader);
     if (core->role == RAFT_LEADER) {
         raft__reads_fail(core);
         raft__peers_drop_departed(core);
@@ -109,6 +110,7 @@ static void raft_ask_voters(struct raft_core *core, const struct raft_message *f
 
 void raft__start_prevote(struct raft_core *core) {
     ASSERT(raft__may_campaign(core));
+    raft__reasons_campaign(core);
     raft_campaign_reset(core, RAFT_PRECANDIDATE);
     // Would vote for itself; nothing to make durable, since nothing is decided.
     core->self_vote = RAFT_VOTE_YES;

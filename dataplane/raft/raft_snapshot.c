@@ -179,9 +179,7 @@ static void raft_hollow_tell(struct raft_core *core) {
 enum status raft__on_hollowed(struct raft_core *core) {
     if (core->health == RAFT_DAMAGED) { return STATUS_OK; }
     core->health = RAFT_HOLLOW;
-    if (core->role != RAFT_FOLLOWER) {
-        raft__become_follower(core, core->term, (struct node_id){0});
-    }
+    if (core->role != RAFT_FOLLOWER) { raft__step_aside(core, RAFT_REASON_STATE_LOST); }
     raft_hollow_tell(core);
     return STATUS_OK;
 }

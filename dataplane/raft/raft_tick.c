@@ -102,7 +102,7 @@ void raft__tick_leader(struct raft_core *core) {
     bool worried = raft_look_worried(core);
     if (worried && core->now_ns >= raft_give_up_ns(core) && !MUTANT(NO_CHECK_QUORUM)) {
         MARK("raft.leader.lost_its_quorum");
-        raft__become_follower(core, core->term, (struct node_id){0});
+        raft__step_aside(core, RAFT_REASON_LEASE);
         return;
     }
     for (uint32_t i = 0; i < core->peer_count; i++) {

@@ -67,7 +67,7 @@ void raft__leave_office(struct raft_core *core) {
         struct raft_message message = raft__message(core, RAFT_TIMEOUT_NOW, successor);
         raft__send(core, &message, 0);
     }
-    raft__become_follower(core, core->term, (struct node_id){0});
+    raft__step_aside(core, RAFT_REASON_REMOVED);
 }
 
 void raft__transfer_expire(struct raft_core *core) {
@@ -92,6 +92,7 @@ enum status raft__on_timeout_now(struct raft_core *core, const struct raft_messa
         return STATUS_OK;
     }
     core->promise = (struct raft_promise){0};
+    core->reasons.campaign = RAFT_REASON_TRANSFER;
     raft__start_election(core, message->sequence);
     return STATUS_OK;
 }

@@ -8,6 +8,8 @@ lightcone_cc_library(
         "replica_digest.c",
         "replica_digest_walk.c",
         "replica_drive.c",
+        "replica_events.c",
+        "replica_events.h",
         "replica_frontier.c",
         "replica_internal.h",
         "replica_leads.c",

@@ -126,7 +126,9 @@ enum status replica_transfer(struct replica *self, struct node_id target) {
     }
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER};
     event.u.target = target;
-    return replica__step(self, &event);
+    const enum status st = replica__step(self, &event);
+    if (st == STATUS_OK) { self->events.leave = RAFT_REASON_TRANSFER; }
+    return st;
 }
 
 bool replica_is_transferring(const struct replica *self) {

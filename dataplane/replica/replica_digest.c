@@ -352,6 +352,7 @@ void replica__fence(struct replica *self) {
     if (self->hollow) { return; }
     MARK("replica.digest.fenced");
     if (raft_is_leader(self->raft)) {
+        self->events.leave = RAFT_REASON_STATE_LOST;
         struct raft_event resign = {.type = RAFT_EVENT_STEP_DOWN};
         enum status resigned = replica__step(self, &resign);
         ASSERT(resigned == STATUS_OK);

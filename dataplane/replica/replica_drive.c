@@ -154,8 +154,10 @@ static void act_role(struct replica *self, const struct raft_action *action) {
             hlc_adopt(table->config.hlc, self->ceiling_log);
         }
         if (!MUTANT(LATE_CLOCK)) { hlc_adopt(table->config.hlc, self->timestamp_log); }
-        replica__append_empty(self);
     }
+    // Told between the two, the leaders of a shard stand in the order of their terms by any clocks.
+    replica__tell_role(self, action->u.role.role, action->u.role.term);
+    if (leads && !self->was_leader) { replica__append_empty(self); }
     bool lost = self->was_leader && !leads;
     self->was_leader = leads;
     if (table->config.leader_changed != NULL) {
@@ -187,6 +189,7 @@ static void act(struct replica *self, const struct raft_action *action) {
         act_role(self, action);
         break;
     case RAFT_ACTION_MEMBERSHIP:
+        replica__tell_members(self);
         replica__members_changed(self);
         break;
     case RAFT_ACTION_SNAPSHOT:

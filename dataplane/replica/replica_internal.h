@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_table.h"
 
@@ -53,6 +54,7 @@ struct replica {
     bool dirty;
     bool was_leader;
     bool renew_wanted;
+    struct replica_events events;
     uint64_t resign_term;  // in which its leadership was offered to another; 0 = was not
     uint64_t campaign_ns;  // when the first leader of a new shard campaigns; 0 = not, or done
 

@@ -331,6 +331,7 @@ static void carry_out(struct replica *self, struct replica_members_decision *dec
     enum status st = STATUS_OK;
     if (decision->transfer.v != 0) {
         st = replica_transfer(self, decision->transfer);
+        if (st == STATUS_OK) { self->events.leave = RAFT_REASON_REMOVED; }
     } else if (decision->propose) {
         st = replica_propose_membership(self, &decision->next);
     }

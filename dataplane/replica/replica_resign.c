@@ -66,6 +66,7 @@ void replica_table_resign(struct replica_table *self, bool sick) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         if (!can_leave(replica)) { continue; }
+        replica->events.leave = sick ? RAFT_REASON_DISK : RAFT_REASON_STOP;
         // Whoever has everything hears of it before the release, and wins without a rival.
         (void)offer(replica, 0);
         step_down(replica);
@@ -74,11 +75,12 @@ void replica_table_resign(struct replica_table *self, bool sick) {
     replica__share_releases(self);
 }
 
-void replica_table_give_away(struct replica_table *self) {
+void replica_table_give_away(struct replica_table *self, enum raft_reason reason) {
     uint64_t longest = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         if (!can_leave(replica)) { continue; }
+        replica->events.leave = reason;
         replica->resign_term = raft_term(replica->raft);
         uint64_t patience = raft_transfer_ns(replica->raft);
         if (patience > longest) { longest = patience; }
@@ -92,10 +94,10 @@ void replica_table_give_away(struct replica_table *self) {
     replica__share_releases(self);
 }
 
-void replica_table_offer(struct replica_table *self) {
+void replica_table_offer(struct replica_table *self, enum raft_reason reason) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
-        if (can_leave(replica)) { (void)offer(replica, 0); }
+        if (can_leave(replica) && offer(replica, 0)) { replica->events.leave = reason; }
     }
 }
 

@@ -8,12 +8,13 @@
 // See:        dataplane/replica/README.md; tests/unit/dataplane/replica/replica_resign_test.c
 #pragma once
 
+#include "dataplane/raft/raft_reason.h"
 #include "dataplane/replica/replica_table.h"
 
 // Offers every leadership to a voter that can take over, and steps down where there is none, or
 // where the offer was not taken within two election timeouts. What is in flight goes on until then.
-void replica_table_give_away(struct replica_table *self);
+void replica_table_give_away(struct replica_table *self, enum raft_reason reason);
 // Offers every leadership to a voter that has everything, and keeps what nobody takes.
-void replica_table_offer(struct replica_table *self);
+void replica_table_offer(struct replica_table *self, enum raft_reason reason);
 // Sick: asks for no support and never campaigns, until it is told that all is well again.
 void replica_table_set_sick(struct replica_table *self, bool sick);

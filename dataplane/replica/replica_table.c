@@ -232,6 +232,7 @@ enum status replica_table_remove(struct replica_table *self, struct shard_id sha
     if (replica->sequence_submitted > self->sequence_high) {
         self->sequence_high = replica->sequence_submitted;
     }
+    replica__tell_removed(replica);
     replica__fail_all(replica);
     replica__reads_confirmed(replica, UINT64_MAX, false);
     table_drop(self, replica);

@@ -157,3 +157,15 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_events_test",
+    srcs = ["replica_events_test.c"],
+    deps = [
+        ":replica_cluster",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//dataplane/raft",
+        "//dataplane/replica",
+    ],
+)

@@ -33,7 +33,7 @@ static int teardown(void **state) {
 }
 
 static void give_away(struct cluster *cluster, uint32_t node) {
-    replica_table_give_away(cluster->nodes[node - 1].table);
+    replica_table_give_away(cluster->nodes[node - 1].table, RAFT_REASON_DISK);
     cluster_turn(&cluster->nodes[node - 1]);
 }
 

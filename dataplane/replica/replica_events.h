@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_events.h - what a replica has told the log of its role and its members.
+// Invariants: nothing here decides anything; a leadership is told as won once, and as lost once
+//             at most.
+// Ownership:  a part of the replica.
+// Thread:     confined to the shard loop.
+// See:        docs/LOGS.md; tests/unit/dataplane/replica/replica_events_test.c
+#pragma once
+
+#include "dataplane/raft/raft.h"
+#include "dataplane/raft/raft_reason.h"
+
+// How a campaign ended.
+enum replica_election {
+    REPLICA_ELECTION_WON,
+    REPLICA_ELECTION_LOST,       // a majority refused, or the replica gave way to another
+    REPLICA_ELECTION_TIMED_OUT,  // the votes did not come in time; the next campaign begins
+    REPLICA_ELECTION_COUNT
+};
+
+const char *replica_election_name(enum replica_election result);
+
+struct replica_events {
+    enum raft_role role;
+    enum raft_reason leave;  // why the replica last asked its core to hand over or to step down
+    uint64_t term;           // of the latest campaign
+    uint64_t led_term;       // of the latest leadership; 0 = none in this boot
+    uint64_t config_epoch;   // leader: of the committed members
+    bool joint;              // and whether those are joint
+};
+
+struct replica;
+// Takes RAFT_ACTION_ROLE.
+void replica__tell_role(struct replica *self, enum raft_role role, uint64_t term);
+// Takes RAFT_ACTION_MEMBERSHIP.
+void replica__tell_members(struct replica *self);
+// Ends the leadership of a replica that is about to be deleted.
+void replica__tell_removed(const struct replica *self);
