@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The client of Lightcone, a sharded transactional key-value database. `connect` is the way in."""
+from .database import Database, connect
+from .effects import Effect
+from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,
+                     NoSpace, NotFound, NotSupported, Overloaded, ResourceExhausted, Unavailable, UnknownOutcome)
+from .lightcone_pb2 import Condition, Mutation
+from .mutations import absent, add, consume, delete, emit, equals, exists, put
+from .transaction import Transaction
+from .watch import Change, Watch
+
+__all__ = [
+    "connect", "Database", "Transaction", "Effect", "Change", "Watch",
+    "Mutation", "put", "delete", "add", "emit", "consume", "Condition", "exists", "absent", "equals",
+    "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
+    "NoSpace", "NotFound", "NotSupported", "Overloaded", "ResourceExhausted", "Unavailable", "UnknownOutcome",
+]

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One call of the program, over all its tries: the deadline, the pauses, and which errors allow another try."""
+import random
+import re
+import time
+from typing import Any
+
+from . import wire
+from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unavailable,
+                     UnknownOutcome)
+from .nodes import Link, Nodes
+
+HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
+_PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
+_PATIENCE_MAX = 30.0
+_PAUSE_MAX = 0.25
+_DAY = 86400
+_TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
+
+
+def check_timeout(timeout: float) -> float:
+    if not timeout > 0:
+        raise InvalidArgument(f"the timeout must be above 0, not {timeout}")
+    return timeout
+
+
+def is_settled(error: LightconeError) -> bool:
+    """Tells whether the transaction's id is aborted for good."""
+    return isinstance(error, Cancelled) and bool(error.txn_id)
+
+
+def leaves_doubt(error: LightconeError) -> bool:
+    """Tells whether a commit that was sent, and ended so, may have been applied."""
+    return not error.from_node or (isinstance(error, (UnknownOutcome, Cancelled)) and not is_settled(error))
+
+
+def _wants_next_node(error: LightconeError) -> bool:
+    if isinstance(error, Cancelled):
+        return error.from_node and not is_settled(error)
+    return isinstance(error, (Unavailable, DeadlineExceeded, UnknownOutcome, ClockAhead, NoSpace))
+
+
+def may_repeat(error: LightconeError) -> bool:
+    return isinstance(error, (AbortedRetry, Overloaded)) or _wants_next_node(error)
+
+
+class Call:
+    def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None) -> None:
+        self.nodes, self.keyspace = nodes, keyspace
+        self.is_in_doubt = False  # a commit was sent, and may have been applied
+        self._timeout, self._traceparent = check_timeout(timeout), traceparent
+        # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
+        self._metadata: wire.Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
+        self._link: Link | None = None
+        self._failures = 0
+        self._reasons: dict[str, LightconeError] = {}  # by address, the latest one last
+        self._patience = min(_PATIENCE, timeout / 3)
+        self.renew()
+
+    def renew(self) -> None:
+        """Starts the timeout anew: a stream has made progress."""
+        self._deadline = time.monotonic() + self._timeout
+        self._reasons.clear()
+
+    def sequel(self) -> "Call":
+        """Returns a call with the same settings and a timeout of its own."""
+        return Call(self.nodes, self.keyspace, self._timeout, self._traceparent)
+
+    def left(self) -> float:
+        return self._deadline - time.monotonic()
+
+    def patience(self) -> float:
+        return max(0.001, min(self._patience, self.left()))
+
+    def once(self, method: str, request: bytes) -> Any:
+        link = self._link = self.nodes.take()
+        is_sent = False
+        try:
+            if method == "Commit":  # A node that was never reached shall leave no doubt.
+                wire.greet(self.nodes, link, self.patience())
+                is_sent = True
+            return wire.unary(self.nodes, link, method, request, self.patience(), self._metadata)
+        except LightconeError as error:
+            self.is_in_doubt |= is_sent and leaves_doubt(error)
+            raise
+        finally:
+            self.nodes.give_back(link)
+
+    def ask(self, method: str, request: Any) -> Any:
+        """Sends the same request until it has an answer."""
+        encoded = wire.encode(request)
+        while True:
+            try:
+                return self.once(method, encoded)
+            except LightconeError as error:
+                self.recover(error)
+
+    def open(self, method: str, request: Any = None) -> wire.Stream:
+        self._link = self.nodes.take()
+        timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
+        return wire.Stream(self.nodes, self._link, method, request, timeout, self._metadata)
+
+    def leave_node(self) -> None:
+        if self._link is not None:
+            self.nodes.leave(self._link)
+
+    def recover(self, error: LightconeError) -> None:
+        """Prepares the next try, or raises an error when there shall be none."""
+        if not may_repeat(error):
+            raise error
+        if _wants_next_node(error):
+            self.leave_node()
+        if isinstance(error, (DeadlineExceeded, UnknownOutcome)):
+            self._patience = min(2 * self._patience, _PATIENCE_MAX)
+        self._failures += 1
+        pause = error.retry_after_ms / 1000 + random.uniform(0, min(_PAUSE_MAX, 0.002 * 2 ** min(self._failures, 10)))
+        is_last = pause >= self.left()
+        if not (is_last and isinstance(error, DeadlineExceeded) and self._reasons):  # A try that was cut short tells less than the one before.
+            self._reasons.pop(error.address, None)
+            self._reasons[error.address] = error
+        if is_last:
+            *others, last = sorted(self._reasons.values(), key=lambda reason: reason.from_node)  # A node's word says most.
+            last.message += f"; gave up after {self._timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
+            raise last from None
+        self.nodes.closed.wait(pause)

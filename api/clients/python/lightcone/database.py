@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The calls on a keyspace."""
+import os
+from collections.abc import Callable, Generator, Iterable, Iterator
+
+from . import effects, mutations, outcome, scan, transaction
+from . import lightcone_pb2 as pb
+from .call import Call, check_timeout
+from .effects import Effect
+from .errors import InvalidArgument
+from .nodes import Nodes
+from .transaction import Result, Transaction
+from .url import parse
+from .values import Data, range_of, to_bytes, to_keys
+from .watch import Watch
+
+
+def connect(url: str | None = None, *, timeout: float = 30) -> "Database":
+    """Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`, or of $LIGHTCONE_URL. The first call dials.
+
+    `timeout` is how many seconds a call keeps trying; `math.inf` is for ever.
+    """
+    addresses, keyspace = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else url)
+    return Database(Nodes(addresses), keyspace, check_timeout(timeout))
+
+
+class Database:
+    """A keyspace of a cluster. Threads may share it. Each call takes a `timeout` of its own, and a W3C `traceparent`."""
+
+    def __init__(self, nodes: Nodes, keyspace: str, timeout: float) -> None:
+        self.keyspace = keyspace
+        self._nodes, self._timeout = nodes, timeout
+
+    def __enter__(self) -> "Database":
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes the connections. Loops over `consume` and `watch` end, and other calls under way fail."""
+        self._nodes.close()
+
+    def _call(self, timeout: float | None, traceparent: str | None) -> Call:
+        return Call(self._nodes, self.keyspace, self._timeout if timeout is None else timeout, traceparent)
+
+    def get(self, key: Data, *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> bytes | None:
+        """Returns the newest value, or that at the timestamp `at`; None if there is none."""
+        return self.get_many([key], at=at, timeout=timeout, traceparent=traceparent)[0]
+
+    def get_many(self, keys: Iterable[Data], *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> list[bytes | None]:
+        """Returns the values of up to 1000 keys at one snapshot."""
+        request = pb.ReadRequest(keyspace=self.keyspace, keys=to_keys(keys), at=at, hlc=self._nodes.newest)
+        if not request.keys:
+            return []
+        answer: pb.ReadResponse = self._call(timeout, traceparent).ask("Read", request)
+        self._nodes.observe(answer.header.certificate.timestamp)
+        return [row.value if row.found else None for row in answer.rows]
+
+    def scan(self, prefix: Data = b"", *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> Iterator[tuple[bytes, bytes]]:
+        """Yields keys and values in the order of the keys, at one snapshot: the present one, or that of `at`."""
+        start, end = range_of(prefix)
+        request = pb.ScanRequest(keyspace=self.keyspace, start=start, end=end, at=at, one_snapshot=True, hlc=self._nodes.newest)
+        return scan.rows(self._call(timeout, traceparent), request)
+
+    def put(self, key: Data, value: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int:
+        return self.commit(mutations.put(key, value), timeout=timeout, traceparent=traceparent)
+
+    def delete(self, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int:
+        return self.commit(mutations.delete(key), timeout=timeout, traceparent=traceparent)
+
+    def add(self, key: Data, amount: int, *, min: int | None = None, max: int | None = None, timeout: float | None = None,
+            traceparent: str | None = None) -> int:
+        """Adds to a counter, which reads as decimal text. Returns the commit's timestamp, not the sum."""
+        return self.commit(mutations.add(key, amount, min=min, max=max), timeout=timeout, traceparent=traceparent)
+
+    def commit(self, *parts: pb.Mutation, when: Iterable[pb.Condition] = (), txn_id: bytes | None = None, timeout: float | None = None,
+               traceparent: str | None = None) -> int:
+        """Applies all mutations if all conditions hold, once. Returns the commit's timestamp.
+
+        A `txn_id` of 16 bytes makes the call idempotent for 24 hours: a repeat is told the first outcome.
+        """
+        if txn_id is not None and len(txn_id) != 16:
+            raise InvalidArgument(f"txn_id has {len(txn_id)} bytes instead of 16")
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id or os.urandom(16), mutations=parts, conditions=when, hlc=self._nodes.newest)
+        return outcome.commit(self._call(timeout, traceparent), request, may_settle=txn_id is None)
+
+    def transact(self, function: Callable[[Transaction], Result], *, timeout: float | None = None, traceparent: str | None = None) -> Result:
+        """Runs the function and commits its writes, once. Returns its result; an exception of its own commits nothing.
+
+        The function runs again after a conflict or a lost node, so it should change nothing but the transaction.
+        """
+        return transaction.run(self._call(timeout, traceparent), function)
+
+    def settle(self, txn_id: bytes, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int | None:
+        """Ends the doubt of an UnknownOutcome. Returns the commit's timestamp, or None: it was not applied, and never will be."""
+        told = outcome.settle(self._call(timeout, traceparent), txn_id, to_bytes(key, "key"))
+        self._nodes.observe(told.timestamp)
+        return told.timestamp if told.result == pb.COMMIT_RESULT_COMMITTED else None
+
+    def consume(self, topic: str, *, room: int = 16, timeout: float | None = None, traceparent: str | None = None) -> Generator[Effect, None, None]:
+        """Yields the effects of a topic, each at least once. Answer each one: at most `room` are without an answer."""
+        return effects.deliveries(self._call(timeout, traceparent), topic, room)
+
+    def watch(self, prefix: Data = b"", *, after: int = 0, timeout: float | None = None, traceparent: str | None = None) -> Watch:
+        """Shows the changes under a prefix: from the watch's start on, or those above the timestamp `after`."""
+        start, end = range_of(prefix)
+        return Watch(self._call(timeout, traceparent), pb.WatchRequest(keyspace=self.keyspace, start=start, end=end, after=after))

@@ -1,0 +1,1776 @@
+# SPDX-License-Identifier: Apache-2.0
+# Written by api/clients/generate from api/proto/lightcone.proto. Do not edit.
+# flake8: noqa
+# mypy: ignore-errors
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+AMENDMENT_BACK: Amendment
+AMENDMENT_DROP: Amendment
+AMENDMENT_SKIP: Amendment
+AMENDMENT_UNSPECIFIED: Amendment
+CERTIFICATE_METHOD_APPLIED: CertificateMethod
+CERTIFICATE_METHOD_CLOSED: CertificateMethod
+CERTIFICATE_METHOD_LEASE: CertificateMethod
+CERTIFICATE_METHOD_LOG: CertificateMethod
+CERTIFICATE_METHOD_READ_INDEX: CertificateMethod
+CERTIFICATE_METHOD_UNSPECIFIED: CertificateMethod
+CLOSED_HOLD_APPLYING: ClosedHold
+CLOSED_HOLD_CEILING: ClosedHold
+CLOSED_HOLD_IN_FLIGHT: ClosedHold
+CLOSED_HOLD_NOTHING: ClosedHold
+CLOSED_HOLD_PREPARED: ClosedHold
+CLOSED_HOLD_SILENCE: ClosedHold
+CLOSED_HOLD_TERM: ClosedHold
+COMMIT_RESULT_ABORTED: CommitResult
+COMMIT_RESULT_COMMITTED: CommitResult
+COMMIT_RESULT_CONDITION_FAILED: CommitResult
+COMMIT_RESULT_REFUSED: CommitResult
+COMMIT_RESULT_UNSPECIFIED: CommitResult
+CONSISTENCY_ANY: Consistency
+CONSISTENCY_AT: Consistency
+CONSISTENCY_BOUNDED: Consistency
+CONSISTENCY_SESSION: Consistency
+CONSISTENCY_STRICT: Consistency
+CONSISTENCY_STRONG: Consistency
+CONSISTENCY_STRONG_READ_INDEX: Consistency
+DESCRIPTOR: _descriptor.FileDescriptor
+LOCK_MODE_EFFECT: LockMode
+LOCK_MODE_MERGE: LockMode
+LOCK_MODE_READ: LockMode
+LOCK_MODE_UNSPECIFIED: LockMode
+LOCK_MODE_WRITE: LockMode
+MERGE_TYPE_COUNTER: MergeType
+MERGE_TYPE_GROW_COUNTER: MergeType
+MERGE_TYPE_GROW_SET: MergeType
+MERGE_TYPE_REGISTER: MergeType
+MERGE_TYPE_SET: MergeType
+MERGE_TYPE_UNSPECIFIED: MergeType
+NODE_STATE_DECOMMISSIONED: NodeState
+NODE_STATE_DRAINED: NodeState
+NODE_STATE_JOINING: NodeState
+NODE_STATE_LIVE: NodeState
+NODE_STATE_SUSPECT: NodeState
+NODE_STATE_UNSPECIFIED: NodeState
+RAFT_ROLE_CANDIDATE: RaftRole
+RAFT_ROLE_FOLLOWER: RaftRole
+RAFT_ROLE_LEADER: RaftRole
+RAFT_ROLE_PRECANDIDATE: RaftRole
+RAFT_ROLE_UNSPECIFIED: RaftRole
+REPLICA_HEALTH_DAMAGED: ReplicaHealth
+REPLICA_HEALTH_HOLLOW: ReplicaHealth
+REPLICA_HEALTH_OUTRUN: ReplicaHealth
+REPLICA_HEALTH_WHOLE: ReplicaHealth
+REPLICA_ROLE_LEARNER: ReplicaRole
+REPLICA_ROLE_LEAVING: ReplicaRole
+REPLICA_ROLE_VOTER: ReplicaRole
+SKEW_STATE_DEGRADED: SkewState
+SKEW_STATE_QUARANTINED: SkewState
+SKEW_STATE_SYNCED: SkewState
+SKEW_STATE_UNSPECIFIED: SkewState
+TRACE_KIND_ANSWERED: TraceKind
+TRACE_KIND_APPLIED: TraceKind
+TRACE_KIND_BEGUN: TraceKind
+TRACE_KIND_DECIDED: TraceKind
+TRACE_KIND_ENDED: TraceKind
+TRACE_KIND_LEFT: TraceKind
+TRACE_KIND_PROPOSED: TraceKind
+TRACE_KIND_RECOVERING: TraceKind
+TRACE_KIND_SENT: TraceKind
+TRACE_KIND_TOLD: TraceKind
+TRACE_KIND_UNSPECIFIED: TraceKind
+TRACE_KIND_WAITS: TraceKind
+TRACE_WHAT_ABORT: TraceWhat
+TRACE_WHAT_COMMIT: TraceWhat
+TRACE_WHAT_FORGET: TraceWhat
+TRACE_WHAT_NOTHING: TraceWhat
+TRACE_WHAT_ONE_PHASE: TraceWhat
+TRACE_WHAT_PREPARE: TraceWhat
+TRACE_WHAT_PROBE: TraceWhat
+TRACE_WHAT_SETTLE: TraceWhat
+TXN_PHASE_ABORTING: TxnPhase
+TXN_PHASE_COMMITTING: TxnPhase
+TXN_PHASE_FORGETTING: TxnPhase
+TXN_PHASE_PREPARING: TxnPhase
+TXN_PHASE_UNSPECIFIED: TxnPhase
+TXN_PHASE_WAITING: TxnPhase
+TXN_STATE_ABORTED: TxnState
+TXN_STATE_BUSY: TxnState
+TXN_STATE_COMMITTED: TxnState
+TXN_STATE_NONE: TxnState
+TXN_STATE_PREPARED: TxnState
+VERSION_KIND_COUNTER: VersionKind
+VERSION_KIND_DELETE: VersionKind
+VERSION_KIND_GROW_COUNTER: VersionKind
+VERSION_KIND_GROW_SET: VersionKind
+VERSION_KIND_PUT: VersionKind
+VERSION_KIND_REGISTER: VersionKind
+VERSION_KIND_SET: VersionKind
+VERSION_KIND_UNSPECIFIED: VersionKind
+
+class Answer(_message.Message):
+    __slots__ = ["done", "effect", "later_ms", "reason", "refused", "working"]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    EFFECT_FIELD_NUMBER: _ClassVar[int]
+    LATER_MS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    WORKING_FIELD_NUMBER: _ClassVar[int]
+    done: bool
+    effect: EffectRef
+    later_ms: int
+    reason: str
+    refused: str
+    working: bool
+    def __init__(self, effect: _Optional[_Union[EffectRef, _Mapping]] = ..., done: bool = ..., later_ms: _Optional[int] = ..., refused: _Optional[str] = ..., working: bool = ..., reason: _Optional[str] = ...) -> None: ...
+
+class Assign(_message.Message):
+    __slots__ = ["key", "type", "value"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    type: MergeType
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., value: _Optional[bytes] = ...) -> None: ...
+
+class BatchItem(_message.Message):
+    __slots__ = ["commit", "read", "tag", "timeout_ms", "txn_status"]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    TAG_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
+    commit: CommitRequest
+    read: ReadRequest
+    tag: int
+    timeout_ms: int
+    txn_status: TxnStatusRequest
+    def __init__(self, tag: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., read: _Optional[_Union[ReadRequest, _Mapping]] = ..., commit: _Optional[_Union[CommitRequest, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusRequest, _Mapping]] = ...) -> None: ...
+
+class BatchReply(_message.Message):
+    __slots__ = ["commit", "error", "read", "tag", "txn_status"]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    TAG_FIELD_NUMBER: _ClassVar[int]
+    TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
+    commit: CommitResponse
+    error: ErrorDetail
+    read: ReadResponse
+    tag: int
+    txn_status: TxnStatusResponse
+    def __init__(self, tag: _Optional[int] = ..., error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., read: _Optional[_Union[ReadResponse, _Mapping]] = ..., commit: _Optional[_Union[CommitResponse, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusResponse, _Mapping]] = ...) -> None: ...
+
+class BatchRequest(_message.Message):
+    __slots__ = ["items"]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    items: _containers.RepeatedCompositeFieldContainer[BatchItem]
+    def __init__(self, items: _Optional[_Iterable[_Union[BatchItem, _Mapping]]] = ...) -> None: ...
+
+class BatchResponse(_message.Message):
+    __slots__ = ["load_percent", "replies"]
+    LOAD_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    REPLIES_FIELD_NUMBER: _ClassVar[int]
+    load_percent: int
+    replies: _containers.RepeatedCompositeFieldContainer[BatchReply]
+    def __init__(self, replies: _Optional[_Iterable[_Union[BatchReply, _Mapping]]] = ..., load_percent: _Optional[int] = ...) -> None: ...
+
+class Certificate(_message.Message):
+    __slots__ = ["age_us", "closed", "config_epoch", "index", "method", "shard", "term", "timestamp"]
+    AGE_US_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_FIELD_NUMBER: _ClassVar[int]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    age_us: int
+    closed: int
+    config_epoch: int
+    index: int
+    method: CertificateMethod
+    shard: int
+    term: int
+    timestamp: int
+    def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
+
+class Change(_message.Message):
+    __slots__ = ["deleted", "key", "old", "timestamp", "value"]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    OLD_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    deleted: bool
+    key: bytes
+    old: ReadRow
+    timestamp: int
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ...) -> None: ...
+
+class ClusterInitRequest(_message.Message):
+    __slots__ = ["replicas"]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    replicas: int
+    def __init__(self, replicas: _Optional[int] = ...) -> None: ...
+
+class ClusterInitResponse(_message.Message):
+    __slots__ = ["cluster_id", "missing", "replicas"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: bytes
+    missing: _containers.RepeatedScalarFieldContainer[str]
+    replicas: int
+    def __init__(self, cluster_id: _Optional[bytes] = ..., missing: _Optional[_Iterable[str]] = ..., replicas: _Optional[int] = ...) -> None: ...
+
+class ClusterStatusRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class ClusterStatusResponse(_message.Message):
+    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
+    AWAY_FIELD_NUMBER: _ClassVar[int]
+    CATALOG_LEADER_FIELD_NUMBER: _ClassVar[int]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    INITIALIZED_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LEADERLESS_FIELD_NUMBER: _ClassVar[int]
+    NODE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    NODE_LIVE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SERVED_BY_FIELD_NUMBER: _ClassVar[int]
+    SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SHARD_LEADERLESS_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SPOKEN_VERSIONS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    away: _containers.RepeatedScalarFieldContainer[int]
+    catalog_leader: int
+    catalog_version: int
+    cluster_id: bytes
+    cluster_version: int
+    hlc: int
+    incomplete: _containers.RepeatedCompositeFieldContainer[IncompleteReplica]
+    initialized: bool
+    keyspace_count: int
+    leaderless: _containers.RepeatedScalarFieldContainer[int]
+    node_count: int
+    node_live_count: int
+    served_by: int
+    shard_count: int
+    shard_leaderless_count: int
+    spoken_versions: _containers.RepeatedCompositeFieldContainer[SpokenVersion]
+    version: str
+    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ClusterUpgradeRequest(_message.Message):
+    __slots__ = ["without"]
+    WITHOUT_FIELD_NUMBER: _ClassVar[int]
+    without: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, without: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ClusterUpgradeResponse(_message.Message):
+    __slots__ = ["cluster_version"]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    cluster_version: int
+    def __init__(self, cluster_version: _Optional[int] = ...) -> None: ...
+
+class CommitRequest(_message.Message):
+    __slots__ = ["conditions", "hlc", "keyspace", "keyspace_id", "mutations", "reads", "snapshot", "txn_id"]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    MUTATIONS_FIELD_NUMBER: _ClassVar[int]
+    READS_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    conditions: _containers.RepeatedCompositeFieldContainer[Condition]
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
+    reads: _containers.RepeatedCompositeFieldContainer[ReadSpan]
+    snapshot: int
+    txn_id: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ...) -> None: ...
+
+class CommitResponse(_message.Message):
+    __slots__ = ["failed_condition", "header", "result", "timestamp", "txn_id"]
+    FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    failed_condition: int
+    header: ResponseHeader
+    result: CommitResult
+    timestamp: int
+    txn_id: bytes
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ...) -> None: ...
+
+class Condition(_message.Message):
+    __slots__ = ["absent", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
+    ABSENT_FIELD_NUMBER: _ClassVar[int]
+    EXISTS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_AT_MOST_FIELD_NUMBER: _ClassVar[int]
+    VALUE_EQUALS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_EQUALS_FIELD_NUMBER: _ClassVar[int]
+    absent: bool
+    exists: bool
+    key: bytes
+    timestamp_at_most: int
+    value_equals: bytes
+    version_equals: int
+    def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., absent: bool = ..., value_equals: _Optional[bytes] = ..., version_equals: _Optional[int] = ..., timestamp_at_most: _Optional[int] = ...) -> None: ...
+
+class CountRequest(_message.Message):
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "keyspace", "keyspace_id", "max_staleness_us", "start"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    at_least: int
+    consistency: Consistency
+    end: bytes
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    max_staleness_us: int
+    start: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+
+class CountResponse(_message.Message):
+    __slots__ = ["count", "header"]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    header: ResponseHeader
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., count: _Optional[int] = ...) -> None: ...
+
+class Delete(_message.Message):
+    __slots__ = ["key"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    def __init__(self, key: _Optional[bytes] = ...) -> None: ...
+
+class DeleteRange(_message.Message):
+    __slots__ = ["end", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class DevBlockRequest(_message.Message):
+    __slots__ = ["nodes"]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    nodes: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, nodes: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class DevBlockResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class DevClockRequest(_message.Message):
+    __slots__ = ["offset_ms"]
+    OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
+    offset_ms: int
+    def __init__(self, offset_ms: _Optional[int] = ...) -> None: ...
+
+class DevClockResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class Effect(_message.Message):
+    __slots__ = ["headers", "key", "not_before", "payload", "topic"]
+    class HeadersEntry(_message.Message):
+        __slots__ = ["key", "value"]
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    NOT_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    headers: _containers.ScalarMap[str, str]
+    key: bytes
+    not_before: int
+    payload: bytes
+    topic: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., not_before: _Optional[int] = ...) -> None: ...
+
+class EffectRef(_message.Message):
+    __slots__ = ["key", "position", "topic"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    position: str
+    topic: str
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[bytes] = ..., position: _Optional[str] = ...) -> None: ...
+
+class ErrorDetail(_message.Message):
+    __slots__ = ["field", "holder", "key", "leader_address", "leader_node", "limit", "message", "retry_after_ms", "retryable", "status", "txn_id"]
+    FIELD_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LEADER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    LEADER_NODE_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    RETRYABLE_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    field: str
+    holder: bytes
+    key: bytes
+    leader_address: str
+    leader_node: int
+    limit: int
+    message: str
+    retry_after_ms: int
+    retryable: bool
+    status: str
+    txn_id: bytes
+    def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ...) -> None: ...
+
+class IncompleteReplica(_message.Message):
+    __slots__ = ["node", "shard"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., node: _Optional[int] = ...) -> None: ...
+
+class KeyHistoryRequest(_message.Message):
+    __slots__ = ["key", "keyspace", "keyspace_id", "limit", "value_size_max"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    VALUE_SIZE_MAX_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    keyspace: str
+    keyspace_id: int
+    limit: int
+    value_size_max: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., limit: _Optional[int] = ..., value_size_max: _Optional[int] = ...) -> None: ...
+
+class KeyHistoryResponse(_message.Message):
+    __slots__ = ["header", "more", "versions"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    VERSIONS_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    more: bool
+    versions: _containers.RepeatedCompositeFieldContainer[KeyVersion]
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., versions: _Optional[_Iterable[_Union[KeyVersion, _Mapping]]] = ..., more: bool = ...) -> None: ...
+
+class KeyVersion(_message.Message):
+    __slots__ = ["kind", "prepared", "size", "timestamp", "value"]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    PREPARED_FIELD_NUMBER: _ClassVar[int]
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    kind: VersionKind
+    prepared: int
+    size: int
+    timestamp: int
+    value: bytes
+    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
+
+class Keyspace(_message.Message):
+    __slots__ = ["id", "name", "replicas", "version"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    name: str
+    replicas: int
+    version: int
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ...) -> None: ...
+
+class KeyspaceCreateRequest(_message.Message):
+    __slots__ = ["name", "replicas", "shard_count", "splits"]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SPLITS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    replicas: int
+    shard_count: int
+    splits: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
+class KeyspaceCreateResponse(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: Keyspace
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ...) -> None: ...
+
+class KeyspaceListRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class KeyspaceListResponse(_message.Message):
+    __slots__ = ["keyspaces"]
+    KEYSPACES_FIELD_NUMBER: _ClassVar[int]
+    keyspaces: _containers.RepeatedCompositeFieldContainer[Keyspace]
+    def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
+
+class LockedSpan(_message.Message):
+    __slots__ = ["end", "mode", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    mode: LockMode
+    start: bytes
+    def __init__(self, mode: _Optional[_Union[LockMode, str]] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class MapGetRequest(_message.Message):
+    __slots__ = ["since_version"]
+    SINCE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    since_version: int
+    def __init__(self, since_version: _Optional[int] = ...) -> None: ...
+
+class MapGetResponse(_message.Message):
+    __slots__ = ["cluster_id", "keyspaces", "nodes", "shards", "version"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACES_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: bytes
+    keyspaces: _containers.RepeatedCompositeFieldContainer[Keyspace]
+    nodes: _containers.RepeatedCompositeFieldContainer[Node]
+    shards: _containers.RepeatedCompositeFieldContainer[Shard]
+    version: int
+    def __init__(self, version: _Optional[int] = ..., shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ..., cluster_id: _Optional[bytes] = ...) -> None: ...
+
+class Merge(_message.Message):
+    __slots__ = ["amount", "element", "key", "max", "min", "remove", "type"]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    ELEMENT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    MIN_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    amount: int
+    element: bytes
+    key: bytes
+    max: MergeBound
+    min: MergeBound
+    remove: bool
+    type: MergeType
+    def __init__(self, key: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., element: _Optional[bytes] = ..., remove: bool = ...) -> None: ...
+
+class MergeBound(_message.Message):
+    __slots__ = ["value"]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    value: int
+    def __init__(self, value: _Optional[int] = ...) -> None: ...
+
+class Mutation(_message.Message):
+    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "merge", "put"]
+    ASSIGN_FIELD_NUMBER: _ClassVar[int]
+    CONSUME_FIELD_NUMBER: _ClassVar[int]
+    DELETE_FIELD_NUMBER: _ClassVar[int]
+    DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
+    EMIT_FIELD_NUMBER: _ClassVar[int]
+    MERGE_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
+    assign: Assign
+    consume: EffectRef
+    delete: Delete
+    delete_range: DeleteRange
+    emit: Effect
+    merge: Merge
+    put: Put
+    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ...) -> None: ...
+
+class Node(_message.Message):
+    __slots__ = ["id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LATITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
+    LONGITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
+    PEER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
+    RPC_ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    SILENT_MS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    ZONE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    latitude_microdegrees: int
+    longitude_microdegrees: int
+    peer_address: str
+    region: str
+    rpc_address: str
+    silent_ms: int
+    state: NodeState
+    version: int
+    zone: str
+    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ...) -> None: ...
+
+class NodeListRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class NodeListResponse(_message.Message):
+    __slots__ = ["nodes"]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    nodes: _containers.RepeatedCompositeFieldContainer[Node]
+    def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ...) -> None: ...
+
+class NodeShowRequest(_message.Message):
+    __slots__ = ["node"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    def __init__(self, node: _Optional[int] = ...) -> None: ...
+
+class NodeShowResponse(_message.Message):
+    __slots__ = ["calls_in_flight", "calls_total", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "uptime_ms", "version"]
+    CALLS_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
+    CALLS_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    DISK_HEALTHY_FIELD_NUMBER: _ClassVar[int]
+    DISK_LAST_SYNC_US_FIELD_NUMBER: _ClassVar[int]
+    DISK_PENDING_SYNC_US_FIELD_NUMBER: _ClassVar[int]
+    DISK_STATE_FIELD_NUMBER: _ClassVar[int]
+    DISK_WORST_SYNC_US_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    LEADER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    OVERLOADED_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SKEW_STATE_FIELD_NUMBER: _ClassVar[int]
+    UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    calls_in_flight: int
+    calls_total: int
+    disk_healthy: bool
+    disk_last_sync_us: int
+    disk_pending_sync_us: int
+    disk_state: str
+    disk_worst_sync_us: int
+    hlc: int
+    leader_count: int
+    node: Node
+    overloaded_total: int
+    peers: _containers.RepeatedCompositeFieldContainer[PeerLink]
+    replica_count: int
+    skew_state: SkewState
+    uptime_ms: int
+    version: str
+    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ...) -> None: ...
+
+class NodeSkewRequest(_message.Message):
+    __slots__ = ["node"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    def __init__(self, node: _Optional[int] = ...) -> None: ...
+
+class NodeSkewResponse(_message.Message):
+    __slots__ = ["agreeing_count", "clock_mark", "dev_offset_ms", "error_us", "kernel_error_max_us", "kernel_error_us", "kernel_known", "kernel_offset_us", "kernel_synchronized", "majority", "majority_high_us", "majority_low_us", "may_coordinate", "node", "node_count", "outside_us", "peers", "reason", "state"]
+    AGREEING_COUNT_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_MARK_FIELD_NUMBER: _ClassVar[int]
+    DEV_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_US_FIELD_NUMBER: _ClassVar[int]
+    KERNEL_ERROR_MAX_US_FIELD_NUMBER: _ClassVar[int]
+    KERNEL_ERROR_US_FIELD_NUMBER: _ClassVar[int]
+    KERNEL_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    KERNEL_OFFSET_US_FIELD_NUMBER: _ClassVar[int]
+    KERNEL_SYNCHRONIZED_FIELD_NUMBER: _ClassVar[int]
+    MAJORITY_FIELD_NUMBER: _ClassVar[int]
+    MAJORITY_HIGH_US_FIELD_NUMBER: _ClassVar[int]
+    MAJORITY_LOW_US_FIELD_NUMBER: _ClassVar[int]
+    MAY_COORDINATE_FIELD_NUMBER: _ClassVar[int]
+    NODE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_US_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    agreeing_count: int
+    clock_mark: int
+    dev_offset_ms: int
+    error_us: int
+    kernel_error_max_us: int
+    kernel_error_us: int
+    kernel_known: bool
+    kernel_offset_us: int
+    kernel_synchronized: bool
+    majority: bool
+    majority_high_us: int
+    majority_low_us: int
+    may_coordinate: bool
+    node: int
+    node_count: int
+    outside_us: int
+    peers: _containers.RepeatedCompositeFieldContainer[SkewPeer]
+    reason: str
+    state: SkewState
+    def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ...) -> None: ...
+
+class OutboxAmendRequest(_message.Message):
+    __slots__ = ["amendment", "effects", "keyspace"]
+    AMENDMENT_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    amendment: Amendment
+    effects: _containers.RepeatedCompositeFieldContainer[EffectRef]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ..., amendment: _Optional[_Union[Amendment, str]] = ..., effects: _Optional[_Iterable[_Union[EffectRef, _Mapping]]] = ...) -> None: ...
+
+class OutboxAmendResponse(_message.Message):
+    __slots__ = ["absent", "amended", "locked"]
+    ABSENT_FIELD_NUMBER: _ClassVar[int]
+    AMENDED_FIELD_NUMBER: _ClassVar[int]
+    LOCKED_FIELD_NUMBER: _ClassVar[int]
+    absent: int
+    amended: int
+    locked: int
+    def __init__(self, amended: _Optional[int] = ..., absent: _Optional[int] = ..., locked: _Optional[int] = ...) -> None: ...
+
+class OutboxShowRequest(_message.Message):
+    __slots__ = ["dead", "end", "keyspace", "keyspace_id", "limit", "ready", "resume", "start", "topic"]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    READY_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    dead: bool
+    end: bytes
+    keyspace: str
+    keyspace_id: int
+    limit: int
+    ready: bool
+    resume: bytes
+    start: bytes
+    topic: str
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., ready: bool = ..., resume: _Optional[bytes] = ..., dead: bool = ...) -> None: ...
+
+class OutboxShowResponse(_message.Message):
+    __slots__ = ["effects", "resume"]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    effects: _containers.RepeatedCompositeFieldContainer[WaitingEffect]
+    resume: bytes
+    def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class OutboxTallyRequest(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+
+class OutboxTallyResponse(_message.Message):
+    __slots__ = ["topics"]
+    TOPICS_FIELD_NUMBER: _ClassVar[int]
+    topics: _containers.RepeatedCompositeFieldContainer[TopicTally]
+    def __init__(self, topics: _Optional[_Iterable[_Union[TopicTally, _Mapping]]] = ...) -> None: ...
+
+class PeerLink(_message.Message):
+    __slots__ = ["blocked", "connected", "distance_us", "node", "round_trip_us", "support_duration_ms", "support_remaining_ms", "wall_offset_us"]
+    BLOCKED_FIELD_NUMBER: _ClassVar[int]
+    CONNECTED_FIELD_NUMBER: _ClassVar[int]
+    DISTANCE_US_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    ROUND_TRIP_US_FIELD_NUMBER: _ClassVar[int]
+    SUPPORT_DURATION_MS_FIELD_NUMBER: _ClassVar[int]
+    SUPPORT_REMAINING_MS_FIELD_NUMBER: _ClassVar[int]
+    WALL_OFFSET_US_FIELD_NUMBER: _ClassVar[int]
+    blocked: bool
+    connected: bool
+    distance_us: int
+    node: int
+    round_trip_us: int
+    support_duration_ms: int
+    support_remaining_ms: int
+    wall_offset_us: int
+    def __init__(self, node: _Optional[int] = ..., connected: bool = ..., support_remaining_ms: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., wall_offset_us: _Optional[int] = ..., blocked: bool = ..., distance_us: _Optional[int] = ..., support_duration_ms: _Optional[int] = ...) -> None: ...
+
+class Put(_message.Message):
+    __slots__ = ["key", "value"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ...) -> None: ...
+
+class ReadRequest(_message.Message):
+    __slots__ = ["at", "at_least", "consistency", "hlc", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    at_least: int
+    consistency: Consistency
+    hlc: int
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    keyspace: str
+    keyspace_id: int
+    max_staleness_us: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+
+class ReadResponse(_message.Message):
+    __slots__ = ["header", "rows"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    rows: _containers.RepeatedCompositeFieldContainer[ReadRow]
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ...) -> None: ...
+
+class ReadRow(_message.Message):
+    __slots__ = ["found", "value", "version"]
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    found: bool
+    value: bytes
+    version: int
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
+
+class ReadSpan(_message.Message):
+    __slots__ = ["end", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class ReplicaStatus(_message.Message):
+    __slots__ = ["applied", "ceiling", "closed", "closed_hold", "commit", "config_epoch", "digest", "digest_index", "durable", "health", "incarnation", "last", "leader", "lease_remaining_us", "node", "pending", "present", "reachable", "role", "snapshot_in", "snapshot_in_bytes", "snapshot_in_total", "snapshot_out_bytes", "snapshot_out_total", "snapshots_out", "term", "trim"]
+    APPLIED_FIELD_NUMBER: _ClassVar[int]
+    CEILING_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_HOLD_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_INDEX_FIELD_NUMBER: _ClassVar[int]
+    DURABLE_FIELD_NUMBER: _ClassVar[int]
+    HEALTH_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    LEASE_REMAINING_US_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    PENDING_FIELD_NUMBER: _ClassVar[int]
+    PRESENT_FIELD_NUMBER: _ClassVar[int]
+    REACHABLE_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOTS_OUT_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_IN_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_IN_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_IN_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_OUT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_OUT_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    TRIM_FIELD_NUMBER: _ClassVar[int]
+    applied: int
+    ceiling: int
+    closed: int
+    closed_hold: ClosedHold
+    commit: int
+    config_epoch: int
+    digest: int
+    digest_index: int
+    durable: int
+    health: ReplicaHealth
+    incarnation: int
+    last: int
+    leader: int
+    lease_remaining_us: int
+    node: int
+    pending: int
+    present: bool
+    reachable: bool
+    role: RaftRole
+    snapshot_in: bool
+    snapshot_in_bytes: int
+    snapshot_in_total: int
+    snapshot_out_bytes: int
+    snapshot_out_total: int
+    snapshots_out: int
+    term: int
+    trim: int
+    def __init__(self, node: _Optional[int] = ..., reachable: bool = ..., role: _Optional[_Union[RaftRole, str]] = ..., term: _Optional[int] = ..., leader: _Optional[int] = ..., last: _Optional[int] = ..., durable: _Optional[int] = ..., applied: _Optional[int] = ..., commit: _Optional[int] = ..., trim: _Optional[int] = ..., closed: _Optional[int] = ..., ceiling: _Optional[int] = ..., lease_remaining_us: _Optional[int] = ..., pending: _Optional[int] = ..., incarnation: _Optional[int] = ..., config_epoch: _Optional[int] = ..., health: _Optional[_Union[ReplicaHealth, str]] = ..., snapshot_in: bool = ..., snapshot_in_bytes: _Optional[int] = ..., snapshot_in_total: _Optional[int] = ..., snapshots_out: _Optional[int] = ..., snapshot_out_bytes: _Optional[int] = ..., snapshot_out_total: _Optional[int] = ..., digest_index: _Optional[int] = ..., digest: _Optional[int] = ..., present: bool = ..., closed_hold: _Optional[_Union[ClosedHold, str]] = ...) -> None: ...
+
+class ResponseHeader(_message.Message):
+    __slots__ = ["certificate", "hlc", "served_by"]
+    CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    SERVED_BY_FIELD_NUMBER: _ClassVar[int]
+    certificate: Certificate
+    hlc: int
+    served_by: int
+    def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ...) -> None: ...
+
+class ScanRequest(_message.Message):
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "reverse", "start"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    ONE_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    PAGE_ROWS_FIELD_NUMBER: _ClassVar[int]
+    REVERSE_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    at_least: int
+    consistency: Consistency
+    end: bytes
+    hlc: int
+    keys_only: bool
+    keyspace: str
+    keyspace_id: int
+    limit: int
+    max_staleness_us: int
+    one_snapshot: bool
+    page_rows: int
+    reverse: bool
+    start: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ...) -> None: ...
+
+class ScanResponse(_message.Message):
+    __slots__ = ["header", "more", "resume", "rows"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    more: bool
+    resume: bytes
+    rows: _containers.RepeatedCompositeFieldContainer[ScanRow]
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class ScanRow(_message.Message):
+    __slots__ = ["key", "type", "value", "version"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    type: MergeType
+    value: bytes
+    version: int
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
+
+class Shard(_message.Message):
+    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "replicas", "start", "targets", "term", "version"]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    TARGETS_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    config_epoch: int
+    end: bytes
+    epoch: int
+    id: int
+    leader: int
+    replicas: _containers.RepeatedCompositeFieldContainer[ShardReplica]
+    start: bytes
+    targets: _containers.RepeatedCompositeFieldContainer[ShardReplica]
+    term: int
+    version: int
+    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ...) -> None: ...
+
+class ShardCancelRequest(_message.Message):
+    __slots__ = ["shard"]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    def __init__(self, shard: _Optional[int] = ...) -> None: ...
+
+class ShardCancelResponse(_message.Message):
+    __slots__ = ["shard"]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    shard: Shard
+    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ...) -> None: ...
+
+class ShardListRequest(_message.Message):
+    __slots__ = ["keyspace", "keyspace_id", "limit", "resume"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    keyspace_id: int
+    limit: int
+    resume: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., limit: _Optional[int] = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class ShardListResponse(_message.Message):
+    __slots__ = ["more", "resume", "shards"]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    more: bool
+    resume: bytes
+    shards: _containers.RepeatedCompositeFieldContainer[Shard]
+    def __init__(self, shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class ShardMember(_message.Message):
+    __slots__ = ["lag", "match", "replica"]
+    LAG_FIELD_NUMBER: _ClassVar[int]
+    MATCH_FIELD_NUMBER: _ClassVar[int]
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    lag: int
+    match: int
+    replica: ShardReplica
+    def __init__(self, replica: _Optional[_Union[ShardReplica, _Mapping]] = ..., match: _Optional[int] = ..., lag: _Optional[int] = ...) -> None: ...
+
+class ShardMembers(_message.Message):
+    __slots__ = ["committed_epoch", "config_epoch", "leader", "members", "step", "text", "waited_ms"]
+    COMMITTED_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    WAITED_MS_FIELD_NUMBER: _ClassVar[int]
+    committed_epoch: int
+    config_epoch: int
+    leader: int
+    members: _containers.RepeatedCompositeFieldContainer[ShardMember]
+    step: str
+    text: str
+    waited_ms: int
+    def __init__(self, leader: _Optional[int] = ..., config_epoch: _Optional[int] = ..., committed_epoch: _Optional[int] = ..., members: _Optional[_Iterable[_Union[ShardMember, _Mapping]]] = ..., step: _Optional[str] = ..., text: _Optional[str] = ..., waited_ms: _Optional[int] = ...) -> None: ...
+
+class ShardPlaceRequest(_message.Message):
+    __slots__ = ["config_epoch", "learners", "plan", "shard", "voters"]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    LEARNERS_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
+    config_epoch: int
+    learners: _containers.RepeatedScalarFieldContainer[int]
+    plan: bool
+    shard: int
+    voters: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, shard: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., config_epoch: _Optional[int] = ..., plan: bool = ...) -> None: ...
+
+class ShardPlaceResponse(_message.Message):
+    __slots__ = ["plan", "shard"]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    plan: ShardPlan
+    shard: Shard
+    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., plan: _Optional[_Union[ShardPlan, _Mapping]] = ...) -> None: ...
+
+class ShardPlan(_message.Message):
+    __slots__ = ["alive_after", "alive_before", "blockers", "steps", "voters_after", "voters_before"]
+    ALIVE_AFTER_FIELD_NUMBER: _ClassVar[int]
+    ALIVE_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    BLOCKERS_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_AFTER_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    alive_after: int
+    alive_before: int
+    blockers: _containers.RepeatedScalarFieldContainer[str]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    voters_after: int
+    voters_before: int
+    def __init__(self, steps: _Optional[_Iterable[str]] = ..., voters_before: _Optional[int] = ..., alive_before: _Optional[int] = ..., voters_after: _Optional[int] = ..., alive_after: _Optional[int] = ..., blockers: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ShardReplica(_message.Message):
+    __slots__ = ["incarnation", "node", "outgoing", "role"]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    OUTGOING_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    incarnation: int
+    node: int
+    outgoing: bool
+    role: ReplicaRole
+    def __init__(self, node: _Optional[int] = ..., role: _Optional[_Union[ReplicaRole, str]] = ..., incarnation: _Optional[int] = ..., outgoing: bool = ...) -> None: ...
+
+class ShardShowRequest(_message.Message):
+    __slots__ = ["shard"]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    def __init__(self, shard: _Optional[int] = ...) -> None: ...
+
+class ShardShowResponse(_message.Message):
+    __slots__ = ["members", "replicas", "shard"]
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    members: ShardMembers
+    replicas: _containers.RepeatedCompositeFieldContainer[ReplicaStatus]
+    shard: Shard
+    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., members: _Optional[_Union[ShardMembers, _Mapping]] = ...) -> None: ...
+
+class ShardTransferLeaderRequest(_message.Message):
+    __slots__ = ["shard", "target_node"]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TARGET_NODE_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    target_node: int
+    def __init__(self, shard: _Optional[int] = ..., target_node: _Optional[int] = ...) -> None: ...
+
+class ShardTransferLeaderResponse(_message.Message):
+    __slots__ = ["leader", "term"]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    leader: int
+    term: int
+    def __init__(self, leader: _Optional[int] = ..., term: _Optional[int] = ...) -> None: ...
+
+class SkewPeer(_message.Message):
+    __slots__ = ["age_us", "agrees", "error_us", "measured", "node", "offset_us", "physics_violations", "round_trip_us"]
+    AGE_US_FIELD_NUMBER: _ClassVar[int]
+    AGREES_FIELD_NUMBER: _ClassVar[int]
+    ERROR_US_FIELD_NUMBER: _ClassVar[int]
+    MEASURED_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_US_FIELD_NUMBER: _ClassVar[int]
+    PHYSICS_VIOLATIONS_FIELD_NUMBER: _ClassVar[int]
+    ROUND_TRIP_US_FIELD_NUMBER: _ClassVar[int]
+    age_us: int
+    agrees: bool
+    error_us: int
+    measured: bool
+    node: int
+    offset_us: int
+    physics_violations: int
+    round_trip_us: int
+    def __init__(self, node: _Optional[int] = ..., measured: bool = ..., offset_us: _Optional[int] = ..., error_us: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., age_us: _Optional[int] = ..., agrees: bool = ..., physics_violations: _Optional[int] = ...) -> None: ...
+
+class SpokenVersion(_message.Message):
+    __slots__ = ["cluster_version", "node"]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    cluster_version: int
+    node: int
+    def __init__(self, node: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
+
+class SubscribeRequest(_message.Message):
+    __slots__ = ["answers", "keyspace", "keyspace_id", "room", "room_bytes", "topic"]
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    ROOM_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ROOM_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    answers: _containers.RepeatedCompositeFieldContainer[Answer]
+    keyspace: str
+    keyspace_id: int
+    room: int
+    room_bytes: int
+    topic: str
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
+
+class SubscribeResponse(_message.Message):
+    __slots__ = ["effects", "visibility_ms"]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
+    effects: _containers.RepeatedCompositeFieldContainer[WaitingEffect]
+    visibility_ms: int
+    def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., visibility_ms: _Optional[int] = ...) -> None: ...
+
+class Topic(_message.Message):
+    __slots__ = ["bytes_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
+    BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_MAX_FIELD_NUMBER: _ClassVar[int]
+    VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
+    bytes_max: int
+    keyspace: str
+    name: str
+    paused: bool
+    refusals_max: int
+    visibility_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ...) -> None: ...
+
+class TopicAlterRequest(_message.Message):
+    __slots__ = ["bytes_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
+    BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_MAX_FIELD_NUMBER: _ClassVar[int]
+    VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
+    bytes_max: int
+    keyspace: str
+    name: str
+    paused: bool
+    refusals_max: int
+    visibility_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ...) -> None: ...
+
+class TopicAlterResponse(_message.Message):
+    __slots__ = ["topic"]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    topic: Topic
+    def __init__(self, topic: _Optional[_Union[Topic, _Mapping]] = ...) -> None: ...
+
+class TopicCreateRequest(_message.Message):
+    __slots__ = ["keyspace", "name"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    name: str
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class TopicCreateResponse(_message.Message):
+    __slots__ = ["topic"]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    topic: Topic
+    def __init__(self, topic: _Optional[_Union[Topic, _Mapping]] = ...) -> None: ...
+
+class TopicListRequest(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+
+class TopicListResponse(_message.Message):
+    __slots__ = ["topics"]
+    TOPICS_FIELD_NUMBER: _ClassVar[int]
+    topics: _containers.RepeatedCompositeFieldContainer[Topic]
+    def __init__(self, topics: _Optional[_Iterable[_Union[Topic, _Mapping]]] = ...) -> None: ...
+
+class TopicTally(_message.Message):
+    __slots__ = ["bytes", "consumers", "dead", "effects", "keys_not_due", "keys_parked", "keys_ready", "keys_sent", "oldest_age_us", "reason", "topic"]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    CONSUMERS_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    KEYS_NOT_DUE_FIELD_NUMBER: _ClassVar[int]
+    KEYS_PARKED_FIELD_NUMBER: _ClassVar[int]
+    KEYS_READY_FIELD_NUMBER: _ClassVar[int]
+    KEYS_SENT_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_AGE_US_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    bytes: int
+    consumers: int
+    dead: int
+    effects: int
+    keys_not_due: int
+    keys_parked: int
+    keys_ready: int
+    keys_sent: int
+    oldest_age_us: int
+    reason: str
+    topic: str
+    def __init__(self, topic: _Optional[str] = ..., effects: _Optional[int] = ..., bytes: _Optional[int] = ..., dead: _Optional[int] = ..., keys_ready: _Optional[int] = ..., keys_sent: _Optional[int] = ..., keys_parked: _Optional[int] = ..., keys_not_due: _Optional[int] = ..., oldest_age_us: _Optional[int] = ..., consumers: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class TraceEvent(_message.Message):
+    __slots__ = ["at", "attempt_tag", "holder", "kind", "reason", "shard", "state", "status", "timestamp", "what"]
+    ATTEMPT_TAG_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    WHAT_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    attempt_tag: int
+    holder: bytes
+    kind: TraceKind
+    reason: str
+    shard: int
+    state: TxnState
+    status: str
+    timestamp: int
+    what: TraceWhat
+    def __init__(self, at: _Optional[int] = ..., kind: _Optional[_Union[TraceKind, str]] = ..., what: _Optional[_Union[TraceWhat, str]] = ..., state: _Optional[_Union[TxnState, str]] = ..., reason: _Optional[str] = ..., status: _Optional[str] = ..., shard: _Optional[int] = ..., timestamp: _Optional[int] = ..., holder: _Optional[bytes] = ..., attempt_tag: _Optional[int] = ...) -> None: ...
+
+class TransactBegin(_message.Message):
+    __slots__ = ["begin", "hlc", "keyspace", "keyspace_id", "snapshot", "txn_id"]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    begin: int
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    snapshot: int
+    txn_id: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ..., snapshot: _Optional[int] = ..., hlc: _Optional[int] = ...) -> None: ...
+
+class TransactBegun(_message.Message):
+    __slots__ = ["begin", "txn_id"]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    begin: int
+    txn_id: bytes
+    def __init__(self, txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ...) -> None: ...
+
+class TransactCommit(_message.Message):
+    __slots__ = ["conditions"]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    conditions: _containers.RepeatedCompositeFieldContainer[Condition]
+    def __init__(self, conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ...) -> None: ...
+
+class TransactGet(_message.Message):
+    __slots__ = ["for_update", "keys"]
+    FOR_UPDATE_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    for_update: bool
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., for_update: bool = ...) -> None: ...
+
+class TransactRequest(_message.Message):
+    __slots__ = ["begin", "commit", "get", "rollback", "scan", "write"]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    ROLLBACK_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    begin: TransactBegin
+    commit: TransactCommit
+    get: TransactGet
+    rollback: TransactRollback
+    scan: TransactScan
+    write: TransactWrite
+    def __init__(self, begin: _Optional[_Union[TransactBegin, _Mapping]] = ..., get: _Optional[_Union[TransactGet, _Mapping]] = ..., scan: _Optional[_Union[TransactScan, _Mapping]] = ..., write: _Optional[_Union[TransactWrite, _Mapping]] = ..., commit: _Optional[_Union[TransactCommit, _Mapping]] = ..., rollback: _Optional[_Union[TransactRollback, _Mapping]] = ...) -> None: ...
+
+class TransactResponse(_message.Message):
+    __slots__ = ["begun", "committed", "error", "rolled_back", "rows", "written"]
+    BEGUN_FIELD_NUMBER: _ClassVar[int]
+    COMMITTED_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    ROLLED_BACK_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_FIELD_NUMBER: _ClassVar[int]
+    begun: TransactBegun
+    committed: CommitResponse
+    error: ErrorDetail
+    rolled_back: bool
+    rows: TransactRows
+    written: int
+    def __init__(self, error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., begun: _Optional[_Union[TransactBegun, _Mapping]] = ..., rows: _Optional[_Union[TransactRows, _Mapping]] = ..., written: _Optional[int] = ..., committed: _Optional[_Union[CommitResponse, _Mapping]] = ..., rolled_back: bool = ...) -> None: ...
+
+class TransactRollback(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class TransactRows(_message.Message):
+    __slots__ = ["header", "more", "resume", "rows", "scanned", "snapshot"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    SCANNED_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    more: bool
+    resume: bytes
+    rows: _containers.RepeatedCompositeFieldContainer[ReadRow]
+    scanned: _containers.RepeatedCompositeFieldContainer[ScanRow]
+    snapshot: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ..., scanned: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., snapshot: _Optional[int] = ...) -> None: ...
+
+class TransactScan(_message.Message):
+    __slots__ = ["end", "limit", "reverse", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    REVERSE_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    limit: int
+    reverse: bool
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., reverse: bool = ...) -> None: ...
+
+class TransactWrite(_message.Message):
+    __slots__ = ["mutations"]
+    MUTATIONS_FIELD_NUMBER: _ClassVar[int]
+    mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
+    def __init__(self, mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ...) -> None: ...
+
+class TxnDriven(_message.Message):
+    __slots__ = ["attempt", "attempt_tag", "attempts", "begin", "node", "participant_count", "participants", "phase", "recovering", "told", "txn_id"]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_TAG_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    PARTICIPANTS_FIELD_NUMBER: _ClassVar[int]
+    PARTICIPANT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    PHASE_FIELD_NUMBER: _ClassVar[int]
+    RECOVERING_FIELD_NUMBER: _ClassVar[int]
+    TOLD_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    attempt: int
+    attempt_tag: int
+    attempts: int
+    begin: int
+    node: int
+    participant_count: int
+    participants: _containers.RepeatedCompositeFieldContainer[TxnParticipant]
+    phase: TxnPhase
+    recovering: bool
+    told: bool
+    txn_id: bytes
+    def __init__(self, txn_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., attempt_tag: _Optional[int] = ..., begin: _Optional[int] = ..., node: _Optional[int] = ..., phase: _Optional[_Union[TxnPhase, str]] = ..., recovering: bool = ..., told: bool = ..., participant_count: _Optional[int] = ..., attempts: _Optional[int] = ..., participants: _Optional[_Iterable[_Union[TxnParticipant, _Mapping]]] = ...) -> None: ...
+
+class TxnHeldKey(_message.Message):
+    __slots__ = ["begin", "held_us", "key", "remaining_us", "shard", "txn_id"]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    HELD_US_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_US_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    begin: int
+    held_us: int
+    key: bytes
+    remaining_us: int
+    shard: int
+    txn_id: bytes
+    def __init__(self, txn_id: _Optional[bytes] = ..., key: _Optional[bytes] = ..., shard: _Optional[int] = ..., begin: _Optional[int] = ..., held_us: _Optional[int] = ..., remaining_us: _Optional[int] = ...) -> None: ...
+
+class TxnHolder(_message.Message):
+    __slots__ = ["age_us", "attempt", "attempt_tag", "begin", "home", "lock_count", "locks", "participant_count", "participants", "prepared", "shard", "txn_id", "waiter_count", "waiters"]
+    AGE_US_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_TAG_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    HOME_FIELD_NUMBER: _ClassVar[int]
+    LOCKS_FIELD_NUMBER: _ClassVar[int]
+    LOCK_COUNT_FIELD_NUMBER: _ClassVar[int]
+    PARTICIPANTS_FIELD_NUMBER: _ClassVar[int]
+    PARTICIPANT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    PREPARED_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    WAITERS_FIELD_NUMBER: _ClassVar[int]
+    WAITER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    age_us: int
+    attempt: int
+    attempt_tag: int
+    begin: int
+    home: bool
+    lock_count: int
+    locks: _containers.RepeatedCompositeFieldContainer[LockedSpan]
+    participant_count: int
+    participants: _containers.RepeatedCompositeFieldContainer[TxnParticipant]
+    prepared: int
+    shard: int
+    txn_id: bytes
+    waiter_count: int
+    waiters: _containers.RepeatedCompositeFieldContainer[TxnWaiter]
+    def __init__(self, txn_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., attempt_tag: _Optional[int] = ..., begin: _Optional[int] = ..., shard: _Optional[int] = ..., prepared: _Optional[int] = ..., age_us: _Optional[int] = ..., participant_count: _Optional[int] = ..., home: bool = ..., lock_count: _Optional[int] = ..., locks: _Optional[_Iterable[_Union[LockedSpan, _Mapping]]] = ..., waiter_count: _Optional[int] = ..., waiters: _Optional[_Iterable[_Union[TxnWaiter, _Mapping]]] = ..., participants: _Optional[_Iterable[_Union[TxnParticipant, _Mapping]]] = ...) -> None: ...
+
+class TxnListRequest(_message.Message):
+    __slots__ = ["limit", "node"]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    limit: int
+    node: int
+    def __init__(self, node: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class TxnListResponse(_message.Message):
+    __slots__ = ["driven", "driven_more", "held", "held_count", "hlc", "holder_count", "holders", "locks_oldest_age_us", "more", "node", "waiting_count"]
+    DRIVEN_FIELD_NUMBER: _ClassVar[int]
+    DRIVEN_MORE_FIELD_NUMBER: _ClassVar[int]
+    HELD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LOCKS_OLDEST_AGE_US_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    WAITING_COUNT_FIELD_NUMBER: _ClassVar[int]
+    driven: _containers.RepeatedCompositeFieldContainer[TxnDriven]
+    driven_more: bool
+    held: _containers.RepeatedCompositeFieldContainer[TxnHeldKey]
+    held_count: int
+    hlc: int
+    holder_count: int
+    holders: _containers.RepeatedCompositeFieldContainer[TxnHolder]
+    locks_oldest_age_us: int
+    more: bool
+    node: int
+    waiting_count: int
+    def __init__(self, node: _Optional[int] = ..., hlc: _Optional[int] = ..., holder_count: _Optional[int] = ..., waiting_count: _Optional[int] = ..., locks_oldest_age_us: _Optional[int] = ..., holders: _Optional[_Iterable[_Union[TxnHolder, _Mapping]]] = ..., more: bool = ..., driven: _Optional[_Iterable[_Union[TxnDriven, _Mapping]]] = ..., driven_more: bool = ..., held_count: _Optional[int] = ..., held: _Optional[_Iterable[_Union[TxnHeldKey, _Mapping]]] = ...) -> None: ...
+
+class TxnParticipant(_message.Message):
+    __slots__ = ["anchor", "leader", "prepared", "shard", "state"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    PREPARED_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    anchor: bytes
+    leader: int
+    prepared: int
+    shard: int
+    state: TxnState
+    def __init__(self, anchor: _Optional[bytes] = ..., shard: _Optional[int] = ..., leader: _Optional[int] = ..., state: _Optional[_Union[TxnState, str]] = ..., prepared: _Optional[int] = ...) -> None: ...
+
+class TxnRecord(_message.Message):
+    __slots__ = ["attempt", "attempt_tag", "begin", "commit", "forgotten", "outcome", "outcome_timestamp", "prepared", "shard", "state"]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_TAG_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    PREPARED_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    attempt: int
+    attempt_tag: int
+    begin: int
+    commit: int
+    forgotten: bool
+    outcome: str
+    outcome_timestamp: int
+    prepared: int
+    shard: int
+    state: TxnState
+    def __init__(self, shard: _Optional[int] = ..., state: _Optional[_Union[TxnState, str]] = ..., attempt: _Optional[int] = ..., attempt_tag: _Optional[int] = ..., begin: _Optional[int] = ..., prepared: _Optional[int] = ..., commit: _Optional[int] = ..., forgotten: bool = ..., outcome: _Optional[str] = ..., outcome_timestamp: _Optional[int] = ...) -> None: ...
+
+class TxnStatusRequest(_message.Message):
+    __slots__ = ["hlc", "key", "keyspace", "keyspace_id", "settle", "txn_id"]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    hlc: int
+    key: bytes
+    keyspace: str
+    keyspace_id: int
+    settle: bool
+    txn_id: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., key: _Optional[bytes] = ..., hlc: _Optional[int] = ..., settle: bool = ...) -> None: ...
+
+class TxnStatusResponse(_message.Message):
+    __slots__ = ["failed_condition", "header", "known", "pending", "result", "timestamp"]
+    FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    KNOWN_FIELD_NUMBER: _ClassVar[int]
+    PENDING_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    failed_condition: int
+    header: ResponseHeader
+    known: bool
+    pending: bool
+    result: CommitResult
+    timestamp: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., known: bool = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., pending: bool = ...) -> None: ...
+
+class TxnTraceRequest(_message.Message):
+    __slots__ = ["node", "txn_id"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    txn_id: bytes
+    def __init__(self, txn_id: _Optional[bytes] = ..., node: _Optional[int] = ...) -> None: ...
+
+class TxnTraceResponse(_message.Message):
+    __slots__ = ["events", "hlc", "more", "node", "oldest"]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[TraceEvent]
+    hlc: int
+    more: bool
+    node: int
+    oldest: int
+    def __init__(self, node: _Optional[int] = ..., hlc: _Optional[int] = ..., events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., more: bool = ..., oldest: _Optional[int] = ...) -> None: ...
+
+class TxnWaiter(_message.Message):
+    __slots__ = ["begin", "holder", "shard", "txn_id", "waited_us"]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    WAITED_US_FIELD_NUMBER: _ClassVar[int]
+    begin: int
+    holder: bytes
+    shard: int
+    txn_id: bytes
+    waited_us: int
+    def __init__(self, txn_id: _Optional[bytes] = ..., shard: _Optional[int] = ..., holder: _Optional[bytes] = ..., begin: _Optional[int] = ..., waited_us: _Optional[int] = ...) -> None: ...
+
+class TxnWhyRequest(_message.Message):
+    __slots__ = ["node", "txn_id"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    txn_id: bytes
+    def __init__(self, txn_id: _Optional[bytes] = ..., node: _Optional[int] = ...) -> None: ...
+
+class TxnWhyResponse(_message.Message):
+    __slots__ = ["driven", "held", "hlc", "holders", "node", "records", "shard_count", "waits"]
+    DRIVEN_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
+    driven: _containers.RepeatedCompositeFieldContainer[TxnDriven]
+    held: _containers.RepeatedCompositeFieldContainer[TxnHeldKey]
+    hlc: int
+    holders: _containers.RepeatedCompositeFieldContainer[TxnHolder]
+    node: int
+    records: _containers.RepeatedCompositeFieldContainer[TxnRecord]
+    shard_count: int
+    waits: _containers.RepeatedCompositeFieldContainer[TxnWaiter]
+    def __init__(self, node: _Optional[int] = ..., hlc: _Optional[int] = ..., holders: _Optional[_Iterable[_Union[TxnHolder, _Mapping]]] = ..., waits: _Optional[_Iterable[_Union[TxnWaiter, _Mapping]]] = ..., driven: _Optional[_Iterable[_Union[TxnDriven, _Mapping]]] = ..., records: _Optional[_Iterable[_Union[TxnRecord, _Mapping]]] = ..., shard_count: _Optional[int] = ..., held: _Optional[_Iterable[_Union[TxnHeldKey, _Mapping]]] = ...) -> None: ...
+
+class WaitingEffect(_message.Message):
+    __slots__ = ["buried", "effect", "id", "position", "reason", "timestamp", "tries"]
+    BURIED_FIELD_NUMBER: _ClassVar[int]
+    EFFECT_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    TRIES_FIELD_NUMBER: _ClassVar[int]
+    buried: int
+    effect: Effect
+    id: str
+    position: str
+    reason: str
+    timestamp: int
+    tries: int
+    def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class WatchRequest(_message.Message):
+    __slots__ = ["after", "end", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
+    RESOLVED_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    end: bytes
+    keyspace: str
+    keyspace_id: int
+    old_values: bool
+    resolved_interval_ms: int
+    start: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ...) -> None: ...
+
+class WatchResponse(_message.Message):
+    __slots__ = ["changes", "resolved"]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    RESOLVED_FIELD_NUMBER: _ClassVar[int]
+    changes: _containers.RepeatedCompositeFieldContainer[Change]
+    resolved: int
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ...) -> None: ...
+
+class CertificateMethod(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Consistency(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class MergeType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class CommitResult(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Amendment(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class NodeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class ReplicaRole(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class SkewState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class LockMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class TxnState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class TxnPhase(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class TraceKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class TraceWhat(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class VersionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class RaftRole(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class ClosedHold(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class ReplicaHealth(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of a commit: mutations and conditions."""
+import datetime
+from collections.abc import Mapping
+
+from . import lightcone_pb2 as pb
+from .effects import Effect
+from .errors import InvalidArgument
+from .values import Data, to_bytes
+
+
+def _int64(number: int, name: str) -> int:
+    if not isinstance(number, int):
+        raise TypeError(f"the {name} must be an integer, not {type(number).__name__}")
+    if not -2**63 <= number < 2**63:
+        raise InvalidArgument(f"the {name} does not fit into 64 bits")
+    return number
+
+
+def put(key: Data, value: Data) -> pb.Mutation:
+    return pb.Mutation(put=pb.Put(key=to_bytes(key, "key"), value=to_bytes(value, "value")))
+
+
+def delete(key: Data) -> pb.Mutation:
+    return pb.Mutation(delete=pb.Delete(key=to_bytes(key, "key")))
+
+
+def add(key: Data, amount: int, *, min: int | None = None, max: int | None = None) -> pb.Mutation:
+    """Adds to a counter, without a conflict with others that do. The commit fails if the counter would leave its bounds."""
+    low, high = (None if bound is None else pb.MergeBound(value=_int64(bound, "bound")) for bound in (min, max))
+    return pb.Mutation(merge=pb.Merge(key=to_bytes(key, "key"), type=pb.MERGE_TYPE_COUNTER, amount=_int64(amount, "amount"), min=low, max=high))
+
+
+def emit(topic: str, key: Data, payload: Data = b"", *, headers: Mapping[str, str] | None = None,
+         not_before: datetime.datetime | None = None) -> pb.Mutation:
+    """Adds an effect to a topic. The effects of one key are delivered in order."""
+    due = 0 if not_before is None else max(0, round(not_before.timestamp() * 1e6)) << 12
+    return pb.Mutation(emit=pb.Effect(topic=topic, key=to_bytes(key, "key"), payload=to_bytes(payload, "payload"), headers=headers, not_before=due))
+
+
+def consume(effect: Effect) -> pb.Mutation:
+    """Removes an effect. The commit fails if it is gone, so work that is committed with it is done once."""
+    return pb.Mutation(consume=pb.EffectRef(topic=effect.topic, key=effect.key, position=effect.position))
+
+
+def exists(key: Data) -> pb.Condition:
+    return pb.Condition(key=to_bytes(key, "key"), exists=True)
+
+
+def absent(key: Data) -> pb.Condition:
+    return pb.Condition(key=to_bytes(key, "key"), absent=True)
+
+
+def equals(key: Data, value: Data) -> pb.Condition:
+    return pb.Condition(key=to_bytes(key, "key"), value_equals=to_bytes(value, "value"))

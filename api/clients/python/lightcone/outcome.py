@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Commits, and what became of one whose answer was lost."""
+from collections.abc import Sequence
+
+from . import lightcone_pb2 as pb
+from . import wire
+from .call import Call, is_settled
+from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome
+
+Outcome = pb.CommitResponse | pb.TxnStatusResponse
+
+
+def _key_of(mutation: pb.Mutation) -> bytes:
+    key: bytes = getattr(mutation, mutation.WhichOneof("kind")).key
+    return key
+
+
+def home_of(mutations: Sequence[pb.Mutation], conditions: Sequence[pb.Condition] = ()) -> bytes:
+    """Returns the key whose shard keeps the outcome: the first one written, else that of the first effect, else the first one tested."""
+    writes = [mutation for mutation in mutations if mutation.WhichOneof("kind") not in ("emit", "consume")]
+    if mutations:
+        return _key_of((writes or mutations)[0])
+    return conditions[0].key if conditions else b""
+
+
+def _unknown(txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome:
+    return UnknownOutcome(f"transaction {txn_id.hex()} may have been committed: {cause.message}", address=cause.address, key=key, txn_id=txn_id)
+
+
+def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
+    """Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way."""
+    request = wire.encode(pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True))
+    while True:
+        try:
+            answer: pb.TxnStatusResponse = call.once("TxnStatus", request)
+            if answer.known:
+                return answer
+            raise Unavailable("the transaction is prepared, and not decided yet")
+        except LightconeError as error:
+            call.recover(error)
+
+
+def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
+    """Settles a commit that is in doubt, within a timeout of its own."""
+    try:
+        return settle(call.sequel(), txn_id, key)
+    except LightconeError as error:
+        raise _unknown(txn_id, key, error) from error
+
+
+def without_doubt(error: LightconeError) -> LightconeError:
+    """Returns the error to tell of a commit that was settled as aborted."""
+    if isinstance(error, UnknownOutcome):
+        return DeadlineExceeded("the commit was not decided in time, and is aborted", address=error.address)
+    return error
+
+
+def _condition_failed(position: int, request: pb.CommitRequest | None) -> ConditionFailed:
+    if request is None or position >= len(request.conditions) + len(request.mutations):
+        return ConditionFailed("a counter would leave its bounds, or an effect is consumed already")
+    if position < len(request.conditions):
+        key, what = request.conditions[position].key, "the condition does not hold"
+    else:
+        mutation = request.mutations[position - len(request.conditions)]
+        key, what = _key_of(mutation), "the effect is consumed already" if mutation.HasField("consume") else "the counter would leave its bounds"
+    return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}', key=key)
+
+
+def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None = None) -> int:
+    """Returns the timestamp of what was committed, or raises why it was not."""
+    call.nodes.observe(outcome.timestamp)
+    if outcome.result == pb.COMMIT_RESULT_COMMITTED:
+        return outcome.timestamp
+    if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
+        raise _condition_failed(outcome.failed_condition, request)
+    raise FailedPrecondition("the commit was refused: a key holds a value of another type")
+
+
+def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> int:
+    """Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last."""
+    outcome: Outcome
+    try:
+        outcome = call.ask("Commit", request)
+    except LightconeError as error:
+        if not call.is_in_doubt or is_settled(error):
+            raise
+        home = home_of(request.mutations, request.conditions)
+        if not may_settle:
+            raise _unknown(request.txn_id, home, error) from error
+        outcome = resolve(call, request.txn_id, home)
+        if outcome.result == pb.COMMIT_RESULT_ABORTED:
+            raise without_doubt(error) from None
+    return timestamp_of(call, outcome, request)

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The changes of a range, each once and in the order of the commits, whichever nodes fail."""
+import contextlib
+from collections.abc import Generator, Iterator
+from typing import NamedTuple
+
+from . import lightcone_pb2 as pb
+from .call import HEARTBEAT, Call
+from .errors import Cancelled, LightconeError
+
+
+class Change(NamedTuple):
+    key: bytes
+    value: bytes | None  # None: the key was deleted
+    timestamp: int
+
+
+def _follow(call: Call, request: pb.WatchRequest) -> Generator[tuple[list[Change], int], None, None]:
+    call.renew()
+    while not call.nodes.closed.is_set():
+        held: list[Change] = []  # a part of one timestamp; it comes again after a break
+        try:
+            with contextlib.closing(call.open("Watch", request)) as stream:
+                while True:
+                    message = stream.receive(call.patience() + HEARTBEAT)
+                    held += (Change(it.key, None if it.deleted else it.value, it.timestamp) for it in message.changes)
+                    request.after = resolved = max(request.after, message.resolved)
+                    whole, held = [it for it in held if it.timestamp <= resolved], [it for it in held if it.timestamp > resolved]
+                    yield whole, resolved
+                    call.renew()
+        except LightconeError as error:
+            if not call.nodes.closed.is_set():
+                call.recover(error)
+
+
+class Watch:
+    """Serves one loop, over itself or over `batches()`, and ends with it."""
+
+    def __init__(self, call: Call, request: pb.WatchRequest) -> None:
+        self._batches = _follow(call, request)
+        self._start: int | None = None
+
+    def start(self) -> int:
+        """Begins now instead of with the loop. Returns the timestamp above which changes are shown."""
+        if self._start is None:
+            first = next(self._batches, None)  # The first message has no changes.
+            if first is None:
+                raise Cancelled("the watch or the database is closed")
+            self._start = first[1]
+        return self._start
+
+    def batches(self) -> Iterator[tuple[list[Change], int]]:
+        """Yields the changes of whole commits, or none, with the timestamp up to which all have come."""
+        with contextlib.closing(self):
+            for changes, resolved in self._batches:
+                if self._start is None:
+                    self._start = resolved
+                yield changes, resolved
+
+    def __iter__(self) -> Iterator[Change]:
+        for changes, _ in self.batches():
+            yield from changes
+
+    def close(self) -> None:
+        """Ends a watch that no loop is waiting on. `Database.close` also ends those."""
+        self._batches.close()
