@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// The errors, named after `ErrorDetail.status`.
+'use strict';
+
+const NOTHING = Buffer.alloc(0);
+
+class LightconeError extends Error {
+  static status = 'UNKNOWN';
+
+  constructor(message, { cause, ...fields } = {}) {
+    super(fields.address ? `${message} (at ${fields.address})` : message, cause && { cause });
+    const defaults = { status: new.target.status, address: '', key: NOTHING, txnId: NOTHING, field: '', limit: 0, retryAfterMs: 0, fromNode: false };
+    Object.assign(this, defaults, fields);
+  }
+
+  get name() {
+    return this.constructor.name;
+  }
+}
+
+class InvalidArgument extends LightconeError { static status = 'INVALID_ARGUMENT'; }
+class NotFound extends LightconeError { static status = 'NOT_FOUND'; }
+class ConditionFailed extends LightconeError { static status = 'CONDITION_FAILED'; }
+class AbortedRetry extends LightconeError { static status = 'ABORTED_RETRY'; }
+class Unavailable extends LightconeError { static status = 'UNAVAILABLE'; }
+class DeadlineExceeded extends LightconeError { static status = 'DEADLINE_EXCEEDED'; }
+class Overloaded extends LightconeError { static status = 'OVERLOADED'; }
+class ResourceExhausted extends LightconeError { static status = 'RESOURCE_EXHAUSTED'; }
+class NoSpace extends LightconeError { static status = 'NO_SPACE'; }
+class ClockAhead extends LightconeError { static status = 'CLOCK_AHEAD'; }
+class FailedPrecondition extends LightconeError { static status = 'FAILED_PRECONDITION'; }
+class NotSupported extends LightconeError { static status = 'NOT_SUPPORTED'; }
+class Cancelled extends LightconeError { static status = 'CANCELLED'; }
+class UnknownOutcome extends LightconeError { static status = 'UNKNOWN_OUTCOME'; }
+
+const CLASSES = {
+  InvalidArgument, NotFound, ConditionFailed, AbortedRetry, Unavailable, DeadlineExceeded, Overloaded, ResourceExhausted, NoSpace, ClockAhead,
+  FailedPrecondition, NotSupported, Cancelled, UnknownOutcome,
+};
+const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
+
+function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId }, address) {
+  const Kind = BY_STATUS.get(status) ?? LightconeError;
+  const text = message.includes(field) ? message : `${field}: ${message}`;
+  return new Kind(text, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true });
+}
+
+module.exports = { LightconeError, ...CLASSES, fromDetail };

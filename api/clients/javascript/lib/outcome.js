@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// Commits, and what became of one whose answer was lost.
+'use strict';
+const wire = require('./wire.js');
+const { isSettled } = require('./call.js');
+const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
+
+const COMMITTED = 'COMMIT_RESULT_COMMITTED';
+const ABORTED = 'COMMIT_RESULT_ABORTED';
+
+const keyOf = (mutation) => Object.values(mutation)[0].key;
+
+// Returns the key whose shard keeps the outcome: the first one written, else that of the first effect, else the first one tested.
+function homeOf(mutations, conditions) {
+  const first = mutations.find((mutation) => !mutation.emit && !mutation.consume) ?? mutations[0];
+  return first ? keyOf(first) : conditions[0]?.key ?? Buffer.alloc(0);
+}
+
+function unknown(txnId, key, cause) {
+  return Object.assign(new UnknownOutcome(`transaction ${txnId.toString('hex')} may have been committed: ${cause.message}`, { key, txnId, cause }),
+    { address: cause.address });
+}
+
+// Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way.
+async function settle(call, txnId, key) {
+  const request = wire.encode('TxnStatus', { keyspace: call.keyspace, txnId, key, settle: true });
+  for (;;) {
+    try {
+      const answer = await call.once('TxnStatus', request);
+      if (answer.known) return answer;
+      throw new Unavailable('the transaction is prepared, and not decided yet');
+    } catch (error) {
+      await call.recover(error);
+    }
+  }
+}
+
+// Settles a commit that is in doubt, within a timeout of its own.
+const resolve = (call, txnId, key) => settle(call.sequel(), txnId, key).catch((error) => { throw unknown(txnId, key, error); });
+
+// Returns the error to tell of a commit that was settled as aborted.
+function withoutDoubt(error) {
+  return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit was not decided in time, and is aborted', { address: error.address }) : error;
+}
+
+function conditionFailed(position, { conditions = [], mutations = [] } = {}) {
+  const failed = (key, what) => new ConditionFailed(`"${key}": ${what}`, { key });
+  if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
+  const mutation = mutations[position - conditions.length];
+  if (!mutation) return new ConditionFailed('a counter would leave its bounds, or an effect is consumed already');
+  return failed(keyOf(mutation), mutation.consume ? 'the effect is consumed already' : 'the counter would leave its bounds');
+}
+
+// Returns the timestamp of what was committed, or throws why it was not.
+function timestampOf(call, outcome, request) {
+  call.nodes.observe(outcome.timestamp);
+  if (outcome.result === COMMITTED) return BigInt(outcome.timestamp);
+  if (outcome.result === 'COMMIT_RESULT_CONDITION_FAILED') throw conditionFailed(outcome.failedCondition, request);
+  throw new FailedPrecondition('the commit was refused: a key holds a value of another type');
+}
+
+// Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last.
+async function commit(call, request, maySettle) {
+  const outcome = await call.ask('Commit', request).catch(async (error) => {
+    if (!call.isInDoubt || isSettled(error)) throw error;
+    const home = homeOf(request.mutations, request.conditions);
+    if (!maySettle) throw unknown(request.txnId, home, error);
+    const told = await resolve(call, request.txnId, home);
+    if (told.result === ABORTED) throw withoutDoubt(error);
+    return told;
+  });
+  return timestampOf(call, outcome, request);
+}
+
+module.exports = { COMMITTED, ABORTED, homeOf, settle, resolve, withoutDoubt, timestampOf, commit };

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// Single gRPC calls at one node. Each failure leaves here as a LightconeError.
+'use strict';
+const path = require('node:path');
+const grpc = require('@grpc/grpc-js');
+const loader = require('@grpc/proto-loader');
+const { Cancelled, DeadlineExceeded, InvalidArgument, Unavailable, fromDetail } = require('./errors.js');
+
+const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
+const SCHEMA = loader.loadSync(path.join(__dirname, 'lightcone.proto'), { longs: String, enums: String, defaults: true, oneofs: true });
+const same = (bytes) => bytes;
+const METHODS = {
+  ...SCHEMA['lightcone.v1.Data'],
+  ...SCHEMA['lightcone.v1.Outbox'],
+  Check: { path: '/grpc.health.v1.Health/Check', responseDeserialize: same },
+};
+
+function encode(method, request) {
+  const data = METHODS[method].requestSerialize(request);
+  if (data.length > MESSAGE_MAX) throw new InvalidArgument(`the request has ${data.length} bytes, and a node takes ${MESSAGE_MAX}`, { limit: MESSAGE_MAX });
+  return data;
+}
+
+const silence = ({ address }) => new DeadlineExceeded('the node gave no answer in time', { address });
+
+function translate(nodes, link, error) {
+  const [detail] = error.metadata?.get('lightcone-error-bin') ?? [];
+  if (detail) return fromDetail(SCHEMA['lightcone.v1.ErrorDetail'].deserialize(detail), link.address);
+  if (nodes.isClosed) return new Cancelled('the database is closed');
+  if (error.code === grpc.status.DEADLINE_EXCEEDED) return silence(link);
+  return new Unavailable(`the node cannot be reached: ${error.details ?? error.message}`, { address: link.address });
+}
+
+// Returns the last arguments of a gRPC call.
+const settings = ({ timeoutMs, headers = {} }) => [grpc.Metadata.fromHttp2Headers(headers), { deadline: Math.ceil(Date.now() + timeoutMs) }];
+
+async function unary(nodes, link, method, request, options) {
+  const { path: name, responseDeserialize } = METHODS[method];
+  let call;
+  try {
+    const answer = await new Promise((resolve, reject) => {
+      call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(options), (error, value) => (error ? reject(error) : resolve(value)));
+      link.calls.add(call);
+    });
+    link.hasAnswered = true;
+    return answer;
+  } catch (error) {
+    throw translate(nodes, link, error);
+  } finally {
+    nodes.release(link, call);
+  }
+}
+
+// A call that streams its answers. Without a `request` it streams its requests too.
+class Stream {
+  #nodes;
+  #method;
+  #call;
+  #messages;
+  #isSilent = false;
+
+  constructor(nodes, link, method, request, options) {
+    const { path: name, responseDeserialize } = METHODS[method];
+    this.link = link;
+    this.#nodes = nodes;
+    this.#method = method;
+    this.#call = request
+      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(options))
+      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(options));
+    // grpc-js emits an error without destroying the stream, so it would miss an iterator that has not begun.
+    this.#call.on('error', (error) => this.#call.destroy(error));
+    this.#messages = this.#call[Symbol.asyncIterator]();
+    link.calls.add(this.#call);
+  }
+
+  send(request) {
+    const data = encode(this.#method, request);
+    if (this.#call.writable) this.#call.write(data);
+  }
+
+  halfClose() {
+    if (this.#call.writable) this.#call.end();
+  }
+
+  // Returns the next message. The end of the stream, and a silence of `patienceMs`, are errors.
+  async receive(patienceMs) {
+    const alarm = setTimeout(() => {
+      this.#isSilent = true;
+      this.#call.cancel();
+    }, patienceMs);
+    const { value, done } = await this.#messages.next()
+      .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, error); })
+      .finally(() => clearTimeout(alarm));
+    if (done) throw new Unavailable('the node has ended the stream', { address: this.link.address });
+    return value;
+  }
+
+  close() {
+    this.#call.cancel();
+    this.#nodes.release(this.link, this.#call);
+  }
+}
+
+module.exports = { encode, unary, Stream };
