@@ -26,6 +26,13 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
 )
 
+lightcone_cc_library(
+    name = "notify",
+    srcs = ["notify.c"],
+    hdrs = ["notify.h"],
+    deps = ["//dataplane/obs"],
+)
+
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
@@ -36,6 +43,7 @@ lightcone_cc_binary(
     visibility = ["//visibility:public"],
     deps = [
         ":daemon",
+        ":notify",
         ":process",
         "//api/node:config",
         "//dataplane/base",

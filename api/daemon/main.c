@@ -5,6 +5,7 @@
 // that what they do is ordinary code.
 
 #include "api/daemon/daemon.h"
+#include "api/daemon/notify.h"
 #include "api/daemon/process.h"
 #include "api/daemon/watch.h"
 #include "api/node/config.h"
@@ -179,7 +180,10 @@ static int run(const struct arguments *arguments, const struct node_config *conf
     if (arguments->dev && daemon_wait_usable(daemon, DEV_START_MS)) {
         announce(config, daemon, temporary);
     }
+    // Ready means open stores and ports: waiting for a majority would hang the first node.
+    (void)notify_manager("READY=1");
     watch_until_stopped(daemon, arguments->config);
+    (void)notify_manager("STOPPING=1");
     daemon_stop(daemon);
     return EXIT_SUCCESS;
 }

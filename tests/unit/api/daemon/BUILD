@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+lightcone_cc_test(
+    name = "notify_test",
+    srcs = ["notify_test.c"],
+    deps = ["//api/daemon:notify"],
+)
