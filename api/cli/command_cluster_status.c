@@ -2,10 +2,13 @@
 // Speaks to one address directly, so that it answers for a node that belongs to no cluster, too.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/progress.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
 
 #include <inttypes.h>
+#include <string.h>
+#include <time.h>
 
 // "1 (spoken: node 1: 2, node 2: 1)"; "?" = not heard since the answering node started.
 static void print_versions(struct table *table,
@@ -28,7 +31,7 @@ static void print_versions(struct table *table,
     table_cell(table, "%" PRIu32 " (spoken: %s)", status->cluster_version, list);
 }
 
-enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10 };
+enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_NS = 200000000 };
 
 // --- Shards that lack a whole copy: the leader of each knows, so all nodes are asked.
 
@@ -179,14 +182,71 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
 }
 
 static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
-                            const json_t *object) {
+                            size_t incomplete_count) {
     if (status->initialized == 0) { return "the node belongs to no cluster yet"; }
     if (status->node_count == 0) { return "the node has no catalogue yet"; }
     if (status->shard_leaderless_count > 0) { return "not every shard has a leader"; }
     if (status->node_live_count < status->node_count) { return "not every node is alive"; }
-    return json_array_size(json_object_get(object, "incomplete")) > 0
-               ? "not every replica has a whole copy"
-               : NULL;
+    return incomplete_count > 0 ? "not every replica has a whole copy" : NULL;
+}
+
+// --- Waiting. One node's word is not enough: it takes a dead node for alive during two seconds.
+
+static enum status check_node(const struct session_addresses *addresses, struct err *err) {
+    Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    const struct lc_admin_call call = {
+        .method = "ClusterStatus",
+        .request = &request.base,
+        .response = &lightcone__v1__cluster_status_response__descriptor,
+        .timeout_ms = WAIT_CALL_MS,
+    };
+    ProtobufCMessage *message = NULL;
+    const enum status st = session_try(addresses, &call, &message, err);
+    if (st != STATUS_OK) { return st; }
+    const Lightcone__V1__ClusterStatusResponse *status = (const void *)message;
+    const char *fault = fault_of(status, status->n_incomplete);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return fault == NULL ? STATUS_OK : err_set(err, STATUS_UNAVAILABLE, "%s", fault);
+}
+
+static enum status check_all_nodes(const struct session_addresses *addresses, struct err *err) {
+    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
+    const struct lc_admin_call call = {
+        .method = "NodeList",
+        .request = &request.base,
+        .response = &lightcone__v1__node_list_response__descriptor,
+        .timeout_ms = WAIT_CALL_MS,
+    };
+    ProtobufCMessage *message = NULL;
+    enum status st = check_node(addresses, err);
+    if (st == STATUS_OK) { st = session_try(addresses, &call, &message, err); }
+    if (st != STATUS_OK) { return st; }
+    const Lightcone__V1__NodeListResponse *list = (const void *)message;
+    for (size_t i = 0; st == STATUS_OK && i < list->n_nodes; i++) {
+        const Lightcone__V1__Node *node = list->nodes[i];
+        st = check_node(&(struct session_addresses){.items = {node->rpc_address}, .count = 1}, err);
+        if (st != STATUS_OK) { err_wrap(err, "node %" PRIu32, node->id); }
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return st;
+}
+
+static enum cli_exit wait_healthy(struct cli *cli) {
+    struct session_addresses addresses;
+    const enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    const uint64_t end_ns = args_has(&cli->args, "timeout")
+                                ? progress_now_ns() + cli->timeout_ms * UINT64_C(1000000)
+                                : UINT64_MAX;
+    struct err told = {0};
+    struct err err = {0};
+    while (check_all_nodes(&addresses, &err) != STATUS_OK) {
+        if (progress_now_ns() >= end_ns) { return cli_fail_err(cli, &err, NULL); }
+        if (strcmp(err.message, told.message) != 0) { cli_warn(cli, "waiting: %s", err.message); }
+        told = err;
+        (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_PAUSE_NS}, NULL);
+    }
+    return CLI_OK;
 }
 
 static enum cli_exit run_status(struct cli *cli) {
@@ -198,7 +258,8 @@ static enum cli_exit run_status(struct cli *cli) {
         .timeout_ms = cli->timeout_ms,
     };
     ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
+    enum cli_exit exit = args_flag(&cli->args, "wait-healthy") ? wait_healthy(cli) : CLI_OK;
+    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ClusterStatusResponse *status = (void *)message;
     json_t *object = status_json(status);
@@ -213,7 +274,8 @@ static enum cli_exit run_status(struct cli *cli) {
     } else {
         print_status(cli, status, object);
     }
-    const char *fault = args_flag(&cli->args, "check") ? fault_of(status, object) : NULL;
+    const size_t incomplete_count = json_array_size(json_object_get(object, "incomplete"));
+    const char *fault = args_flag(&cli->args, "check") ? fault_of(status, incomplete_count) : NULL;
     if (exit == CLI_OK && fault != NULL) {
         exit = cli_fail(cli, &(struct cli_error){STATUS_UNAVAILABLE, .message = fault});
     }
@@ -226,6 +288,10 @@ static const struct args_option options[] = {
     {.name = "check",
      .kind = ARGS_FLAG,
      .help = "exit with 1 when a node is away, or a shard lacks a leader or a whole copy"},
+    {.name = "wait-healthy",
+     .kind = ARGS_FLAG,
+     .help = "wait until every node answers and finds none of these faults; with --timeout, "
+             "exit with 1 after that time"},
 };
 
 const struct cli_command commands_cluster_status = {
@@ -238,7 +304,8 @@ const struct cli_command commands_cluster_status = {
         "one: until then one more loss weighs heavier. `shard show` tells how far it is.",
     .examples = "  lightcone cluster status\n"
                 "  lightcone cluster status --check\n"
+                "  lightcone cluster status --wait-healthy --timeout 300000\n"
                 "  lightcone cluster status --format json\n",
-    .options = {options, 1},
+    .options = {options, 2},
     .run = run_status,
 };

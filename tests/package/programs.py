@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where the checkout and its programs are, and how the tests run a command."""
+import os
+import pathlib
+import re
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
+LIGHTCONE = pathlib.Path(os.environ.get("LIGHTCONE", CHECKOUT / "bazel-bin/api/cli/lightcone"))
+LIGHTCONED = pathlib.Path(os.environ.get("LIGHTCONED", CHECKOUT / "bazel-bin/api/daemon/lightconed"))
+PATIENCE_S = 180  # after so long a wait counts as a hang, even on a busy machine
+T = TypeVar("T")
+
+
+def run(*words: object, code: int = 0, **options: Any) -> str:
+    """Returns what a command printed on both streams; another exit code than `code` fails the test."""
+    line = [str(word) for word in words]
+    options.setdefault("timeout", 1800)
+    if "input" not in options:
+        options["stdin"] = subprocess.DEVNULL
+    done = subprocess.run(line, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
+    if done.returncode != code:
+        raise AssertionError(f"{' '.join(line)}: exit code {done.returncode}, not {code}\n{done.stdout[-6000:]}")
+    return str(done.stdout)
+
+
+def documented(name: str) -> str:
+    """Returns the block of docs/INSTALL.md whose first line is a comment with that name."""
+    (block,) = re.findall(rf"(?s)\n((?:#|//) {re.escape(name)}\n.*?)```", (CHECKOUT / "docs/INSTALL.md").read_text())
+    return str(block)
+
+
+def until(what: str, probe: Callable[[], T]) -> T:
+    """Returns the first result of the probe that is true."""
+    end = time.monotonic() + PATIENCE_S
+    while not (result := probe()):
+        if time.monotonic() > end:
+            raise AssertionError(f"waited in vain for {what}")
+        time.sleep(0.1)
+    return result
