@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion bash`: a script with the table of commands written out as words. It asks no cluster,
 // so that the tab key never waits for a network.
-#include "api/cli/commands.h"
+#include "api/cli/outline.h"
 #include "api/cli/text.h"
 
 #include <string.h>
@@ -71,9 +71,7 @@ static void add_choices(struct buf *out, const char *command, const struct args_
         const struct args_option *option = &table->options[i];
         if (option->kind != ARGS_CHOICE) { continue; }
         text_addf(out, "    '%s'*' --%s') words='", command, option->name);
-        for (const char *c = option->choices; *c != '\0'; c++) {
-            text_add(out, slice_make(*c == '|' ? " " : c, 1));
-        }
+        outline_add_choices(out, option);
         text_add_string(out, "' ;;\n");
     }
 }
@@ -89,14 +87,6 @@ static void add_all_choices(struct buf *out) {
     add_choices(out, "", &commands_globals);
 }
 
-// Options of the command line that take a value, so that the value is not taken for a verb.
-static void add_valued_globals(struct buf *out) {
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        if (commands_globals.options[i].kind == ARGS_FLAG) { continue; }
-        text_addf(out, "%s--%s", i == 0 ? "" : "|", commands_globals.options[i].name);
-    }
-}
-
 static void add_script(struct buf *out) {
     text_add_string(out, "# bash completion for lightcone: source this file, or put it into\n"
                          "# ~/.local/share/bash-completion/completions/lightcone\n"
@@ -108,7 +98,7 @@ static void add_script(struct buf *out) {
     text_add_string(out, "    for ((i = 1; i < COMP_CWORD; i++)); do\n"
                          "        case ${COMP_WORDS[i]} in\n"
                          "        ");
-    add_valued_globals(out);
+    outline_add_valued_globals(out, "|");
     text_add_string(out, ") ((i++)) ;;\n"
                          "        -*) ;;\n"
                          "        *) if [[ -z $noun ]]; then noun=${COMP_WORDS[i]}\n"
@@ -143,12 +133,7 @@ static void add_script(struct buf *out) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct buf script;
-    buf_init(&script, TEXT_BUF_MAX);
-    add_script(&script);
-    (void)fwrite(script.data, 1, script.size, cli->out);
-    buf_deinit(&script);
-    return CLI_OK;
+    return outline_print(cli, add_script);
 }
 
 const struct cli_command commands_completion_bash = {

@@ -54,6 +54,7 @@ const struct commands_noun commands_nouns[] = {
     {"trace", "how a transaction went over the nodes"},
     {"bench", "measure latency and throughput"},
     {"completion", "completion for shells"},
+    {"man", "write the manual pages"},
     {"help", "help for a command"},
     {"version", "version of this program"},
     {NULL, NULL},

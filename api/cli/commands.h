@@ -105,6 +105,9 @@ bool commands_stands_alone(const char *noun);
     X(shell)                 \
     X(bench)                 \
     X(completion_bash)       \
+    X(completion_zsh)        \
+    X(completion_fish)       \
+    X(man)                   \
     X(help)                  \
     X(version)
 

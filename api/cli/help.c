@@ -3,7 +3,7 @@
 // table.
 #include "api/cli/help.h"
 
-#include "api/cli/commands.h"
+#include "api/cli/outline.h"
 #include "api/cli/text.h"
 
 #include <string.h>
@@ -112,13 +112,6 @@ void help_noun(struct cli *cli, const char *noun, FILE *out) {
     (void)fprintf(out, "\nmore: lightcone help %s VERB\n", noun);
 }
 
-static bool is_hidden(const struct cli_command *command, const char *name) {
-    for (uint32_t i = 0; i < command->options.count; i++) {
-        if (strcmp(command->options.options[i].name, name) == 0) { return true; }
-    }
-    return false;
-}
-
 static void usage_line(FILE *out, const struct cli_command *command) {
     (void)fprintf(out, "\nusage: lightcone %s%s%s%s%s%s\n", command->noun,
                   command->verb == NULL ? "" : " ", command->verb == NULL ? "" : command->verb,
@@ -141,7 +134,7 @@ void help_command(struct cli *cli, const struct cli_command *command) {
     }
     title(cli, out, "Options of every command");
     for (uint32_t i = 0; i < commands_globals.count; i++) {
-        if (!is_hidden(command, commands_globals.options[i].name)) {
+        if (!outline_hides(command, &commands_globals.options[i])) {
             option_line(out, &commands_globals.options[i]);
         }
     }
