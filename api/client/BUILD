@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
-# liblightcone.
+# liblightcone. Always linked whole, since nothing in the shared library calls its entry points.
 lightcone_cc_library(
     name = "client",
     srcs = [
@@ -32,6 +32,7 @@ lightcone_cc_library(
         "lightcone_stream.h",
         "lightcone_txn.h",
     ],
+    alwayslink = True,
     visibility = ["//visibility:public"],
     deps = [
         "//api/proto:lightcone",

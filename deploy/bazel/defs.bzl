@@ -47,6 +47,15 @@ _PLAIN_LINKOPTS = _unless_special(["-fno-lto"])
 # What a code generator wrote is not held to our warnings.
 _COPTS_GENERATED = _LANGUAGE + ["-w"]
 
+# Where this repository lies in the build: it is not the main one when another project builds against it.
+def _root():
+    name = native.repository_name()[1:]
+    return "external/" + name if name else "."
+
+# Another project chooses its compiler and options, with which our warnings and -flto may fail.
+def _copts(more):
+    return COPTS + more + _WHOLE_PROGRAM_COPTS if _root() == "." else _LANGUAGE + more
+
 _TESTS = "//tests:__subpackages__"
 
 def _visibility(given):
@@ -68,7 +77,7 @@ def lightcone_cc_library(
         name = name,
         srcs = srcs,
         hdrs = hdrs,
-        copts = COPTS + copts + _WHOLE_PROGRAM_COPTS,
+        copts = _copts(copts),
         linkstatic = True,
         visibility = _visibility(visibility),
         deps = deps,
@@ -91,7 +100,7 @@ def lightcone_cc_binary(
     native.cc_binary(
         name = name,
         srcs = srcs,
-        copts = COPTS + copts + _WHOLE_PROGRAM_COPTS,
+        copts = _copts(copts),
         linkopts = _WHOLE_PROGRAM_LINKOPTS if whole_program else _PLAIN_LINKOPTS,
         linkstatic = True,
         visibility = _visibility(visibility),
@@ -131,6 +140,15 @@ def lightcone_cc_test(
         **kwargs
     )
 
+def _headers(context):
+    return [DefaultInfo(files = context.attr.library[CcInfo].compilation_context.headers)]
+
+lightcone_headers = rule(
+    _headers,
+    attrs = {"library": attr.label(providers = [CcInfo])},
+    doc = "The headers of a library and of all that it depends on, as files.",
+)
+
 def _stem(src):
     if not src.endswith(".proto") or ":" in src or "/" in src:
         fail("a .proto file of the same package is wanted, not " + src)
@@ -160,7 +178,7 @@ def lightcone_descriptor_set(name, protos, symbol, visibility = None):
         cmd = """
 set -e
 bin=$(location {s}.descriptor.bin)
-protoc --proto_path=. --include_imports --descriptor_set_out=$$bin $(SRCS)
+protoc --proto_path={root} --include_imports --descriptor_set_out=$$bin $(SRCS)
 cat > $(location {s}.descriptor.h) <<END
 #pragma once
 #include <stddef.h>
@@ -175,7 +193,7 @@ END
     echo '}};'
     echo 'const size_t {s}_descriptor_set_size = sizeof({s}_descriptor_set);'
 }} > $(location {s}.descriptor.c)
-""".format(s = symbol, pkg = native.package_name()),
+""".format(s = symbol, root = _root(), pkg = native.package_name()),
         message = "Embedding the descriptors of " + symbol,
         visibility = ["//visibility:private"],
     )
@@ -221,11 +239,11 @@ def lightcone_proto_c(name, src, proto_deps = [], visibility = None):
         ],
         cmd = """
 set -e
-protoc-c --proto_path=. --c_out=$(GENDIR) {pkg}/{src}
+protoc-c --proto_path={root} --c_out=$(GENDIR)/{root} {root}/{pkg}/{src}
 header=$(location {stem}.pb-c.h)
 {{ echo '#pragma GCC system_header'; cat $$header; }} > $$header.tmp
 mv $$header.tmp $$header
-""".format(pkg = native.package_name(), src = src, stem = stem),
+""".format(root = _root(), pkg = native.package_name(), src = src, stem = stem),
         message = "Generating C from " + src,
         visibility = ["//visibility:private"],
     )

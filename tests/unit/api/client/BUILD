@@ -59,3 +59,16 @@ lightcone_cc_test(
         "//dataplane/base",
     ],
 )
+
+PUBLIC = [
+    "//api/client/public:include/lightcone.h",
+    "//api/client/public:liblightcone.so.0",
+    "public_abi.txt",
+]
+
+sh_test(
+    name = "public_test",
+    srcs = ["public_test.sh"],
+    args = ["$(location %s)" % file for file in PUBLIC],
+    data = PUBLIC,
+)
