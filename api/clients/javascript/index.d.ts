@@ -71,6 +71,10 @@ export interface Database {
  * Writes travel with the next read or the commit, so that is where a refused one fails.
  */
 export interface Transaction {
+  /** `lightcone trace` takes it in hex. */
+  readonly id: Buffer;
+  /** Of the commit, once its writes are committed. */
+  readonly timestamp: bigint | undefined;
   get(key: Data): Promise<Buffer | undefined>;
   getMany(keys: readonly Data[]): Promise<(Buffer | undefined)[]>;
   scan(prefix?: Data): AsyncGenerator<[key: Buffer, value: Buffer], void, undefined>;

@@ -103,9 +103,11 @@ class Attempt {
 
 // What the caller's function gets.
 class Transaction {
+  timestamp;
   #attempt;
 
-  constructor(attempt) {
+  constructor(attempt, id) {
+    this.id = Buffer.from(id);
     this.#attempt = attempt;
   }
 
@@ -156,12 +158,13 @@ async function run(call, fn) {
   const tries = { txnId: randomBytes(16), begin: undefined, contended: [] };
   for (;;) {
     const attempt = new Attempt(call, tries);
+    const txn = new Transaction(attempt, tries.txnId);
     let result;
     let error;
     try {
-      result = await fn(new Transaction(attempt));
+      result = await fn(txn);
       const committed = await attempt.commit();
-      if (committed) outcome.timestampOf(call, committed);
+      if (committed) txn.timestamp = outcome.timestampOf(call, committed);
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -174,7 +177,7 @@ async function run(call, fn) {
       call.leaveNode();
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()]));
       if (told.result !== outcome.ABORTED) {
-        outcome.timestampOf(call, told);
+        txn.timestamp = outcome.timestampOf(call, told);
         return result;
       }
       [tries.txnId, error] = [randomBytes(16), outcome.withoutDoubt(error)];

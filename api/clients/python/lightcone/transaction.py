@@ -37,6 +37,8 @@ class Transaction:
     """
 
     def __init__(self, call: Call, tries: _Tries) -> None:
+        self.id = tries.txn_id  # `lightcone trace` takes it in hex.
+        self.timestamp: int | None = None  # of the commit, once its writes are committed
         self._call, self._tries = call, tries
         self._lock = threading.RLock()
         self._stream: wire.Stream | None = None
@@ -160,7 +162,7 @@ def run(call: Call, function: Callable[[Transaction], Result]) -> Result:
             if inspect.iscoroutine(result) or inspect.isgenerator(result):
                 raise TypeError("the function of a transaction must do its work before it returns: no coroutine, no generator")
             if (committed := txn._commit()) is not None:
-                outcome.timestamp_of(call, committed)
+                txn.timestamp = outcome.timestamp_of(call, committed)
             return result
         except Exception:
             # The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -173,7 +175,7 @@ def run(call: Call, function: Callable[[Transaction], Result]) -> Result:
             call.leave_node()
             told = outcome.resolve(call, tries.txn_id, error.key or outcome.home_of(list(txn._firsts.values())))
             if told.result != pb.COMMIT_RESULT_ABORTED:
-                outcome.timestamp_of(call, told)
+                txn.timestamp = outcome.timestamp_of(call, told)
                 return result
             tries.txn_id, error = os.urandom(16), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A relay on loopback in front of a node. It passes gRPC messages on, but for those that a test wants lost, late or refused."""
+import collections
+import concurrent.futures
+import queue
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+import grpc
+
+from stubs import pb
+
+SIZES = [("grpc.max_receive_message_length", 20 << 20)]
+
+Forward = Callable[[], bytes]  # Sends the request to the node and returns its answer. Of a stream of answers: returns the next one.
+Rule = Callable[[Forward, Any], bytes]
+
+
+class Step(NamedTuple):
+    name: str  # of the method; for Transact with the kind of request, as in "Transact.commit"
+    time: float
+    metadata: dict[str, str]
+
+
+class Relay(grpc.GenericRpcHandler):
+    def __init__(self, target: str) -> None:
+        self.rules: dict[str, Iterator[Rule]] = collections.defaultdict(lambda: iter(()))  # by step; when they run out, it is passed on
+        self.steps: list[Step] = []
+        self.held: list[Forward] = []
+        self.harms = 0
+        self._node = grpc.insecure_channel(target, options=SIZES)
+        self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), handlers=[self], options=SIZES)
+        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        self._server.start()
+
+    def close(self) -> None:
+        self._server.stop(0).wait()
+        self._node.close()
+
+    def service(self, details: Any) -> Any:
+        path, name = details.method, details.method.rpartition("/")[2]
+        if name == "Transact":
+            return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._transact(path, requests, context))
+        if name in ("Scan", "Watch", "Subscribe"):
+            return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._answers(path, name, requests, context))
+        return grpc.unary_unary_rpc_method_handler(
+            lambda request, context: self._step(name, lambda: self._node.unary_unary(path)(request, timeout=60), context))
+
+    def _step(self, name: str, forward: Forward, context: Any) -> bytes:
+        self.steps.append(Step(name, time.monotonic(), dict(context.invocation_metadata())))
+        try:
+            return next(self.rules[name], self.passes)(forward, context)
+        except grpc.RpcError as error:
+            context.set_trailing_metadata(error.trailing_metadata())
+            return context.abort(error.code(), error.details())
+
+    def _transact(self, path: str, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
+        """Leaves the node's stream open when the client's ends, so that a commit can come late."""
+        onward: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        answers = self._node.stream_stream(path)(iter(onward.get, None))
+        for request in requests:
+            def forward(request: bytes = request) -> bytes:
+                onward.put(request)
+                return next(answers)
+            yield self._step("Transact." + pb.TransactRequest.FromString(request).WhichOneof("request"), forward, context)
+
+    def _answers(self, path: str, name: str, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
+        answers = self._node.stream_stream(path)(requests)
+        context.add_callback(answers.cancel)
+        for answer in answers:
+            yield self._step(name, lambda: answer, context)
+
+    # --- Rules ---
+
+    def passes(self, forward: Forward, context: Any) -> bytes:
+        return forward()
+
+    def fails(self, forward: Forward, context: Any) -> bytes:
+        """Loses the request, and ends the call as a proxy would: without a detail."""
+        self.held.append(forward)
+        self.harms += 1
+        return context.abort(grpc.StatusCode.UNAVAILABLE, "the relay has lost it")
+
+    def dies(self, forward: Forward, context: Any) -> bytes:
+        """Loses the request, closes all connections, and listens no more."""
+        self._server.stop(0)
+        return self.fails(forward, context)
+
+    def freezes(self, forward: Forward, context: Any) -> bytes:
+        """Keeps the request, and says nothing until the client gives the call up."""
+        self.held.append(forward)
+        self.harms += 1
+        ended = threading.Event()
+        if context.add_callback(ended.set):
+            ended.wait()
+        return context.abort(grpc.StatusCode.CANCELLED, "the client has left")
+
+    @staticmethod
+    def after_the_answer(rule: Rule) -> Rule:
+        """Makes a rule that loses the node's answer instead of the request."""
+        def late(forward: Forward, context: Any) -> bytes:
+            forward()
+            return rule(forward, context)
+        return late
+
+    @staticmethod
+    def overloaded(retry_after_ms: int, in_reply: bool = False) -> Rule:
+        def refuse(forward: Forward, context: Any) -> bytes:
+            detail = pb.ErrorDetail(status="OVERLOADED", message="too much in flight", retry_after_ms=retry_after_ms, retryable=True)
+            if in_reply:
+                return pb.TransactResponse(error=detail).SerializeToString()
+            context.set_trailing_metadata([("lightcone-error-bin", detail.SerializeToString())])
+            return context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, detail.message)
+        return refuse

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// The programs that the tests of failures run with the JavaScript package. library_jobs.py describes them.
+import { setTimeout as sleep } from 'node:timers/promises';
+import * as lightcone from 'lightcone-db';
+
+const ACCOUNTS = [...'aix'].flatMap((shard) => [0, 1].map((number) => `${shard}/account/${number}`));
+const traceparent = process.env.TRACEPARENT;
+
+const say = (fields) => console.log(JSON.stringify(fields));
+const below = (bound) => Math.floor(Math.random() * bound);
+const atEndOfInput = (act) => process.stdin.on('end', act).resume().unref();
+
+const jobs = {
+  async add(db, txnId) {
+    const options = { txnId: txnId && Buffer.from(txnId, 'hex'), traceparent };
+    say({ timestamp: String(await db.commit([lightcone.add('x', 1), lightcone.add('a', 1)], options)) });
+  },
+
+  async increment(db) {
+    let runs = 0;
+    const value = await db.transact(async (txn) => {
+      runs += 1;
+      const old = await txn.get('x').catch((cause) => { throw new Error('a wrapped failure must lead to another try, too', { cause }); });
+      await txn.emit('mails', 'i', 'sent');
+      await txn.put('x', String(Number(old ?? 0) + 1));
+      await txn.add('a', 1);
+      return Number(old ?? 0) + 1;
+    }, { traceparent });
+    say({ value, runs });
+  },
+
+  async settle(db, txnId, key) {
+    say({ committed: await db.settle(Buffer.from(txnId, 'hex'), key) !== undefined });
+  },
+
+  async scan(db) {
+    const rows = [];
+    for await (const row of db.scan('', { traceparent })) rows.push(row.map(String));
+    say({ rows });
+  },
+
+  async watch(db, prefix) {
+    atEndOfInput(() => db.close());
+    const changes = db.watch(prefix, { traceparent });
+    say({ start: String(await changes.start()) });
+    for await (const { key, value } of changes) say({ key: String(key), value: value?.toString('utf8', 0, 20) ?? '' });
+  },
+
+  async consume(db) {
+    for await (const effect of db.consume('mails', { traceparent })) {
+      if (String(effect.key) === 'stop') {
+        effect.done();
+        return;
+      }
+      try {
+        await db.commit([lightcone.consume(effect), lightcone.add(`done/${effect.key}`, 1)]);
+        say({ done: effect.id });
+      } catch (error) {
+        if (!(error instanceof lightcone.ConditionFailed)) throw error;
+      }
+      effect.done();
+    }
+  },
+
+  async bank(db, name) {
+    let isOver = false;
+    atEndOfInput(() => { isOver = true; });
+    async function transfer(txn) {
+      const first = below(ACCOUNTS.length);
+      const [source, target] = [ACCOUNTS[first], ACCOUNTS[(first + 1 + below(ACCOUNTS.length - 1)) % ACCOUNTS.length]];
+      const [have, had] = (await Promise.all([txn.get(source), txn.get(target)])).map(Number);
+      const amount = below(have + 1);
+      await txn.put(source, String(have - amount));
+      await txn.put(target, String(had + amount));
+      await txn.add(`count/${name}`, 1);
+      await txn.emit('mails', name);
+    }
+    async function work() {
+      for (; !isOver; await sleep(30)) {
+        await db.transact(transfer);
+        let total = 0;
+        for await (const [key, value] of db.scan()) total += key.includes('/account/') ? Number(value) : 0;
+        say({ total });
+      }
+    }
+    await Promise.all([work(), work(), work()]);
+  },
+};
+
+const [url, timeout, job, ...words] = process.argv.slice(2);
+try {
+  await jobs[job](await lightcone.connect(url, { timeoutMs: timeout * 1000 }), ...words);
+} catch (error) {
+  if (!(error instanceof lightcone.LightconeError)) throw error;
+  say({ error: error.name, message: error.message, txn_id: error.txnId.toString('hex'), key: String(error.key) });
+}

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The programs that the tests of failures run with the Python package. library_jobs.mjs has the same ones.
+
+usage: library_jobs.py URL TIMEOUT JOB [ARGUMENT...]
+
+A job prints lines of JSON; an error is the last one. A job without an end of its own stops when its input ends.
+"""
+import concurrent.futures
+import json
+import os
+import random
+import sys
+import threading
+
+import lightcone
+from lightcone import Database, Transaction
+
+ACCOUNTS = [f"{shard}/account/{number}" for shard in "aix" for number in range(2)]
+TRACEPARENT = os.environ.get("TRACEPARENT")
+
+
+def say(**fields: object) -> None:
+    os.write(1, json.dumps(fields).encode() + b"\n")
+
+
+def close_with_input(db: Database) -> None:
+    def wait() -> None:
+        os.read(0, 1)
+        db.close()
+    threading.Thread(target=wait, daemon=True).start()
+
+
+def add(db: Database, txn_id: str = "") -> None:
+    say(timestamp=str(db.commit(lightcone.add("x", 1), lightcone.add("a", 1), txn_id=bytes.fromhex(txn_id) or None, traceparent=TRACEPARENT)))
+
+
+def increment(db: Database) -> None:
+    runs = 0
+
+    def body(txn: Transaction) -> int:
+        nonlocal runs
+        runs += 1
+        try:
+            value = int(txn.get("x") or 0) + 1
+        except lightcone.LightconeError as error:
+            raise RuntimeError("a wrapped failure must lead to another try, too") from error
+        txn.emit("mails", "i", "sent")
+        txn.put("x", str(value))
+        txn.add("a", 1)
+        return value
+    say(value=db.transact(body, traceparent=TRACEPARENT), runs=runs)
+
+
+def settle(db: Database, txn_id: str, key: str) -> None:
+    say(committed=db.settle(bytes.fromhex(txn_id), key) is not None)
+
+
+def scan(db: Database) -> None:
+    say(rows=[[key.decode(), value.decode()] for key, value in db.scan(traceparent=TRACEPARENT)])
+
+
+def watch(db: Database, prefix: str) -> None:
+    close_with_input(db)
+    changes = db.watch(prefix, traceparent=TRACEPARENT)
+    say(start=str(changes.start()))
+    for change in changes:
+        say(key=change.key.decode(), value=(change.value or b"")[:20].decode())
+
+
+def consume(db: Database) -> None:
+    """Counts each effect once under `done/KEY`."""
+    for effect in db.consume("mails", traceparent=TRACEPARENT):
+        if effect.key == b"stop":
+            effect.done()
+            return
+        try:
+            db.commit(lightcone.consume(effect), lightcone.add(b"done/" + effect.key, 1))
+            say(done=effect.id)
+        except lightcone.ConditionFailed:
+            pass
+        effect.done()
+
+
+def bank(db: Database, name: str) -> None:
+    """Moves money in three threads, and adds it up. Each transfer counts itself under `count/NAME`, and emits an effect."""
+    stop = threading.Event()
+
+    def transfer(txn: Transaction) -> None:
+        source, target = random.sample(ACCOUNTS, 2)
+        have, had = (int(value or 0) for value in txn.get_many([source, target]))
+        amount = random.randint(0, have)
+        txn.put(source, str(have - amount))
+        txn.put(target, str(had + amount))
+        txn.add(f"count/{name}", 1)
+        txn.emit("mails", name)
+
+    def work() -> None:
+        while not stop.wait(0.03):
+            db.transact(transfer)
+            say(total=sum(int(value) for key, value in db.scan() if b"/account/" in key))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        workers = [pool.submit(work) for _ in range(3)]
+        sys.stdin.read()
+        stop.set()
+    for worker in workers:
+        worker.result()
+
+
+if __name__ == "__main__":
+    url, timeout, job, *arguments = sys.argv[1:]
+    try:
+        globals()[job](lightcone.connect(url, timeout=float(timeout)), *arguments)
+    except lightcone.LightconeError as failure:
+        say(error=type(failure).__name__, message=str(failure), txn_id=failure.txn_id.hex(), key=failure.key.decode())

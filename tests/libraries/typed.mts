@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Uses that tsc must take, and some that it must refuse. It is never run.
+import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, UnknownOutcome, type Transaction } from 'lightcone-db';
+
+const db = await connect(undefined, { timeoutMs: 1000 });
+const buy = async (txn: Transaction): Promise<'taken' | 'yours'> => (await txn.get('seat') ? 'taken' : 'yours');
+const said: 'taken' | 'yours' = await db.transact(buy, { traceparent: process.env.TRACEPARENT });
+try {
+  const at: bigint = await db.commit([put('a', said), add('n', 1n, { min: 0 }), remove('b'), emit('mails', 'a')], { when: [absent('a')] });
+  for await (const [key, value] of db.scan('a', { at })) key.equals(value);
+} catch (error) {
+  if (error instanceof UnknownOutcome) await db.settle(error.txnId, error.key);
+  else if (error instanceof ConditionFailed) error.key.toString('hex');
+}
+for await (const effect of db.consume('mails', { room: 4 })) await db.commit([consume(effect)]).then(() => effect.done());
+for await (const { key, value } of db.watch('a')) value?.equals(key);
+for await (const [changes, resolved] of db.watch().batches()) changes.every((change) => change.timestamp <= resolved);
+
+// @ts-expect-error A value is text or bytes.
+await db.put('a', 5);
+// @ts-expect-error A key may be absent.
+(await db.get('a')).length;
+// @ts-expect-error A condition is no mutation.
+await db.commit([absent('a')]);
+// @ts-expect-error A timestamp is a BigInt.
+await db.get('a', { at: 5 });
