@@ -12,9 +12,9 @@ import sys
 import urllib.parse
 from typing import Iterable
 
-import lightcone_pb2 as pb
+from lightcone import Database, absent, add, equals, put
 
-from client import Client, add, put
+from client import open_keyspace, try_commit
 
 EVENTS_MAX = 1000  # of one commit of the projection
 
@@ -23,20 +23,20 @@ def stream_of(cart: str) -> bytes:
     return f"cart/{urllib.parse.quote(cart, safe='')}/".encode()
 
 
-def fold(events: Iterable[pb.ScanRow | pb.Change]) -> dict[str, int]:
+def fold(events: Iterable[bytes]) -> dict[str, int]:
     amounts: dict[str, int] = collections.defaultdict(int)
-    for event in (json.loads(row.value) for row in events):
+    for event in map(json.loads, events):
         amounts[event["article"]] += event["amount"]
     return {article: amount for article, amount in amounts.items() if amount}
 
 
-def load(db: Client, cart: str, at: int = 0) -> tuple[dict[str, int], int]:
+def load(db: Database, cart: str, at: int = 0) -> tuple[dict[str, int], int]:
     """Returns a cart and its version, now or at a timestamp."""
-    events = db.scan(stream_of(cart), at)
+    events = [event for _, event in db.scan(stream_of(cart), at=at)]
     return fold(events), len(events)
 
 
-def change(db: Client, cart: str, article: str, amount: int) -> int:
+def change(db: Database, cart: str, article: str, amount: int) -> int:
     """Appends an event at the version that it was decided on. Returns its timestamp, or 0 if the cart has too few to take out."""
     event = json.dumps({"article": article, "amount": amount}).encode()
     while True:
@@ -44,20 +44,21 @@ def change(db: Client, cart: str, article: str, amount: int) -> int:
         if articles.get(article, 0) + amount < 0:
             return 0
         key = stream_of(cart) + b"%010d" % version
-        if timestamp := db.commit(put(key, event), when=[pb.Condition(key=key, absent=True)]):
+        if timestamp := try_commit(db, put(key, event), when=[absent(key)]):
             return timestamp
 
 
-def project(db: Client) -> None:
+def project(db: Database) -> None:
     """Keeps `wanted/ARTICLE`, and in the same commits the timestamp that it has reached. Returns when another process was faster."""
-    db.commit(put(b"projected", b"1"), when=[pb.Condition(key=b"projected", absent=True)])
-    reached = int(db.get(b"projected"))
-    for changes, _ in db.watch(b"cart/", after=reached):
+    try_commit(db, put("projected", "1"), when=[absent("projected")])
+    reached = int(db.get("projected") or 1)
+    for changes, _ in db.watch("cart/", after=reached).batches():
         while changes and reached < changes[-1].timestamp:
             changes = [it for it in changes if it.timestamp > reached]
             goal = changes[:EVENTS_MAX][-1].timestamp
-            sums = [add(b"wanted/" + article.encode(), amount) for article, amount in fold(it for it in changes if it.timestamp <= goal).items()]
-            if not db.commit(put(b"projected", b"%d" % goal), *sums, when=[pb.Condition(key=b"projected", value_equals=b"%d" % reached)]):
+            amounts = fold(it.value for it in changes if it.value and it.timestamp <= goal)
+            sums = [add(f"wanted/{article}", amount) for article, amount in amounts.items()]
+            if not try_commit(db, put("projected", str(goal)), *sums, when=[equals("projected", str(reached))]):
                 return
             reached = goal
 
@@ -65,11 +66,12 @@ def project(db: Client) -> None:
 if __name__ == "__main__":
     match sys.argv[1:]:
         case [addresses, keyspace, "change", cart, article, amount]:
-            print(change(Client(addresses, keyspace), cart, article, int(amount)) or sys.exit("the cart has too few"))
+            print(change(open_keyspace(addresses, keyspace), cart, article, int(amount)) or sys.exit("the cart has too few"))
         case [addresses, keyspace, "show", cart, *at] if len(at) < 2:
-            print(json.dumps(load(Client(addresses, keyspace), cart, *map(int, at))[0]))
+            print(json.dumps(load(open_keyspace(addresses, keyspace), cart, *map(int, at))[0]))
         case [addresses, keyspace, "project"]:
+            db = open_keyspace(addresses, keyspace)
             while True:
-                project(Client(addresses, keyspace))
+                project(db)
         case _:
             sys.exit(__doc__)

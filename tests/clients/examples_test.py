@@ -4,7 +4,6 @@
 import base64
 import concurrent.futures
 import contextlib
-import io
 import itertools
 import json
 import os
@@ -22,7 +21,7 @@ from topic_case import EXAMPLES, TopicCase
 
 import cart
 import ticket_shop as shop
-from client import add
+from lightcone import add
 
 SECONDS = int(os.environ.get("LIGHTCONE_SHOP_SECONDS", 60))
 TICKETS = 10**6
@@ -68,7 +67,7 @@ class ExamplesTest(TopicCase):
     def storm(self, seconds, user, *groups):
         """Runs four users while the nodes and each group of parts are struck. Returns what the users yield, and the number of blows."""
         stop = threading.Event()
-        with contextlib.redirect_stderr(io.StringIO()), concurrent.futures.ThreadPoolExecutor(16) as pool:
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
             users = [pool.submit(list, user(self.client(), stop)) for _ in range(4)]
             strikers = [pool.submit(strike, group, stop) for group in (self.cluster.nodes, *groups)]
             concurrent.futures.wait(users + strikers, seconds, concurrent.futures.FIRST_EXCEPTION)
@@ -130,8 +129,8 @@ class ExamplesTest(TopicCase):
         db, sold = self.client(), {f"seat/{seat}": f"sold {order}" for order, seat in paid}
         self.assertGreater(len(paid), SECONDS)
         self.assertEqual(len(sold), len(paid), "a seat was sold twice")
-        self.assertEqual({row.key.decode(): row.value.decode() for row in db.scan(b"seat/")}, sold)
-        self.assertEqual((int(db.get(b"tickets")), len(db.scan(b"order/"))), (TICKETS - len(paid), len(paid)))
+        self.assertEqual({key.decode(): value.decode() for key, value in db.scan(b"seat/")}, sold)
+        self.assertEqual((int(db.get(b"tickets")), len(list(db.scan(b"order/")))), (TICKETS - len(paid), len(paid)))
         for database, table in (("service", "mails"), ("receiver", "sales")):
             self.assertCountEqual([tuple(json.loads(body).values()) for body, in self.rows(database, f"SELECT body FROM {table}")], paid)
         wait(lambda: shown("lasting") == shown("struck") == sold, 60, "views that equal the table")

@@ -11,7 +11,8 @@ const path = require('node:path');
 const { promisify } = require('node:util');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
-const { Transaction, transfer } = require('./transact.js');
+const { connect } = require('lightcone-db');
+const { transfer } = require('./transact.js');
 
 const [protoDir, addresses] = [process.env.PROTO_DIR, process.env.ADDRESSES.split(',')];
 const definition = loader.loadSync(path.join(protoDir, 'lightcone.proto'), { longs: String, enums: String, oneofs: true });
@@ -78,6 +79,44 @@ test('the batch stream answers every tag', async () => {
 
 const value = async (key) => (await call(0, 'Read', { keyspace: 'n', keys: [Buffer.from(key)] })).rows[0].value.toString();
 
+// One stream, one transaction: requests are answered one after the other.
+class Transaction {
+  constructor(client, keyspace, end, first) {
+    this.stream = client.Transact({ deadline: end });
+    this.answers = this.stream[Symbol.asyncIterator]();
+    this.first = { keyspace, ...first };
+  }
+
+  async ask(request) {
+    this.stream.write(request);
+    const { value: answer } = await this.answers.next();
+    if (answer.response === 'error') throw Object.assign(new Error(answer.error.message), { detail: answer.error });
+    return answer[answer.response];
+  }
+
+  begin() {
+    return this.ask({ begin: this.first });
+  }
+
+  async get(...keys) {
+    const { rows } = await this.ask({ get: { keys: keys.map((key) => Buffer.from(key)) } });
+    return rows.map((row) => (row.found ? row.value.toString() : null));
+  }
+
+  put(key, text) {
+    return this.ask({ write: { mutations: [{ put: { key: Buffer.from(key), value: Buffer.from(text) } }] } });
+  }
+
+  commit() {
+    return this.ask({ commit: {} });
+  }
+
+  close() {
+    this.stream.on('error', () => {}); // the cancellation
+    this.stream.cancel();
+  }
+}
+
 test('an interactive transaction reads its own writes and is refused when others were first', async () => {
   await put(0, 'interactive', 'before');
   const txn = new Transaction(clients[0], 'n', deadline());
@@ -109,7 +148,8 @@ test('an interactive transaction reads its own writes and is refused when others
 test('the example moves money, many at once', async () => {
   await put(0, 'source', '100');
   await put(0, '\u007ftarget', '0');
-  await Promise.all(Array.from({ length: 8 }, (_, i) => transfer(clients[i % clients.length], 'n', 'source', '\u007ftarget', 10n)));
+  const dbs = await Promise.all(addresses.map((address) => connect(`lightcone://${address}/n`)));
+  await Promise.all(Array.from({ length: 8 }, (_, i) => transfer(dbs[i % dbs.length], 'source', '\u007ftarget', 10n)));
   const program = [path.join(__dirname, 'transact.js'), addresses[0], 'n', 'source', '\u007ftarget', '10'];
   const { stdout } = await promisify(execFile)(process.execPath, program);
   assert.match(stdout, /^transferred by [0-9a-f]{32} at /);

@@ -13,9 +13,10 @@ from cluster import LIGHTCONE, ROOT, Cluster, Node, cli
 from stubs import pb, rpc
 
 EXAMPLES = ROOT / "docs/examples"
-sys.path.append(str(EXAMPLES))
+PACKAGE = ROOT / "api/clients/python"
+sys.path += [str(EXAMPLES), str(PACKAGE)]
 
-from client import Client  # noqa: E402
+from lightcone import Database, connect  # noqa: E402
 
 
 def emit(key: bytes, payload: bytes = b"", topic: str = "mail", **more: Any) -> Any:
@@ -47,15 +48,19 @@ class TopicCase(unittest.TestCase):
     def node(self) -> Node:
         return random.choice([node for node in self.cluster.nodes if node.alive])
 
-    def client(self) -> Client:
-        return Client(self.cluster.addresses, self.name, patience=120)
+    def client(self) -> Database:
+        return self.enterContext(connect(f"lightcone://{self.shuffled_addresses()}/{self.name}", timeout=120))
+
+    def shuffled_addresses(self) -> str:
+        """Spreads clients over the nodes: each begins at its first address."""
+        return ",".join(node.rpc for node in random.sample(self.cluster.nodes, len(self.cluster.nodes)))
 
     def cli(self, *words: Any, **more: Any) -> Any:
         return cli(*map(str, words), address=self.node().rpc, **more)
 
     def spawn(self, *words: Any, **more: Any) -> Any:
         """Starts a process that ends with the test."""
-        environment = {**os.environ, "PYTHONPATH": os.path.dirname(pb.__file__), "no_proxy": "*"}
+        environment = {**os.environ, "PYTHONPATH": str(PACKAGE), "no_proxy": "*"}
         more.setdefault("stderr", subprocess.DEVNULL)
         process = self.enterContext(subprocess.Popen(list(map(str, words)), env=environment, text=True, **more))
         self.addCleanup(process.kill)
@@ -66,7 +71,7 @@ class TopicCase(unittest.TestCase):
         return self.spawn(LIGHTCONE, "--address", self.cluster.addresses, *words, **more)
 
     def example(self, name: str, *words: Any, **more: Any) -> Any:
-        return self.spawn(sys.executable, EXAMPLES / name, self.cluster.addresses, self.name, *words, **more)
+        return self.spawn(sys.executable, EXAMPLES / name, self.shuffled_addresses(), self.name, *words, **more)
 
     def commit(self, *mutations: Any, timeout: int = 30, **more: Any) -> Any:
         request = pb.CommitRequest(keyspace=self.name, mutations=mutations, **more)

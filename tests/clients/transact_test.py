@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Interactive transactions through Python's grpcio, against real processes: own writes over one snapshot, conflicts
 that are refused at the commit, and streams and gateways that go away in the middle."""
+import contextlib
+import itertools
 import os
-import pathlib
+import queue
 import random
 import subprocess
 import sys
@@ -15,17 +17,55 @@ import grpc
 from cluster import ROOT, Cluster, channel, wait
 from stubs import pb, rpc
 
-sys.path.insert(0, str(ROOT / "docs/examples"))
-import transact as example  # noqa: E402
+PACKAGE = ROOT / "api/clients/python"
+sys.path.append(str(PACKAGE))
+import lightcone  # noqa: E402
 
 SHARDS = 8
 SPREAD = [bytes([32 * i + 16]) for i in range(SHARDS)]  # one byte in the middle of each shard
 ABORTED = "ABORTED_RETRY"
 
 
-class Transaction(example.Transaction):
+class Failed(Exception):
+    """Carries the ErrorDetail of a transaction that cannot go on."""
+
+    def __init__(self, error):
+        super().__init__(f"{error.status}: {error.message}")
+        self.error = error
+
+
+class Transaction:
+    """One stream of a stock client. Requests are answered one after the other."""
+
     def __init__(self, stub, timeout=20, **more):
-        super().__init__(stub, "t", timeout, **more)
+        self.requests = queue.SimpleQueue()
+        self.answers = stub.Transact(iter(self.requests.get, None), timeout=timeout)
+        try:
+            begun = self.ask(begin=pb.TransactBegin(keyspace="t", **more)).begun
+        except BaseException:
+            self.close()
+            raise
+        self.txn_id, self.begin = begun.txn_id, begun.begin
+
+    def ask(self, **request):
+        self.requests.put(pb.TransactRequest(**request))
+        answer = next(self.answers)
+        if answer.WhichOneof("response") == "error":
+            raise Failed(answer.error)
+        return answer
+
+    def get(self, *keys):
+        return [row.value if row.found else None for row in self.rows(*keys).rows]
+
+    def put(self, key, value):
+        self.write(put(key, value))
+
+    def commit(self):
+        return self.ask(commit=pb.TransactCommit()).committed
+
+    def close(self):
+        self.requests.put(None)
+        self.answers.cancel()
 
     def write(self, *mutations):
         return self.ask(write=pb.TransactWrite(mutations=mutations)).written
@@ -38,6 +78,21 @@ class Transaction(example.Transaction):
 
     def rollback(self):
         return self.ask(rollback=pb.TransactRollback()).rolled_back
+
+
+def transact(stub, body, deadline=30):
+    """Runs body(transaction) and commits. After a conflict it does so again, with the id and `begin` of the first try."""
+    first, end = {}, time.monotonic() + deadline
+    for attempt in itertools.count():
+        with contextlib.closing(Transaction(stub, deadline / 2, **first)) as txn:
+            first = {"txn_id": txn.txn_id, "begin": txn.begin}
+            try:
+                body(txn)
+                return txn.commit()
+            except Failed as failed:
+                if failed.error.status != ABORTED or time.monotonic() > end:
+                    raise
+        time.sleep(random.uniform(0, min(0.1, 0.002 * 2 ** min(attempt, 6))))
 
 
 def put(key, value):
@@ -75,7 +130,7 @@ class TransactTest(unittest.TestCase):
         return row.value if row.found else None
 
     def refused(self, status, field, what, **more):
-        with self.assertRaises(example.Failed) as caught:
+        with self.assertRaises(Failed) as caught:
             what(**more)
         self.assertEqual(caught.exception.error.status, status, caught.exception)
         self.assertEqual(caught.exception.error.field, field, caught.exception)
@@ -234,11 +289,11 @@ class TransactTest(unittest.TestCase):
         self.assertEqual(poor.commit().result, pb.COMMIT_RESULT_CONDITION_FAILED)
         wrong = self.begin()
         wrong.write(add(plain, 1))
-        with self.assertRaises(example.Failed):
+        with self.assertRaises(Failed):
             wrong.get(plain)
         mixed = self.begin()
         mixed.put(name, b"x")
-        with self.assertRaises(example.Failed) as caught:
+        with self.assertRaises(Failed) as caught:
             mixed.write(add(name, 1))
         self.assertEqual(caught.exception.error.field, "write.mutations[0]")
 
@@ -264,7 +319,7 @@ class TransactTest(unittest.TestCase):
                 for name, value in zip(names, values):
                     txn.put(name, b"%d" % (int(value) + 1))
             while not stop.is_set():
-                example.transact(self.data[number % 3], "t", body)
+                transact(self.data[number % 3], body)
         threads = [threading.Thread(target=others, args=(number,)) for number in range(3)]
         for thread in threads:
             thread.start()
@@ -280,7 +335,7 @@ class TransactTest(unittest.TestCase):
                 try:
                     txn.commit()
                     break
-                except example.Failed as failed:
+                except Failed as failed:
                     self.assertEqual(failed.error.status, ABORTED)
                     self.assertLess(tries, 200)
                 finally:
@@ -309,7 +364,7 @@ class TransactTest(unittest.TestCase):
                         txn.put(name, b"%d" % (int(rows[0].value) + 1))
                         txn.commit()
                         break
-                    except example.Failed as failed:
+                    except Failed as failed:
                         if failed.error.status != ABORTED:
                             raise
                         refused.append(number)
@@ -430,13 +485,13 @@ class TransactTest(unittest.TestCase):
                 ("write.mutations[10000]", 10000, lambda txn: [txn.write(*(put(b"%d" % i, b"") for i in range(part, part + 5000)))
                                                               for part in (0, 5000, 10000)]),
                 ("mutations[0].put.value", 1 << 20, lambda txn: txn.put(b"k", bytes((1 << 20) + 1)))):
-            with self.assertRaises(example.Failed) as caught:
+            with self.assertRaises(Failed) as caught:
                 what(self.begin())
             error = caught.exception.error
             self.assertEqual((error.status, error.limit), ("INVALID_ARGUMENT", limit), error)
             self.assertIn(error.field, (field, "write.mutations[0]"), error)
         txn = self.begin()
-        with self.assertRaises(example.Failed) as caught:
+        with self.assertRaises(Failed) as caught:
             for i in range(20):
                 txn.put(b"large-%d" % i, bytes(1 << 20))
         self.assertEqual(caught.exception.error.status, "INVALID_ARGUMENT")
@@ -469,7 +524,7 @@ class TransactTest(unittest.TestCase):
         """Four at once, through all nodes; the one in JavaScript is run by node_client.js."""
         source, target = b"account-1", b"\x7faccount-2"
         self.store((source, b"100"), (target, b"0"))
-        environment = dict(os.environ, PYTHONPATH=str(pathlib.Path(pb.__file__).parent))
+        environment = dict(os.environ, PYTHONPATH=str(PACKAGE))
         runs = [subprocess.Popen([sys.executable, str(ROOT / "docs/examples/transact.py"), self.cluster.nodes[i % 3].rpc, "t",
                                   source.decode(), target.decode(), "10"], env=environment, stdout=subprocess.PIPE,
                                  stderr=subprocess.PIPE, text=True) for i in range(4)]
@@ -498,7 +553,7 @@ class Bank:
             while not self.stop.is_set():
                 try:
                     what(*arguments)
-                except (example.Failed, StopIteration, grpc.RpcError):
+                except (Failed, StopIteration, grpc.RpcError):
                     time.sleep(0.02)  # the node is gone
                 except (AssertionError, ValueError) as error:
                     self.faults.append(str(error))
@@ -516,7 +571,7 @@ class Bank:
             txn.put(source, b"%d" % (int(have) - amount))
             had, = txn.get(target)  # a read of its own, at the same snapshot
             txn.put(target, b"%d" % (int(had) + amount))
-        example.transact(self.data[node], "t", body, deadline=10)
+        transact(self.data[node], body, deadline=10)
         self.transfers += 1
 
     def add_up(self, node):
@@ -594,7 +649,7 @@ class TransactFaultTest(unittest.TestCase):
                     for txn in ready:
                         txn.commit()
                         told[txn.txn_id] = True
-                except (grpc.RpcError, example.Failed, StopIteration):
+                except (grpc.RpcError, Failed, StopIteration):
                     pass
                 for txn in ready:
                     txn.close()
@@ -629,13 +684,13 @@ class TransactFaultTest(unittest.TestCase):
 
             def body(txn):
                 keys = [SPREAD[0] + name, SPREAD[5] + name]
-                for key, value in zip(keys, txn.get(*keys)):
+                for key, value in zip(keys, txn.get_many(keys)):
                     txn.put(key, b"%d" % (int(value or 0) + 1))
-            with channel(cluster.nodes[number % 2].rpc) as first, channel(cluster.nodes[2].rpc) as second:
-                stubs = [rpc.DataStub(first), rpc.DataStub(second)]
+                return txn
+            with lightcone.connect(f"lightcone://{cluster.nodes[number % 2].rpc},{cluster.nodes[2].rpc}/t") as db:
                 while not over.is_set():
                     try:
-                        self.assertEqual(example.transact(stubs, "t", body).result, pb.COMMIT_RESULT_COMMITTED)
+                        self.assertGreater(db.transact(body).timestamp, 0)
                         done[number] += 1
                     except Exception as fault:  # a thread's own exceptions fail no test
                         faults.append(fault)
@@ -665,7 +720,7 @@ class TransactFaultTest(unittest.TestCase):
         for node in sleeping:
             node.pause()
         try:
-            with self.assertRaises(example.Failed) as caught:
+            with self.assertRaises(Failed) as caught:
                 txn.commit()
         finally:
             for node in sleeping:

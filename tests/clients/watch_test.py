@@ -14,7 +14,11 @@ from cluster import wait
 from stubs import pb
 from topic_case import TopicCase, emit, put
 
-from client import add
+import lightcone
+
+
+def add(key, amount):
+    return pb.Mutation(merge=pb.Merge(key=key, type=pb.MERGE_TYPE_COUNTER, amount=amount))
 
 
 def until(call, timestamp):
@@ -84,7 +88,7 @@ class WatchTest(TopicCase):
         def transfer(count):
             for _ in range(count):
                 source, target = random.sample(keys, 2)
-                times.append(db.commit(add(source, -1), add(target, 1), put(b"count", b"%d" % len(times))))
+                times.append(db.commit(lightcone.add(source, -1), lightcone.add(target, 1), lightcone.put(b"count", b"%d" % len(times))))
 
         def catch_up():
             transfer(50)
