@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The packages in fresh Debian 12 roots. The tests of a class are the steps of one story, in the order of their names."""
+import concurrent.futures
+import hashlib
+import pathlib
+import re
+import shutil
+import tempfile
+import unittest
+
+import debian
+from programs import CHECKOUT, documented, run, until
+from root import Root, obstacle
+from trio import ADDRESSES, UNITS, Trio
+
+OBSTACLE = obstacle()
+VERSION = re.search(r'RELEASE_VERSION "(.*)"', (CHECKOUT / "dataplane/base/release.h").read_text())[1]
+FIRST_RELEASE = "bc18a07"
+OUT = None
+
+
+def setUpModule():
+    global OUT
+    OUT = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        base = None if OBSTACLE else pool.submit(debian.base)
+        run(CHECKOUT / "deploy/package", "--no-install", OUT)
+        if base:
+            base.result()
+
+
+def made(pattern):
+    (file,) = OUT.glob(pattern)
+    return file
+
+
+def first_release_package():
+    """Returns today's package with the programs of the first release, which never say READY."""
+    programs = pathlib.Path(run(CHECKOUT / "tests/upgrade/former", FIRST_RELEASE).splitlines()[-1])
+    tree = OUT / "first"
+    run("dpkg-deb", "--raw-extract", made("lightcone_*.deb"), tree)
+    for name in ("lightcone", "lightconed"):
+        shutil.copy(programs / name, tree / "usr/bin")
+    (tree / "DEBIAN/md5sums").unlink()
+    run("sed", "-i", "s/^Version: .*/Version: 0.1/", tree / "DEBIAN/control")
+    run("sed", "-i", "s/^Type=notify/Type=exec/", tree / "lib/systemd/system/lightcone.service")
+    run("dpkg-deb", "-Znone", "--build", tree, OUT / "first.deb")
+    return OUT / "first.deb"
+
+
+class Files(unittest.TestCase):
+    def test_the_packages_have_the_version_of_the_release(self):
+        for name in ("lightcone", "liblightcone0", "liblightcone-dev"):
+            self.assertEqual(run("dpkg-deb", "--field", made(f"{name}_*.deb"), "Version").strip(), VERSION)
+
+    def test_the_tarball_works_from_any_folder(self):
+        top = OUT / "anywhere"
+        top.mkdir()
+        run("tar", "-xzf", made("lightcone-*.tar.gz"), "-C", top, "--strip-components=1")
+        self.assertEqual(run(top / "bin/lightconed", "--version"), f"lightconed {VERSION}\n")
+        (top / "hello.c").write_text(documented("hello.c"))
+        flags = run("pkg-config", "--cflags", "--libs", top / "lib/pkgconfig/lightcone.pc").split()
+        run("cc", top / "hello.c", "-o", top / "hello", *flags)
+        page = run("man", "--warnings=w", "-M", top / "share/man", "lightconed")
+        for option in re.findall(r"--[a-z]+", run(top / "bin/lightconed", "--help")):
+            self.assertIn(option, page)
+
+
+class InRoot(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if OBSTACLE:
+            raise unittest.SkipTest(OBSTACLE)
+        cls.root = Root()
+        cls.addClassCleanup(cls.root.close)
+
+    def unit(self, name):
+        return self.root.run("systemctl", "show", "--value", f"--property={name}", "lightcone").strip()
+
+
+class Install(InRoot):
+    def test_1_installing_starts_a_confined_node_that_waits_for_init(self):
+        self.root.install(made("lightcone_*.deb"))
+        self.assertEqual((self.unit("Type"), self.unit("ActiveState"), self.unit("UnitFileState")), ("notify", "active", "enabled"))
+        self.assertIn("belongs to no cluster yet", self.root.run("lightcone", "cluster", "status", code=1))
+        status = self.root.run("cat", f"/proc/{self.unit('MainPID')}/status")
+        self.assertRegex(status, rf"(?s)Uid:\t{self.root.run('id', '-u', 'lightcone').strip()}\t.*CapBnd:\t0+\nCapAmb.*Seccomp:\t2")
+        self.assertEqual(self.root.run("stat", "--format=%U %a", "/var/lib/lightcone"), "lightcone 700\n")
+        self.root.run("systemd-analyze", "security", "--offline=true", "--threshold=20", "/lib/systemd/system/lightcone.service")
+
+    def test_2_a_node_that_cannot_start_is_never_ready(self):
+        config = self.root.path / "etc/lightcone/node.yaml"
+        text = config.read_text()
+        self.addCleanup(config.write_text, text)
+        config.write_text(text.replace("data_dir: /var/lib/lightcone", "data_dir: /etc/lightcone/data"))
+        self.root.run("systemctl", "restart", "lightcone", code=1)
+        self.root.run("systemctl", "stop", "lightcone")
+
+    def test_3_three_nodes_import_and_read_back(self):
+        Install.trio = Trio(self.root, http=False)
+        self.trio.import_rows()
+        self.trio.check_rows(ADDRESSES[2])
+
+    def test_4_systemd_reloads_the_node_and_starts_it_again_after_a_kill(self):
+        self.root.run("systemctl", "reload", "lightcone")
+        until("the line in the journal", lambda: "event=daemon.reloaded" in self.root.run("journalctl", "--unit=lightcone"))
+        before = self.trio.pid("lightcone")
+        self.root.run("systemctl", "kill", "--signal=KILL", "lightcone")
+        self.assertIn("3 of 3", self.trio.wait_healthy())
+        self.assertNotIn(self.trio.pid("lightcone"), (0, before))
+
+    def test_5_man_and_the_shells_find_their_files(self):
+        self.root.install("man-db", "bash-completion", "zsh")
+        self.assertIn("lightcone kv import", self.root.run("man", "lightcone", "kv"))
+        self.assertIn("NOTIFY_SOCKET", self.root.run("man", "lightconed"))
+        load = ". /usr/share/bash-completion/bash_completion; __load_completion lightcone; complete -p lightcone"
+        self.assertIn("-F _lightcone", self.root.run("bash", "-c", load))
+        self.assertEqual(self.root.run("zsh", "-c", "autoload compinit; compinit -D; echo $_comps[lightcone]"), "_lightcone\n")
+        self.assertIn("complete -c lightcone", self.root.run("cat", "/usr/share/fish/vendor_completions.d/lightcone.fish"))
+
+    def test_6_programs_in_c_and_cpp_build_by_pkg_config(self):
+        self.root.install(made("liblightcone0_*.deb"), made("liblightcone-dev_*.deb"), "g++", "pkgconf")
+        (self.root.path / "srv/hello.c").write_text(documented("hello.c"))
+        self.trio.lightcone("keyspace", "create", "hello")
+        for compiler in ("gcc", "g++ -std=c++20"):
+            self.root.run("sh", "-c", f"{compiler} -Wall -Werror hello.c -o hello $(pkg-config --cflags --libs lightcone)")
+            self.trio.lightcone("kv", "put", "hello", "greeting", "none yet")
+            self.assertEqual(self.root.run("./hello", *ADDRESSES), "hello, world\n")
+
+
+class Upgrade(InRoot):
+    def running(self, unit):
+        return self.root.run(f"/proc/{self.trio.pid(unit)}/exe", "--version").split()[1]
+
+    def data(self):
+        folder = self.root.path / "var/lib/lightcone"
+        return {file: hashlib.sha256(file.read_bytes()).hexdigest() for file in folder.rglob("*") if file.is_file()}
+
+    def test_1_the_first_release_takes_the_rows(self):
+        self.root.install(first_release_package())
+        Upgrade.trio = Trio(self.root, http=False)
+        self.trio.import_rows()
+
+    def test_2_upgrading_restarts_nothing_and_keeps_the_configuration(self):
+        before = [self.trio.pid(unit) for unit in UNITS]
+        self.assertIn("--wait-healthy", self.root.install(made("lightcone_*.deb")))
+        self.assertEqual(self.root.run("lightconed", "--version"), f"lightconed {VERSION}\n")
+        self.assertEqual([self.trio.pid(unit) for unit in UNITS], before)
+        self.assertEqual((self.unit("ActiveState"), self.running("lightcone")), ("active", "0.1"))
+        self.assertIn("\njoin:", self.root.run("cat", "/etc/lightcone/node.yaml"))
+
+    def test_3_after_a_restart_of_each_node_the_rows_are_whole(self):
+        self.trio.copy_unit()
+        for unit, address in zip(UNITS, ADDRESSES):
+            self.root.run("systemctl", "restart", unit)
+            self.trio.wait_healthy()
+            self.assertEqual(self.running(unit), VERSION)
+            self.trio.check_rows(address)
+        self.trio.lightcone("cluster", "upgrade")
+
+    def test_4_removing_stops_the_node_and_purging_keeps_the_data(self):
+        self.root.run("systemctl", "stop", *UNITS[1:])
+        pid = self.trio.pid("lightcone")
+        self.root.run("apt-get", "remove", "--yes", "lightcone")
+        self.root.run("test", "!", "-e", f"/proc/{pid}")
+        data = self.data()
+        self.assertIn(self.root.path / "var/lib/lightcone/identity", data)
+        self.assertIn("rm -r /var/lib/lightcone", self.root.run("apt-get", "purge", "--yes", "--autoremove", "lightcone"))
+        self.assertEqual(self.data(), data)
+        self.assertEqual(self.root.run("find", "/usr", "/etc", "-name", "*lightcone*", "!", "-name", "lightcone[23].*"), "")
+
+    def test_5_the_tarball_opens_what_the_purge_left(self):
+        self.root.run("dpkg-query", "--status", "librocksdb7.8", code=1)
+        self.root.bring(made("lightcone-*.tar.gz"))
+        self.root.online("sh", "-e", "-c", documented("tarball"))
+        self.assertEqual(self.root.run("readlink", f"/proc/{self.unit('MainPID')}/exe"), "/usr/local/bin/lightconed\n")
+        # One more node makes a majority only with the data of the first.
+        self.root.run("sed", "-i", "s|/usr/bin/|/usr/local/bin/|", "/etc/systemd/system/lightcone2.service")
+        self.root.run("sh", "-c", "systemctl daemon-reload && systemctl start lightcone2")
+        self.trio.check_rows(ADDRESSES[0])
