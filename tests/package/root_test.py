@@ -16,6 +16,7 @@ from trio import ADDRESSES, UNITS, Trio
 OBSTACLE = obstacle()
 VERSION = re.search(r'RELEASE_VERSION "(.*)"', (CHECKOUT / "dataplane/base/release.h").read_text())[1]
 FIRST_RELEASE = "bc18a07"
+EXAMPLES = "/usr/share/doc/lightcone/examples"
 OUT = None
 
 
@@ -126,6 +127,26 @@ class Install(InRoot):
             self.root.run("sh", "-c", f"{compiler} -Wall -Werror hello.c -o hello $(pkg-config --cflags --libs lightcone)")
             self.trio.lightcone("kv", "put", "hello", "greeting", "none yet")
             self.assertEqual(self.root.run("./hello", *ADDRESSES), "hello, world\n")
+
+    def shop(self, keyspace, *program):
+        """Returns what a shop prints when it buys the seat, and when it tries again. One mail must wait then."""
+        self.trio.lightcone("keyspace", "create", keyspace)
+        self.trio.lightcone("outbox", "topics", "create", keyspace, "mails")
+        printed = [self.root.run("env", f"LIGHTCONE_URL=lightcone://{','.join(ADDRESSES)}/{keyspace}", *program) for _ in range(2)]
+        self.assertEqual(self.trio.lightcone("outbox", "show", keyspace, "mails").count("ann has it"), 1)
+        return printed
+
+    def test_7_the_shop_in_python(self):
+        self.root.install("python3-pip", "python3-grpcio", "python3-protobuf")
+        self.root.run("pip", "install", "--no-index", "--break-system-packages", self.root.bring(made("*.whl")))
+        self.assertEqual(self.shop("python", "python3", f"{EXAMPLES}/shop.py"), ["yours\n", "taken\n"])
+
+    def test_8_the_shop_in_javascript(self):
+        self.root.install("nodejs")
+        # This machine's npm knows the way to the registry, and spares the root some 300 packages.
+        run("npm", "install", "--prefix", self.root.path / "srv", "--prefer-offline", "--ignore-scripts", "--no-audit", made("*.tgz"))
+        self.root.run("cp", f"{EXAMPLES}/shop.mjs", ".")
+        self.assertEqual(self.shop("javascript", "node", "shop.mjs"), ["yours\nseat/12: ann\n", "taken\nseat/12: ann\n"])
 
 
 class Upgrade(InRoot):
