@@ -234,6 +234,7 @@ void daemon_stop(struct daemon *self) {
     if (self->data != NULL) { data_destroy(self->data); }
     rpc_destroy(self->server);
     if (self->node != NULL) { node_destroy(self->node); }
+    log_flush(true);
     (void)pthread_cond_destroy(&self->changed);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self);

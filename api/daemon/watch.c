@@ -12,7 +12,7 @@
 #include <signal.h>
 #include <time.h>
 
-enum { WATCH_INTERVAL_S = 5 };
+enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20 };
 
 struct watch {
     const struct daemon *daemon;
@@ -78,16 +78,17 @@ static void reload(const struct watch *self) {
 void watch_until_stopped(const struct daemon *daemon, const char *config_path) {
     struct watch self = {
         .daemon = daemon, .config_path = config_path, .files_max = process_raise_files()};
-    const struct timespec interval = {.tv_sec = WATCH_INTERVAL_S};
+    const struct timespec interval = {.tv_nsec = WATCH_INTERVAL_NS};
     sigset_t signals;
     signals_taken(&signals);
-    for (;;) {
+    for (uint64_t round = 1;; round++) {
         const int number = sigtimedwait(&signals, NULL, &interval);
         if (number == SIGTERM || number == SIGINT) {
             LOG_INFO("daemon.stopping", LOG_I64("signal", number));
             return;
         }
         if (number == SIGHUP) { reload(&self); }
-        look_at_files(&self);
+        if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) { look_at_files(&self); }
+        log_flush(false);
     }
 }

@@ -20,6 +20,7 @@ lightcone_cc_library(
         "node_version.c",
     ],
     hdrs = [
+        "node_clock.h",
         "node_core.h",
         "node_health.h",
         "node_skew.h",

@@ -8,6 +8,7 @@
 #include "api/node/node.h"
 
 #include "api/node/node_address.h"
+#include "api/node/node_clock.h"
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -168,6 +169,7 @@ static void on_turn(void *ctx) {
     struct node *self = ctx;
     if (self->core != NULL) {
         node_core_turn(self->core);
+        log_follow_hlc(node_core_log_hlc, self->core);
         watch_disk(self);
         node__roster_turn(self);
         // A follower gets the work of many clients in one message.
@@ -413,6 +415,7 @@ enum status node_create(const struct node_options *options, struct node **out_no
     buf_init(&self->peers.job.bytes, NODE_PEERS_SIZE_MAX);
     enum status st = identity_open(self->data_dir, &self->identity, err);
     if (st == STATUS_OK) { st = node_mark_open(&self->mark, self->data_dir, err); }
+    log_stamp_above(self->mark.mark.v);
     if (self->mark.damaged) { LOG_WARN("node.clock.mark_damaged"); }
     if (st == STATUS_OK) { st = open_threads(self, err); }
     if (st == STATUS_OK) { st = open_stores(self, err); }
@@ -464,6 +467,7 @@ void node_stop(struct node *self) {
         // It never ran. Sockets and threads are given back in its turns, and tasks that were posted
         // belong to a caller that waits for their answers.
         loop_run(self->loop);
+        log_follow_hlc(NULL, NULL);
     }
 }
 

@@ -18,12 +18,14 @@
 // right after a long silence, within the few milliseconds that the first mark takes, is forgotten
 // by a crash in between.
 
+#include "api/node/node_clock.h"
+
 #include "api/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 
 #define STEP_US UINT64_C(250000)
-enum { RATE_SLACK = 8, MARK_PART = 4, MARK_OF = 5 };
+enum { RATE_SLACK = 8, MARK_PART = 4, MARK_OF = 5, STAMP_NEAR_US = 16 };
 
 static uint64_t outer_now(const struct node_core *self) {
     return self->outer->monotonic_ns(self->outer->ctx);
@@ -116,6 +118,16 @@ static struct hlc_ts trace_now(void *ctx) {
     const uint64_t elapsed_us = now_ns > clock->read_ns ? (now_ns - clock->read_ns) / 1000 : 0;
     const uint64_t wall_us = clock->wall_us + elapsed_us;
     return hlc_larger(self->hlc.last, hlc_from_wall(wall_us > 0 ? wall_us - 1 : 0));
+}
+
+// A stamp that is further ahead came from the wall clock, which the next message carries anyway.
+uint64_t node_core_log_hlc(void *core, uint64_t stamped) {
+    struct node_core *self = core;
+    const struct hlc_ts stamp = {stamped};
+    if (hlc_before(stamp, hlc_add_us(self->hlc.last, STAMP_NEAR_US))) {
+        hlc_adopt(&self->hlc, stamp);
+    }
+    return hlc_larger(trace_now(self), (struct hlc_ts){1}).v;
 }
 
 void node_core__trace_init(struct node_core *self) {

@@ -6,6 +6,10 @@ lightcone_cc_library(
     srcs = [
         "histogram.c",
         "log.c",
+        "log_limit.c",
+        "log_limit.h",
+        "log_output.c",
+        "log_output.h",
         "metrics.c",
     ],
     hdrs = [

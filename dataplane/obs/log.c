@@ -1,41 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
-// A line is built on the stack and leaves by one write(2), so that lines of several threads do not
-// mix and no lock is needed; a pipe keeps writes up to PIPE_BUF (4096) whole, and the longest line
-// is below it. Everything outside printable ASCII is escaped, UTF-8 too: keys are arbitrary bytes,
-// and U+009B alone starts a terminal escape. There is no buffering: the last line before a crash is
-// the one that matters. Whether a write waits for a slow reader is the descriptor's affair:
-// lightconed uses one that does not, and lines without room are dropped and counted.
+// A line is built on the stack and leaves by one write(2). Everything outside printable ASCII is
+// escaped, UTF-8 too: keys are arbitrary bytes, and U+009B alone starts a terminal escape. There is
+// no buffering: the last line before a crash is the one that matters.
+//
+// One mutex covers the limit, the stamp and the write, so that lines stand in the order of their
+// stamps. Its holder never waits for a reader (log_output.c).
+//
+// A stamp lies above the last one and above the node's clock, and the clock is then told of it. So
+// a message that leaves after a line carries at least its stamp, and the receiver's next line lies
+// above. Threads without the clock go by what its thread saw in its latest turn.
 #include "dataplane/obs/log.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/civil.h"
+#include "dataplane/obs/log_limit.h"
+#include "dataplane/obs/log_output.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 static const char line_end[] = " truncated=true\n";
-enum { LINE_END_SIZE = sizeof(line_end) - 1 };
-static_assert(LOG_LINE_SIZE_MAX <= PIPE_BUF, "a line enters a pipe whole");
+enum {
+    LINE_END_SIZE = sizeof(line_end) - 1,
+    COUNTER_BITS = 12,  // of a timestamp, as in dataplane/hlc
+};
 
 _Atomic(enum log_level) log__level = LOG_LEVEL_INFO;
 
 // Set before threads start, read by all.
-static int log_fd = STDERR_FILENO;
 static log_sink_fn log_sink;
 static void *log_sink_ctx;
 static log_clock_fn log_clock;
 static void *log_clock_ctx;
 
 // Relaxed: counts order nothing.
-static atomic_uint_fast64_t log_errors;
+static atomic_uint_fast64_t log_lines[LOG_LEVEL_COUNT];
 static atomic_uint_fast64_t log_lost;
-static atomic_uint_fast64_t log_lost_untold;  // of these, what no line has told yet
+
+// The node's clock, on the thread that has it.
+static _Thread_local log_hlc_fn log_hlc;
+static _Thread_local void *log_hlc_ctx;
+// Relaxed: a thread that logs because of another's work was handed that work by a mailbox, which
+// orders these, too.
+static atomic_uint_fast64_t log_hlc_seen;  // 0 = there is no such clock yet: the wall counts
+static atomic_uint_fast64_t log_stamp;     // of the last line; written under log_mu
+
+static pthread_mutex_t log_mu = PTHREAD_MUTEX_INITIALIZER;
+static struct log_output log_output = {.fd = STDERR_FILENO};  // guarded by log_mu
+static struct log_limit log_limit;                            // guarded by log_mu
+static uint64_t log_lost_untold;  // lost, and told by no line yet; guarded by log_mu
 
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 static_assert(sizeof(level_names) / sizeof(level_names[0]) == LOG_LEVEL_COUNT, "a name a level");
@@ -62,7 +81,7 @@ enum status log_level_parse(struct slice text, enum log_level *out_level) {
 
 void log_set_fd(int fd) {
     ASSERT(fd >= 0);
-    log_fd = fd;
+    log_output = (struct log_output){.fd = fd};
 }
 
 void log_set_sink(log_sink_fn sink, void *ctx) {
@@ -73,10 +92,39 @@ void log_set_sink(log_sink_fn sink, void *ctx) {
 void log_set_clock(log_clock_fn clock, void *ctx) {
     log_clock = clock;
     log_clock_ctx = ctx;
+    log_limit.count = 0;
+    atomic_store_explicit(&log_hlc_seen, 0, memory_order_relaxed);
+    atomic_store_explicit(&log_stamp, 0, memory_order_relaxed);
+}
+
+// Tells the clock of the last stamp, and notes where it stands.
+static void ask_hlc(void) {
+    if (log_hlc == NULL) { return; }
+    const uint64_t stamped = atomic_load_explicit(&log_stamp, memory_order_relaxed);
+    atomic_store_explicit(&log_hlc_seen, log_hlc(log_hlc_ctx, stamped), memory_order_relaxed);
+}
+
+void log_follow_hlc(log_hlc_fn hlc, void *ctx) {
+    log_hlc = hlc;
+    log_hlc_ctx = ctx;
+    ask_hlc();
+}
+
+void log_stamp_above(uint64_t hlc) {
+    (void)pthread_mutex_lock(&log_mu);
+    if (hlc > atomic_load_explicit(&log_stamp, memory_order_relaxed)) {
+        atomic_store_explicit(&log_stamp, hlc, memory_order_relaxed);
+    }
+    (void)pthread_mutex_unlock(&log_mu);
+}
+
+uint64_t log_line_count(enum log_level level) {
+    ASSERT((unsigned)level < LOG_LEVEL_COUNT);
+    return atomic_load_explicit(&log_lines[level], memory_order_relaxed);
 }
 
 uint64_t log_error_count(void) {
-    return atomic_load_explicit(&log_errors, memory_order_relaxed);
+    return log_line_count(LOG_LEVEL_ERROR);
 }
 
 uint64_t log_lost_count(void) {
@@ -84,9 +132,13 @@ uint64_t log_lost_count(void) {
 }
 
 void log_reset_counts(void) {
-    atomic_store_explicit(&log_errors, 0, memory_order_relaxed);
+    for (unsigned i = 0; i < LOG_LEVEL_COUNT; i++) {
+        atomic_store_explicit(&log_lines[i], 0, memory_order_relaxed);
+    }
     atomic_store_explicit(&log_lost, 0, memory_order_relaxed);
-    atomic_store_explicit(&log_lost_untold, 0, memory_order_relaxed);
+    (void)pthread_mutex_lock(&log_mu);
+    log_lost_untold = 0;
+    (void)pthread_mutex_unlock(&log_mu);
 }
 
 // A line being built. Text that does not fit sets `full` and is dropped; room for line_end is kept.
@@ -213,28 +265,27 @@ static uint64_t now_us(void) {
     return us < 0 ? 0 : (uint64_t)us;
 }
 
+static uint64_t next_stamp(uint64_t wall_us) {
+    const uint64_t seen = atomic_load_explicit(&log_hlc_seen, memory_order_relaxed);
+    const uint64_t last = atomic_load_explicit(&log_stamp, memory_order_relaxed);
+    const uint64_t present = seen != 0 ? seen : wall_us << COUNTER_BITS;
+    const uint64_t below = present > last ? present : last;
+    const uint64_t stamp = below < UINT64_MAX ? below + 1 : below;
+    atomic_store_explicit(&log_stamp, stamp, memory_order_relaxed);
+    return stamp;
+}
+
 static void put_head(struct line *self, enum log_level level, const char *event) {
-    const uint64_t us = now_us();
+    const uint64_t now = now_us();
+    const uint64_t us = now < CIVIL_US_MAX ? now : CIVIL_US_MAX;
     char when[CIVIL_TEXT_SIZE];
     put_text(self, "ts=");
-    put_text(self, civil_format(us < CIVIL_US_MAX ? us : CIVIL_US_MAX, when));
+    put_text(self, civil_format(us, when));
+    put_field(self, &LOG_U64("hlc", next_stamp(us)));
     put_text(self, " level=");
     put_text(self, level_names[level]);
     put_text(self, " event=");
     put_text(self, event);
-}
-
-// One write in all but odd cases (a signal, a terminal that is nearly full). False when the
-// descriptor has no room and does not wait for it.
-static bool write_all(int fd, const char *text, size_t size) {
-    while (size > 0) {
-        const ssize_t written = write(fd, text, size);
-        if (written < 0 && errno == EINTR) { continue; }
-        if (written <= 0) { return false; }
-        text += written;
-        size -= (size_t)written;
-    }
-    return true;
 }
 
 static void build_line(struct line *out, enum log_level level, const char *event,
@@ -253,31 +304,64 @@ static void build_line(struct line *out, enum log_level level, const char *event
 
 // Where the reader slept, the first line that gets through is one that says how many did not.
 static bool tell_lost(void) {
-    const uint64_t count = atomic_exchange_explicit(&log_lost_untold, 0, memory_order_relaxed);
-    if (count == 0) { return true; }
+    if (log_lost_untold == 0) { return true; }
     struct line line;
     build_line(&line, LOG_LEVEL_WARN, "log.lines_lost",
-               (const struct log_field[]){LOG_U64("count", count), LOG__END});
-    if (write_all(log_fd, line.text, line.size)) { return true; }
-    atomic_fetch_add_explicit(&log_lost_untold, count, memory_order_relaxed);
-    return false;
+               (const struct log_field[]){LOG_U64("count", log_lost_untold), LOG__END});
+    if (!log_output_write(&log_output, line.text, line.size)) { return false; }
+    log_lost_untold = 0;
+    return true;
+}
+
+static void write_line(enum log_level level, const char *event, const struct log_field *fields) {
+    if (tell_lost()) {
+        struct line line;
+        build_line(&line, level, event, fields);
+        if (log_output_write(&log_output, line.text, line.size)) { return; }
+    }
+    atomic_fetch_add_explicit(&log_lost, 1, memory_order_relaxed);
+    log_lost_untold++;
+}
+
+static void tell_suppressed(enum log_level level, const char *event, uint64_t suppressed) {
+    write_line(level, event,
+               (const struct log_field[]){LOG_U64("suppressed", suppressed), LOG__END});
+}
+
+// The time that the limit goes by. A step of the wall clock does not move it.
+static uint64_t steady_us(void) {
+    if (log_clock != NULL) { return log_clock(log_clock_ctx); }
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
 void log_write(enum log_level level, const char *event, const struct log_field *fields) {
     ASSERT((unsigned)level < LOG_LEVEL_COUNT);
     ASSERT(name_is_sound(event));
-    if (level == LOG_LEVEL_ERROR) {
-        atomic_fetch_add_explicit(&log_errors, 1, memory_order_relaxed);
-    }
-    if (level < atomic_load_explicit(&log__level, memory_order_relaxed)) { return; }
+    if (!log_is_enabled(level)) { return; }
+    atomic_fetch_add_explicit(&log_lines[level], 1, memory_order_relaxed);
     const int errno_before = errno;  // logging must not disturb the error being logged
+    // The clock is asked outside the mutex: reading it may log.
+    ask_hlc();
     struct line line;
-    build_line(&line, level, event, fields);
+    (void)pthread_mutex_lock(&log_mu);
     if (log_sink != NULL) {
-        log_sink(log_sink_ctx, level, line.text, line.size);
-    } else if (!tell_lost() || !write_all(log_fd, line.text, line.size)) {
-        atomic_fetch_add_explicit(&log_lost, 1, memory_order_relaxed);
-        atomic_fetch_add_explicit(&log_lost_untold, 1, memory_order_relaxed);
+        build_line(&line, level, event, fields);
+    } else {
+        const uint64_t now = steady_us();
+        log_limit_expire(&log_limit, now, tell_suppressed);
+        if (log_limit_admit(&log_limit, now, level, event)) { write_line(level, event, fields); }
     }
+    (void)pthread_mutex_unlock(&log_mu);
+    ask_hlc();
+    if (log_sink != NULL) { log_sink(log_sink_ctx, level, line.text, line.size); }
     errno = errno_before;
+}
+
+void log_flush(bool all) {
+    (void)pthread_mutex_lock(&log_mu);
+    log_limit_expire(&log_limit, all ? UINT64_MAX : steady_us(), tell_suppressed);
+    if (log_output_finish(&log_output)) { (void)tell_lost(); }
+    (void)pthread_mutex_unlock(&log_mu);
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // log.h - the process's log: stable event names with typed fields, one logfmt line an event.
 // Invariants: a line holds printable ASCII and one newline, whatever the values hold; it is at most
-//             LOG_LINE_SIZE_MAX bytes and leaves in one write.
+//             LOG_LINE_SIZE_MAX bytes; `hlc` grows line by line; no thread waits for a reader.
 // Ownership:  names and keys are string literals; values are borrowed for the call.
-// Thread:     LOG_* from any thread, without a lock; the log_set_* functions before threads start.
+// Thread:     any; log_set_fd, log_set_sink and log_set_clock before threads start.
 // See:        dataplane/obs/README.md; tests/unit/dataplane/obs/log_test.c
 #pragma once
 
@@ -85,17 +85,33 @@ const char *log_level_name(enum log_level level);
 // Where lines go: a file descriptor, which stays the caller's (standard error at first).
 void log_set_fd(int fd);
 // Takes each line instead of the descriptor, newline included, valid for the call (tests, the
-// simulator). It may be called by several threads at once. NULL gives the lines back to the
-// descriptor.
+// simulator), however many there are. It may be called by several threads at once. NULL gives the
+// lines back to the descriptor.
 typedef void (*log_sink_fn)(void *ctx, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn sink, void *ctx);
 // The wall clock in microseconds that stamps lines; NULL = the system's.
+// Stamps and limits begin anew.
 typedef uint64_t (*log_clock_fn)(void *ctx);
 void log_set_clock(log_clock_fn clock, void *ctx);
 
+// Returns the present of a node's hybrid logical clock, not 0, and sees to it that messages carry
+// at least `stamped` from now on.
+typedef uint64_t (*log_hlc_fn)(void *ctx, uint64_t stamped);
+// Stamps lines by that clock, which is asked on the calling thread alone. Call it in each turn of
+// that thread: the others go by its latest answer. NULL takes the clock away.
+void log_follow_hlc(log_hlc_fn hlc, void *ctx);
+// Later lines lie above this timestamp, which an earlier process may have reached.
+void log_stamp_above(uint64_t hlc);
+
+// Writes what is owed although no line follows: the counts of suppressed and of lost lines. Call it
+// several times a second, and with `all` at the end, when no second is waited for.
+void log_flush(bool all);
+
+// Lines at that level since the last reset: written, suppressed or lost, but not filtered out.
+uint64_t log_line_count(enum log_level level);
 // Lines at ERROR since the last reset. No level filters them out.
 uint64_t log_error_count(void);
-// Lines that could not be written whole.
+// Lines for which the descriptor had no room.
 uint64_t log_lost_count(void);
 void log_reset_counts(void);
 

@@ -128,7 +128,7 @@ class ProcessTest(unittest.TestCase):
         self.end(closed)
         for file in (self.path / "data").rglob("*"):
             if file.is_file():
-                self.assertNotRegex(file.read_bytes(), rb"ts=\S+ level=[a-z]+ event=", str(file))
+                self.assertNotRegex(file.read_bytes(), rb"ts=\S+ hlc=\d+ level=[a-z]+ event=", str(file))
         process = self.start()
         wait(lambda: self.holds(b"k", b"v"), what="the value after a restart")
         self.end(process)

@@ -12,6 +12,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     ],
 ) for name in [
     "histogram_test",
+    "log_flow_test",
     "log_test",
     "metrics_test",
 ]]
