@@ -53,6 +53,7 @@ struct data_end_task {
 // State of a call of Batch.
 struct data_stream {
     struct data *data;
+    struct command_trace trace;
     struct data_end_task ends[DATA_END_COUNT];
     atomic_uint_fast64_t in_flight;  // requests decoded and not answered
     atomic_bool paused;
@@ -600,6 +601,7 @@ static struct data_batch *data_batch_make(struct data_stream *stream, struct sli
     uint64_t before = atomic_fetch_add_explicit(&data->items, count, memory_order_relaxed);
     atomic_fetch_add(&stream->in_flight, count);
     struct data_scratch *scratch = data__scratch_take(data);
+    scratch->trace = stream->trace;
     bool ok = data_batch_items(batch, scratch, message, before + count > data->config.items_max) &&
               data_batch_place(batch, &scratch->encoded);
     data__scratch_give(data, scratch);
@@ -615,6 +617,7 @@ static void data_batch_start(void *ctx, struct rpc_call *call, struct slice requ
     struct data_stream *stream = rpc_call_state(call);
     (void)request;
     stream->data = ctx;
+    stream->trace = data__trace(call);
     stream->resume.run = data_stream_resume_run;
     buf_init(&stream->out, DATA_STREAM_OUT_MAX);
     rpc_read(call);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the handlers of the service share.
 #include "api/data/data_internal.h"
+#include "api/rpc/metadata.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -106,6 +107,7 @@ struct data_scratch *data__scratch_take(struct data *self) {
     buf_reset(&scratch->full_keys);
     buf_reset(&scratch->encoded);
     scratch->directory = directory_holder_get(&self->directory);
+    scratch->trace.present = false;
     scratch->commit_size_max = self->config.commit_size_max;
     return scratch;
 }
@@ -127,6 +129,10 @@ void data__scratch_give(struct data *self, struct data_scratch *scratch) {
     scratch->next = self->scratches;
     self->scratches = scratch;
     (void)pthread_mutex_unlock(&self->mu);
+}
+
+struct command_trace data__trace(const struct rpc_call *call) {
+    return command_trace_parse(rpc_call_metadata(call, SLICE_LITERAL(COMMAND_TRACE_HEADER)));
 }
 
 void data__count(struct data *self, enum command_kind kind) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/data/data.h"
+#include "txn/command/command_trace.h"
 
 #include <stdatomic.h>
 
@@ -54,6 +55,7 @@ struct data_scratch {
     struct buf merges;         // operations of the commit at hand
     uint32_t operation_count;  // of data__decode_operations
     struct directory *directory;
+    struct command_trace trace;  // of the call; none unless the handler sets it
     uint64_t commit_size_max;
 };
 
@@ -244,6 +246,8 @@ struct data {
 
 struct data_scratch *data__scratch_take(struct data *self);
 void data__scratch_give(struct data *self, struct data_scratch *scratch);
+// Returns the trace that came in the call's metadata.
+struct command_trace data__trace(const struct rpc_call *call);
 void data__count(struct data *self, enum command_kind kind);
 // Observes the request's clock: OK or CLOCK_AHEAD.
 NODISCARD enum status data__observe(struct data *self, struct hlc_ts hlc);

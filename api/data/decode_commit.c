@@ -427,14 +427,21 @@ static enum status data_commit_encode(struct data_scratch *scratch,
                                       struct data_prepared *out, struct data_refusal *refusal) {
     struct codec_writer w;
     codec_writer_init(&w, &scratch->encoded);
+    const size_t traced_at = scratch->encoded.size;
+    command_trace_encode(&w, &scratch->trace, commit);
     size_t at = scratch->encoded.size;
     command_commit_encode(&w, commit);
-    enum status st = data__span_since(scratch, at, &w, &out->payload, refusal);
+    enum status st = data__span_since(scratch, traced_at, &w, &out->payload, refusal);
     if (st != STATUS_OK) { return st; }
+    const size_t size = scratch->encoded.size - at;
+    if (size > scratch->commit_size_max) {
+        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", scratch->commit_size_max,
+                            "the commit is larger than this node takes");
+    }
     const uint8_t *base = scratch->encoded.data;
     struct slice low;
     struct slice high;
-    st = command_commit_span(slice_make(base + at, out->payload.size), &low, &high);
+    st = command_commit_span(slice_make(base + at, size), &low, &high);
     ASSERT(st == STATUS_OK);
     out->key = (struct data_span){(size_t)(low.data - base), low.size};
     out->key_high = (struct data_span){(size_t)(high.data - base), high.size};
@@ -475,12 +482,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
         return st;
     }
     out->hlc = fields.common.hlc;
-    st = data_commit_encode(scratch, &commit, out, refusal);
-    if (st == STATUS_OK && out->payload.size > scratch->commit_size_max) {
-        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", scratch->commit_size_max,
-                            "the commit is larger than this node takes");
-    }
-    return st;
+    return data_commit_encode(scratch, &commit, out, refusal);
 }
 
 // --- A transaction's writes and conditions ---

@@ -260,11 +260,13 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     struct codec_writer w;
     buf_reset(&scratch->encoded);
     codec_writer_init(&w, &scratch->encoded);
+    command_trace_encode(&w, &state->trace, &commit);
+    const size_t at = scratch->encoded.size;
     command_commit_encode(&w, &commit);
     if (w.status != STATUS_OK) {
         return data__refuse(refusal, w.status, NULL, 0, "no memory to commit");
     }
-    if (scratch->encoded.size <= scratch->commit_size_max) { return STATUS_OK; }
+    if (scratch->encoded.size - at <= scratch->commit_size_max) { return STATUS_OK; }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "commit", scratch->commit_size_max,
                         "the transaction is larger than this node takes");
 }
@@ -280,7 +282,8 @@ static void data_transact_commit(struct data_transact *state) {
         data__transact_refuse(state);
         return;
     }
-    const enum status st = command_commit_span(buf_slice(&state->scratch->encoded), &low, &high);
+    const enum status st =
+        command_commit_span(command_trace_skip(buf_slice(&state->scratch->encoded)), &low, &high);
     ASSERT(st == STATUS_OK);
     data__transact_start(state, COMMAND_COMMIT, low, high);
 }
@@ -457,6 +460,7 @@ static void data_transact_open(void *ctx, struct rpc_call *call, struct slice re
     (void)request;
     state->data = data;
     state->call.done = data_transact_done;
+    state->trace = data__trace(call);
     state->deadline_ns = rpc_call_deadline_ns(call);
     interactive_init(&state->buffer, data->config.commit_size_max);
     buf_init(&state->out, DATA_RESPONSE_SIZE_MAX);

@@ -46,6 +46,7 @@ struct data_transact {
     struct session_call call;
     atomic_bool stopped;  // nothing is read any more
     uint64_t deadline_ns;
+    struct command_trace trace;
     // Of the transaction.
     uint32_t keyspace;  // 0 = not begun
     struct txn_id txn;

@@ -22,6 +22,7 @@ lightcone_cc_library(
         "descriptors.c",
         "error.c",
         "health.c",
+        "metadata.c",
         "payload.c",
         "poller.c",
         "pool.c",
@@ -30,7 +31,10 @@ lightcone_cc_library(
         "server.c",
         "streams.c",
     ],
-    hdrs = ["rpc.h"],
+    hdrs = [
+        "metadata.h",
+        "rpc.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         ":core_init",

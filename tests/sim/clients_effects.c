@@ -6,8 +6,10 @@
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_trace.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum {
     PRODUCERS = 2,
@@ -29,6 +31,14 @@ static struct sim_line draw_line(struct sim_actor *actor) {
 }
 
 // --- Calls ---
+
+// The trace of a job has the bytes of its transaction id, and another parent in each call.
+static struct command_trace trace_of(const struct sim_job *job, uint8_t parent) {
+    struct command_trace trace = {.present = true, .parent = {1}, .flags = 1};
+    memcpy(trace.id, job->txn.v, sizeof(trace.id));
+    trace.parent[COMMAND_TRACE_PARENT_SIZE - 1] = parent;
+    return trace;
+}
 
 // A job counts itself in its shard, emits, consumes, and puts its key.
 static void encode_job(struct sim_call *call, const struct sim_job *job, uint16_t number) {
@@ -63,8 +73,17 @@ static void encode_job(struct sim_call *call, const struct sim_job *job, uint16_
         }
         it->value = buf_slice(&values[i]);
     }
-    sim_call_set_commit(
-        call, &(struct command_commit){job->txn, .mutation_count = count, .mutations = mutations});
+    const struct command_commit commit = {job->txn, .mutation_count = count,
+                                          .mutations = mutations};
+    sim_call_set_commit(call, &commit);
+    if (call->world->plan.traces) {
+        const struct command_trace trace = trace_of(job, job->calls);
+        struct codec_writer w;
+        buf_reset(&call->payload);
+        codec_writer_init(&w, &call->payload);
+        command_trace_encode(&w, &trace, &commit);
+        command_commit_encode(&w, &commit);
+    }
     for (uint32_t i = 0; i < count; i++) {
         buf_deinit(&values[i]);
     }
@@ -112,7 +131,11 @@ static void ask_topic(struct sim_actor *actor) {
 static bool ask(struct sim_actor *actor) {
     struct sim_effects_actor *self = (struct sim_effects_actor *)actor;
     struct sim_effects *load = &actor->call.world->effects;
-    if (self->repeats) { return true; }
+    if (self->repeats) {
+        self->job->calls++;
+        encode_job(&actor->call, self->job, (uint16_t)(self->job - load->jobs));
+        return true;
+    }
     if (load->count == SIM_EFFECTS_JOBS_MAX) { return false; }
     if (prng_chance(&actor->prng, 1, 100)) {
         ask_topic(actor);
@@ -126,6 +149,13 @@ static bool ask(struct sim_actor *actor) {
 
 // --- Answers ---
 
+static bool has_trace_of(const struct command_emit *emit, const struct sim_job *job) {
+    if (emit->header_count != 1) { return false; }
+    const struct command_trace seen = command_trace_parse(emit->headers[0].value);
+    return seen.present && memcmp(seen.id, job->txn.v, sizeof(seen.id)) == 0 &&
+           seen.parent[COMMAND_TRACE_PARENT_SIZE - 1] <= job->calls;
+}
+
 static struct sim_effect *see(struct sim_world *world, const struct command_outbox_row *row) {
     const struct slice payload = row->emit.payload;
     struct sim_job *job = &world->effects.jobs[payload.data[0] << 8 | payload.data[1]];
@@ -133,6 +163,9 @@ static struct sim_effect *see(struct sim_world *world, const struct command_outb
     struct sim_effect *effect = &job->emits[row->position.ordinal];
     if (effect->seen.commit.v != 0 && !hlc_equal(effect->seen.commit, row->position.commit)) {
         sim_fail(world, "effects: one has two positions");
+    }
+    if (world->plan.traces && !has_trace_of(&row->emit, job)) {
+        sim_fail(world, "effects: one lacks the trace of its commit");
     }
     effect->seen = row->position;
     return effect;
@@ -168,6 +201,12 @@ static void told(struct sim_actor *actor, const struct session_result *result) {
         self->job->told = st;
     }
     self->repeats = st == STATUS_UNKNOWN_OUTCOME && prng_chance(&actor->prng, 1, 2);
+    if (actor->call.world->plan.traces) {
+        if (st == STATUS_INVALID_ARGUMENT) {
+            sim_fail(actor->call.world, "effects: a repeat with another trace was refused");
+        }
+        self->repeats = self->repeats || (st == STATUS_OK && prng_chance(&actor->prng, 1, 4));
+    }
     if (self->produces && st == STATUS_OK) { self->effect = &self->job->emits[0]; }
 }
 

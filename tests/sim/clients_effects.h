@@ -35,6 +35,7 @@ struct sim_job {
     struct sim_effect *consumes;  // NULL = none
     enum status told;
     struct hlc_ts committed;  // found by the audit
+    uint8_t calls;            // after the first
 };
 
 struct sim_effects_actor {

@@ -358,10 +358,14 @@ static void draw_ids(struct sim_plan *self) {
 
 // Gives further loads to worlds of the newest version, by remainders that few known seeds have.
 static void draw_actors(struct sim_plan *self) {
+    enum {
+        TRACES_SEED_MIN = 20000000
+    };  // above the seeds that were known before there were traces
     const uint64_t remainder = self->seed % 32;
     if (self->old_version != 0 || self->kept_us != 0) { return; }
     self->counts = remainder == 10;
     self->effects = remainder == 10 || remainder == 15 || remainder == 28;
+    self->traces = self->effects && self->seed >= TRACES_SEED_MIN;
     self->streams = remainder == 15 || remainder == 28;
     self->sleeper = self->seed % 128 == 60;
     if (self->sleeper) { self->drift_ppm = 0; }  // else no two clocks would agree afterwards
@@ -450,7 +454,7 @@ void sim_plan_print(const struct sim_plan *self) {
     if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
     if (self->ids) { (void)printf(" ids"); }
     if (self->counts) { (void)printf(" counts"); }
-    if (self->effects) { (void)printf(" effects"); }
+    if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
     if (self->streams) { (void)printf(" streams"); }
     if (self->sleeper) { (void)printf(" sleeper"); }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }

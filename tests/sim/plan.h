@@ -143,6 +143,7 @@ struct sim_plan {
     bool ids;                    // and one uses an id for two requests
     bool counts;                 // and one counts ranges over shards
     bool effects;                // and some emit and consume
+    bool traces;                 // each time under another trace
     bool streams;                // and some keep streams open
     bool sleeper;                // a leader stands still for an hour before the faults begin
 

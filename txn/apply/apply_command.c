@@ -9,7 +9,6 @@
 // Nothing goes into the batch before the whole commit is decided: the batch may then be written at
 // any moment without half a commit in it.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
@@ -277,12 +276,13 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                    struct hlc_ts ts, struct hlc_ts prepared) {
     struct command_commit_reader reader = command_commit_mutations(commit);
+    const struct apply__source source = {reader.txn, command_trace_of(commit)};
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
         if (command_is_of_effect(mutation.kind)) {
-            apply__change_effects(self, shard, &mutation, reader.txn, ts);
+            apply__change_effects(self, shard, &mutation, &source, ts);
         } else {
             mutate(self, &mutation, ts, prepared);
         }
@@ -319,7 +319,7 @@ struct one_phase {
 // Outcomes of entries without a name are known by the bytes. An entry without one may also repeat
 // one that had it: leaders hear of the cluster's version one after the other.
 static bool is_of_request(const struct command_outcome *outcome, const struct one_phase *request) {
-    if (outcome->request_hash == hash64(request->commit, 0)) { return true; }
+    if (outcome->request_hash == command_commit_sent_hash(request->commit)) { return true; }
     const bool named = request->name != 0;
     return outcome->request_hash == (named ? request->name : command_commit_name(request->commit));
 }
@@ -411,11 +411,11 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);
     }
     const bool named = request.name != 0;
-    const struct command_outcome outcome = {.status = verdict.status,
-                                            .timestamp = entry->timestamp,
-                                            .failed_condition = verdict.failed_condition,
-                                            .request_hash =
-                                                named ? request.name : hash64(request.commit, 0)};
+    const struct command_outcome outcome = {
+        .status = verdict.status,
+        .timestamp = entry->timestamp,
+        .failed_condition = verdict.failed_condition,
+        .request_hash = named ? request.name : command_commit_sent_hash(request.commit)};
     const bool committed = verdict.status == STATUS_OK;
     trace_commit(self, shard, &reader.txn,
                  (struct trace_event){

@@ -48,15 +48,36 @@ void apply__set_effect(struct apply *self, const struct apply_shard *shard,
     }
 }
 
+// Stores an effect, with the trace of its commit as one more header where that applies.
+static void emit(struct apply *self, const struct apply_shard *shard,
+                 const struct command_mutation *mutation, const struct apply__source *source,
+                 struct hlc_ts ts) {
+    struct command_emit decoded;
+    const enum status st = command_emit_decode(mutation->value, &decoded);
+    ASSERT(st == STATUS_OK);
+    const struct command_effect effect = {mutation->key, decoded.topic, {ts, decoded.ordinal}};
+    const struct slice txn = slice_make(source->txn.v, sizeof(source->txn.v));
+    char text[COMMAND_TRACE_TEXT_SIZE];
+    if (!command_emit_set_trace(&decoded, &source->trace, text)) {
+        apply__set_effect(self, shard, &effect, txn, mutation->value);
+        return;
+    }
+    struct buf traced;
+    struct codec_writer w;
+    buf_init(&traced, COMMAND_PAYLOAD_SIZE_MAX);
+    codec_writer_init(&w, &traced);
+    command_emit_encode(&w, &decoded);
+    // Without the header this replica would differ from the others.
+    if (w.status != STATUS_OK) { FATAL("no memory to apply an effect"); }
+    apply__set_effect(self, shard, &effect, txn, buf_slice(&traced));
+    buf_deinit(&traced);
+}
+
 void apply__change_effects(struct apply *self, const struct apply_shard *shard,
-                           const struct command_mutation *mutation, struct txn_id txn,
-                           struct hlc_ts ts) {
+                           const struct command_mutation *mutation,
+                           const struct apply__source *source, struct hlc_ts ts) {
     if (mutation->kind == COMMAND_EMIT) {
-        struct command_emit emit;
-        const enum status st = command_emit_decode(mutation->value, &emit);
-        ASSERT(st == STATUS_OK);
-        const struct command_effect effect = {mutation->key, emit.topic, {ts, emit.ordinal}};
-        apply__set_effect(self, shard, &effect, slice_make(txn.v, sizeof(txn.v)), mutation->value);
+        emit(self, shard, mutation, source, ts);
     } else if (!MUTANT(CONSUME_APART)) {
         const struct command_effect effect = consumed_by(mutation);
         apply__set_effect(self, shard, &effect, SLICE_EMPTY, SLICE_EMPTY);

@@ -14,6 +14,7 @@
 #include "txn/apply/apply_decided.h"
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_touched.h"
+#include "txn/command/command_trace.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
 
@@ -193,10 +194,15 @@ void apply__set_effect(struct apply *self, const struct apply_shard *shard,
 // Applies an entry of acts (apply_act.c).
 void apply__acts(struct apply *self, const struct apply_shard *shard, const struct log_entry *entry,
                  struct apply_result *out);
+// What an effect keeps of its commit.
+struct apply__source {
+    struct txn_id txn;
+    struct command_trace trace;
+};
 // Adds an emit or a consume of a transaction that commits at ts to the batch.
 void apply__change_effects(struct apply *self, const struct apply_shard *shard,
-                           const struct command_mutation *mutation, struct txn_id txn,
-                           struct hlc_ts ts);
+                           const struct command_mutation *mutation,
+                           const struct apply__source *source, struct hlc_ts ts);
 
 // --- Merges (apply_merge.c); the reader must show the key as it stands ---
 

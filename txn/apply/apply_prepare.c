@@ -128,7 +128,8 @@ static void emit_early(struct apply *self, const struct apply_shard *shard, stru
     struct command_commit_reader reader = command_commit_mutations(part);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_EMIT) {
-            apply__change_effects(self, shard, &mutation, reader.txn, ts);
+            apply__change_effects(self, shard, &mutation,
+                                  &(struct apply__source){.txn = reader.txn}, ts);
         }
     }
 }

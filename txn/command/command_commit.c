@@ -6,6 +6,7 @@
 //   [, slice value]
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
+// A trace may stand in front of it (command_trace.c), which readers of operations pass over.
 //
 // Disjointness of the mutations is checked by sorting pointers: 10^4 operations are some 10^5
 // comparisons. A hash would find equal keys as fast, but not a key inside a range.
@@ -15,6 +16,7 @@
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_trace.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -278,7 +280,7 @@ void command_commit_encode(struct codec_writer *w, const struct command_commit *
 enum status command_commit_open(struct command_commit_reader *self, struct slice encoded) {
     *self = (struct command_commit_reader){0};
     struct codec_reader *r = &self->reader;
-    codec_reader_init(r, encoded);
+    codec_reader_init(r, command_trace_skip(encoded));
     const uint8_t format = codec_get_u8(r);
     const bool reads_too = format == COMMIT_FORMAT_READS;
     if (encoded.size > SHARD_COMMIT_SIZE_MAX || (format != COMMIT_FORMAT && !reads_too)) {

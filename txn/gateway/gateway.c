@@ -113,11 +113,21 @@ static bool is_kept_out(struct gateway *self, struct session_call *call) {
     return true;
 }
 
+// A commit goes on without its trace where older replicas would not decode it, and where the trace
+// would make it too large.
+static void fit_trace(const struct gateway *self, struct session_call *call) {
+    if (call->kind == COMMAND_COMMIT && (call->payload.size > SHARD_COMMIT_SIZE_MAX ||
+                                         !env_has_version(self->config.env, CLUSTER_VERSION_5))) {
+        call->payload = command_trace_skip(call->payload);
+    }
+}
+
 void gateway_start(struct gateway *self, struct session_call *call) {
     ASSERT(call->done != NULL);
     ASSERT(call->kind >= COMMAND_COMMIT && call->kind < COMMAND_KIND_COUNT);
     const bool before = self->may_start;
     self->may_start = true;
+    fit_trace(self, call);
     const char *too_new = env_has_version(self->config.env, CLUSTER_VERSION_5)
                               ? NULL
                               : command_needs_version_5(call->kind, call->payload);

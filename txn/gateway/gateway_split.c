@@ -288,6 +288,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     ASSERT(self->part_count > 0);
     home_first(self, &homes);
     if (self->part_count == 1) { return STATUS_OK; }
+    self->trace = command_trace_of(encoded);
     if (!lay_out(self)) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "no memory to split the commit");
     }
@@ -312,5 +313,6 @@ void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct c
         .conditions = self->conditions + part->condition_at,
         .mutations = self->mutations + part->mutation_at,
     };
+    command_trace_encode(w, &self->trace, &commit);
     command_commit_encode(w, &commit);
 }

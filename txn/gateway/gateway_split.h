@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/shard/shard_map.h"
+#include "txn/command/command_trace.h"
 #include "txn/command/command_txn.h"
 
 enum { GATEWAY_OPS_MAX = 4 * COMMAND_OPS_MAX };  // of all parts, after cutting
@@ -30,6 +31,7 @@ struct gateway_part {
 struct gateway_split {
     struct txn_id txn;
     struct hlc_ts snapshot;
+    struct command_trace trace;  // goes with each part that emits
     uint32_t part_count;
     struct gateway_part parts[COMMAND_PARTICIPANTS_MAX];
     // Grouped by part.

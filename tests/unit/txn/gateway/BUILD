@@ -33,6 +33,7 @@ lightcone_cc_library(
     "gateway_settle_test",
     "gateway_split_test",
     "gateway_test",
+    "gateway_traced_test",
 ]]
 
 # Defines session_start and session_cancel of its own.
