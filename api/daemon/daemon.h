@@ -31,3 +31,5 @@ const char *daemon_peer_address(const struct daemon *self);
 uint16_t daemon_rpc_port(const struct daemon *self);
 // Connections of clients that were closed at once, for want of file descriptors. Any thread.
 uint64_t daemon_connections_refused(const struct daemon *self);
+// Any thread: the setting log.slow_ms.
+void daemon_set_slow_ms(const struct daemon *self, uint64_t ms);

@@ -76,6 +76,7 @@ struct data_stream {
 
 struct data_item {
     struct session_call call;
+    struct data_timer timer;
     struct data_batch *batch;
     uint64_t tag;
     struct txn_id txn;
@@ -235,6 +236,13 @@ static void data_item_done(struct session_call *call, const struct session_resul
         (struct data_item *)(void *)((uint8_t *)call - offsetof(struct data_item, call));
     struct data_stream *stream = item->batch->stream;
     struct data_answer answer = {call->kind, item->txn, result};
+    if (data__is_slow(stream->data, &item->timer)) {
+        struct data_slow slow = data__slow_of(call, result->status);
+        slow.stream = "Batch";
+        slow.txn = item->txn;
+        slow.trace = stream->trace;
+        data__tell_slow(stream->data, &item->timer, &slow);
+    }
     if (data__is_success(&answer)) {
         data_stream_reply(stream, item, &answer, NULL);
     } else {
@@ -553,6 +561,8 @@ static bool data_batch_place(struct data_batch *batch, const struct buf *encoded
         if (item->refusal != NULL) { continue; }
         data_item_place(item, batch->encoded);
         item->call.deadline_ns = data_item_deadline(batch, item);
+        data__timer_begin(&item->timer, batch->arrived_ns);
+        item->call.story = &item->timer.story;
     }
     return true;
 }

@@ -38,6 +38,7 @@ struct data *data_create(const struct data_config *config) {
     int error = pthread_mutex_init(&self->mu, NULL);
     ASSERT(error == 0);
     directory_holder_init(&self->directory);
+    data_set_slow_ms(self, DATA_SLOW_MS);
     buf_init(&self->out, DATA_RESPONSE_SIZE_MAX);
     data__unary_register(self);
     data__batch_register(self);

@@ -41,6 +41,9 @@ void data_set_node(struct data *self, struct gateway *gateway, struct hlc_clock 
                    struct node_id node);
 // The keyspaces that requests may name; takes the reference.
 void data_set_directory(struct data *self, struct directory *directory);
+// Any thread: requests that take longer are logged. 0 = none is; DATA_SLOW_MS at first.
+enum { DATA_SLOW_MS = 1000 };
+void data_set_slow_ms(struct data *self, uint64_t ms);
 // The end of a loop turn: answers that gathered go out, one message a stream, and the pollers are
 // woken for those of unary calls. Call it last in the turn, after whatever completes requests: an
 // answer that comes later waits for the next turn.

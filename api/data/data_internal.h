@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/data/data.h"
+#include "api/data/slow.h"
 #include "txn/command/command_trace.h"
 
 #include <stdatomic.h>
@@ -233,6 +234,7 @@ struct data {
     // The loop's.
     struct buf out;                // one answer
     struct data_stream *flushing;  // streams with answers that gathered in this turn
+    atomic_uint_fast64_t slow_ns;  // relaxed: a setting
     // Relaxed counters.
     atomic_uint_fast64_t items;  // in flight, of all Batch streams
     atomic_uint_fast64_t reads;

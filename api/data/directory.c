@@ -95,6 +95,13 @@ bool directory_has(const struct directory *self, uint32_t id) {
     return directory_id(self, id) != NULL;
 }
 
+struct slice directory_name(const struct directory *self, uint32_t id) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (self->by_name[i].id == id) { return self->by_name[i].name; }
+    }
+    return SLICE_EMPTY;
+}
+
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics) {
     const uint32_t *id = directory_id(self, keyspace);
     ASSERT(id != NULL && self->topics[id - self->ids] == NULL);

@@ -35,7 +35,8 @@ struct data_scan {
     struct buf payload;
     // The loop's.
     uint64_t asked_ns;
-    bool far;                                // the latest answer was slow to come
+    struct data_timer timer;  // of the page: the whole scan lasts as long as its reader likes
+    bool far;                 // the latest answer was slow to come
     struct command_certificate certificate;  // of that answer
     struct codec_reader rows;                // of that answer, those not sent yet
     struct bytes *kept;                      // holds them between two pages; NULL = none are left
@@ -127,6 +128,11 @@ static void data_scan_done(struct session_call *session_call, const struct sessi
     struct data_scan *state = data_scan_of(session_call, offsetof(struct data_scan, call));
     struct data_answer answer = {COMMAND_SCAN, {{0}}, result};
     state->running = false;
+    if (data__is_slow(state->data, &state->timer)) {
+        struct data_slow slow = data__slow_of(session_call, result->status);
+        slow.trace = data__trace(rpc_call_of(state));
+        data__tell_slow(state->data, &state->timer, &slow);
+    }
     if (state->cancelled) {
         data_scan_fail_status(state, STATUS_CANCELLED);
     } else if (result->status != STATUS_OK) {
@@ -155,6 +161,7 @@ static void data_scan_page(struct data_scan *state) {
     scan.types = env_has_version(data->config.env, CLUSTER_VERSION_5);
     if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
     state->asked_ns = data__now(data);
+    data__timer_begin(&state->timer, state->asked_ns);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }
     struct codec_writer w;
     buf_reset(&state->payload);
@@ -167,6 +174,7 @@ static void data_scan_page(struct data_scan *state) {
         .payload = buf_slice(&state->payload),
         .deadline_ns = data__deadline(state->asked_ns, state->deadline_ns),
         .done = data_scan_done,
+        .story = &state->timer.story,
     };
     state->running = true;
     data__count(data, COMMAND_SCAN);

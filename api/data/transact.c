@@ -25,7 +25,23 @@
 
 // --- Answers, on the loop ---
 
+static void data_transact_tell_slow(struct data_transact *state) {
+    static const char *const methods[DATA_TRANSACT_KIND_COUNT] = {
+        "Unknown", "Begin", "Get", "Scan", "Write", "Commit", "Rollback"};
+    const struct data_slow slow = {
+        .stream = "Transact",
+        .method = methods[state->request.kind],
+        .keyspace = state->keyspace,
+        .status = state->ended[DATA_TRANSACT_CANCELLED] ? STATUS_CANCELLED : state->failure,
+        .txn = state->txn,
+        .trace = state->trace};
+    data__tell_slow(state->data, &state->timer, &slow);
+}
+
 static void data_transact_done_with_request(struct data_transact *state) {
+    if (state->scratch != NULL && data__is_slow(state->data, &state->timer)) {
+        data_transact_tell_slow(state);
+    }
     if (state->scratch != NULL) { data__scratch_give(state->data, state->scratch); }
     state->scratch = NULL;
 }
@@ -89,6 +105,7 @@ void data__transact_send(struct data_transact *state, bool last) {
 }
 
 void data__transact_fail(struct data_transact *state, const struct rpc_error *error) {
+    state->failure = error->status;
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_ERROR, DATA_TRANSACT_HINT);
     rpc_error_encode(&state->reply, error);
@@ -190,6 +207,7 @@ static void data_transact_begin(struct data_transact *state) {
     state->hold.txn = state->txn;
     state->hold.begin = state->begin;
     state->hold.done = data__transact_held;
+    state->hold.story = &state->timer.story;
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_BEGUN, DATA_TRANSACT_HINT);
     proto_put_bytes(&state->reply, 1, slice_make(state->txn.v, sizeof(state->txn.v)));
@@ -442,6 +460,7 @@ static void data_transact_write(struct data_transact *state) {
 static void data_transact_message(void *ctx, struct rpc_call *call, struct slice message) {
     struct data *data = ctx;
     struct data_transact *state = rpc_call_state(call);
+    data__timer_begin(&state->timer, loop_monotonic_ns());
     data__refusal_init(&state->refusal);
     state->scratch = data__scratch_take(data);
     const enum status st = data__decode_transact(state->scratch, state->keyspace, message,
@@ -460,6 +479,7 @@ static void data_transact_open(void *ctx, struct rpc_call *call, struct slice re
     (void)request;
     state->data = data;
     state->call.done = data_transact_done;
+    state->call.story = &state->timer.story;
     state->trace = data__trace(call);
     state->deadline_ns = rpc_call_deadline_ns(call);
     interactive_init(&state->buffer, data->config.commit_size_max);

@@ -58,6 +58,8 @@ struct data_transact {
     // Of the request at hand.
     struct data_scratch *scratch;
     struct data_transact_request request;
+    struct data_timer timer;
+    enum status failure;          // that the client was told
     struct data_refusal refusal;  // status OK = to be done
     struct slice home;            // commit: the key whose shard keeps the outcome
     struct interactive_scan scan;

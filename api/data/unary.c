@@ -17,6 +17,7 @@
 struct data_unary {
     struct loop_task task;
     struct session_call call;
+    struct data_timer timer;
     struct data *data;
     struct txn_id txn;
     struct hlc_ts hlc;
@@ -39,6 +40,12 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
     struct rpc_call *call = rpc_call_of(state);
     struct data_answer answer = {kind, state->txn, result};
     struct rpc_error error;
+    if (data__is_slow(data, &state->timer)) {
+        struct data_slow slow = data__slow_of(&state->call, result->status);
+        slow.txn = state->txn;
+        slow.trace = data__trace(call);
+        data__tell_slow(data, &state->timer, &slow);
+    }
     if (data__is_success(&answer)) {
         struct proto_writer w;
         buf_reset(&data->out);
@@ -141,6 +148,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     if (base == NULL) { return false; }
     memcpy(base, encoded->data, encoded->size);
     uint64_t wish_ns = rpc_call_deadline_ns(rpc_call_of(state));
+    data__timer_begin(&state->timer, loop_monotonic_ns());
     state->txn = prepared->txn;
     state->hlc = prepared->hlc;
     state->settle = prepared->settle;
@@ -149,7 +157,8 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
         .key = slice_make(base + prepared->key.at, prepared->key.size),
         .key_high = slice_make(base + prepared->key_high.at, prepared->key_high.size),
         .payload = slice_make(base + prepared->payload.at, prepared->payload.size),
-        .deadline_ns = data__answer_deadline(loop_monotonic_ns(), wish_ns),
+        .deadline_ns = data__answer_deadline(state->timer.began_ns, wish_ns),
+        .story = &state->timer.story,
         .done = data_unary_done,
     };
     return true;

@@ -75,6 +75,7 @@ struct node_config {
     uint64_t disk_reserve_mb;
     // log.level: debug, info, warn or error; info.
     enum log_level log_level;
+    uint64_t log_slow_ms;  // log.slow_ms: calls that take longer are logged; 0 = none is; 1000
 };
 
 void node_config_defaults(struct node_config *self);

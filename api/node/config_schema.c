@@ -52,6 +52,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
     NUMBER("disk.recover_ms", disk_recover_ms, 10, 3600000),
     NUMBER("disk.reserve_mb", disk_reserve_mb, 0, 1 << 20),
     {"log.level", CONFIG__LEVEL, FIELD(log_level), 0, LOG_LEVEL_COUNT - 1},
+    NUMBER("log.slow_ms", log_slow_ms, 0, 3600000),
 };
 const uint32_t CONFIG__SETTING_COUNT = sizeof(CONFIG__SETTINGS) / sizeof(CONFIG__SETTINGS[0]);
 
@@ -71,6 +72,7 @@ void node_config_defaults(struct node_config *self) {
                                  .disk_stop_ms = 10000,
                                  .disk_recover_ms = 10000,
                                  .disk_reserve_mb = 256,
+                                 .log_slow_ms = 1000,
                                  .log_level = LOG_LEVEL_INFO};
 }
 

@@ -169,6 +169,7 @@ static void create_session(struct node_core *self) {
         .distance = distance,
         .wall_of = node_core__wall_of,
         .recover = on_recover,
+        .tells_waits = self->config.tells_waits,
         .trace = self->trace,
     };
     self->session = session_create(&session);

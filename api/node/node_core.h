@@ -52,6 +52,7 @@ struct node_core_config {
     uint32_t txns_max;           // transactions over several shards, coordinated here at once
     uint32_t recoveries_max;     // transactions of others that are brought to an end here at once
     uint32_t trace_events;       // how many the trace keeps, a power of two; 0 = no trace
+    bool tells_waits;            // see session_config
     uint32_t shard_pending_max;  // proposals in flight per shard
     uint64_t shard_pending_size_max;
     // Entries that logs keep for replicas that lag or are away; beyond that they get snapshots.

@@ -104,6 +104,11 @@ uint64_t replica_mark(const struct replica *self) {
     return mixed(mark, (uint64_t)raft_role(self->raft) << 8 | (uint64_t)raft_health_of(self->raft));
 }
 
+bool replica_waits_for_disk(const struct replica *self, const struct replica_proposal *proposal) {
+    if (raft_durable_index(self->raft) < proposal->index) { return true; }
+    return self->applied >= proposal->index && self->committed_by_sync;
+}
+
 uint64_t replica_match(const struct replica *self, struct node_id peer) {
     return raft_match_index(self->raft, peer);
 }

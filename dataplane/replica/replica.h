@@ -91,6 +91,10 @@ struct replica_proposal {
 // NO_SPACE (replica_room.h): done will not be called.
 NODISCARD enum status replica_propose(struct replica *self, struct replica_proposal *proposal);
 
+// Tells whether the leader's own sync is what a proposal waits for, or what it waited for last.
+// Ask while it is pending, or in its done.
+bool replica_waits_for_disk(const struct replica *self, const struct replica_proposal *proposal);
+
 // A read: admitted at a timestamp, executed by the caller at once, then confirmed.
 struct replica_read {
     struct hlc_ts at_least;   // in

@@ -216,6 +216,9 @@ enum status replica__step(struct replica *self, struct raft_event *event) {
     event->random = env_random(self->table->config.env);
     enum status st = raft_core_step(self->raft, event, &actions);
     for (uint32_t i = 0; i < actions.count; i++) {
+        if (items[i].type == RAFT_ACTION_COMMIT) {
+            self->committed_by_sync = event->type == RAFT_EVENT_PERSISTED;
+        }
         act(self, &items[i]);
     }
     if (LIGHTCONE_SLOW_CHECKS) { raft_check(self->raft); }

@@ -20,6 +20,7 @@ lightcone_cc_library(
         "command_trace.c",
         "command_txn.c",
         "command_versions.c",
+        "command_wait.c",
         "command_watch.c",
     ],
     hdrs = [
@@ -35,6 +36,7 @@ lightcone_cc_library(
         "command_trace.h",
         "command_txn.h",
         "command_versions.h",
+        "command_wait.h",
         "command_watch.h",
     ],
     visibility = ["//visibility:public"],

@@ -16,6 +16,7 @@
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 #include "txn/command/command_kind.h"
+#include "txn/command/command_wait.h"
 
 enum {
     COMMAND_OPS_MAX = 10000,           // conditions + mutations of one commit, at least 1
@@ -311,6 +312,7 @@ struct command_response {
     // payload is empty.
     struct hlc_ts contact;
     struct hlc_ts uncertain;
+    struct command_waits waits;  // at the replica, if that was long; from cluster version 5 on
 };
 void command_response_encode(struct codec_writer *w, const struct command_response *self);
 NODISCARD enum status command_response_decode(struct slice encoded, struct command_response *out);

@@ -68,6 +68,7 @@ enum status command_request_decode(struct slice encoded, struct command_request 
 }
 
 // What only reads over several shards say comes last, and is left out of all other responses.
+// Behind it stand the waits of a request that took long.
 void command_response_encode(struct codec_writer *w, const struct command_response *self) {
     ASSERT_IF(self->uncertain.v != 0, self->contact.v != 0 && self->payload.size == 0);
     codec_put_u64(w, self->id);
@@ -79,9 +80,11 @@ void command_response_encode(struct codec_writer *w, const struct command_respon
     codec_put_slice(w, self->descriptors);
     codec_put_slice(w, self->detail);
     codec_put_slice(w, self->payload);
-    if (self->contact.v == 0 && self->uncertain.v == 0) { return; }
+    const bool waited = command_waits_us(&self->waits) > 0;
+    if (self->contact.v == 0 && !waited) { return; }
     codec_put_u64(w, self->contact.v);
     codec_put_varint(w, self->uncertain.v);
+    if (waited) { command_waits_encode(w, &self->waits); }
 }
 
 enum status command_response_decode(struct slice encoded, struct command_response *out) {
@@ -105,7 +108,10 @@ enum status command_response_decode(struct slice encoded, struct command_respons
         response.contact.v = codec_get_u64(&r);
         response.uncertain.v = codec_get_varint(&r);
         const bool rows = response.uncertain.v != 0 && response.payload.size > 0;
-        if (response.contact.v == 0 || rows) { codec_fail(&r); }
+        const bool waited = r.status == STATUS_OK && codec_remaining(&r) > 0;
+        if (waited) { command_waits_decode(&r, &response.waits); }
+        const bool idle = response.contact.v == 0 && (!waited || response.uncertain.v != 0);
+        if (idle || rows) { codec_fail(&r); }
     }
     const enum status st = codec_finish(&r);
     if (st == STATUS_OK) { *out = response; }

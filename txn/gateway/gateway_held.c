@@ -26,6 +26,7 @@ bool gateway__held_add(struct gateway *self, struct session_call *call) {
         held->end = waiting;
     }
     MARK("gateway.held");
+    session_story_turn(call->story, gateway__now(self), COMMAND_WAIT_CLOCK);
     call->id = GATEWAY_ID_HELD;
     held->calls[held->end++] = call;
     if (call->deadline_ns < held->deadline_ns) { held->deadline_ns = call->deadline_ns; }

@@ -123,7 +123,8 @@ static void take_next(struct gateway_hold *self) {
                               .key = bytes_slice(key),
                               .payload = buf_slice(&self->payload),
                               .deadline_ns = self->deadline_ns < most ? self->deadline_ns : most,
-                              .done = take_done};
+                              .done = take_done,
+                              .story = self->story};
     self->taking = true;
     session_start(self->gateway->config.session, &self->call);
 }

@@ -26,6 +26,7 @@ struct gateway_hold {
     // OK: the keys are held, or could not be had in the lease's time. ABORTED_RETRY, with a payload
     // as of a commit: an older transaction has one of them, and this one holds others.
     void (*done)(struct gateway_hold *self, const struct session_result *result);
+    struct session_story *story;  // of the takes; may be NULL
     // Private.
     struct gateway *gateway;
     struct session_call call;  // the key that is being taken

@@ -32,6 +32,7 @@ struct gateway_txn;
 
 struct gateway_member {
     struct session_call call;  // PREPARE
+    struct session_story story;
     struct gateway_txn *txn;
     bool calling;
     enum coordinator_send batched;  // in a batch, or sent with one
@@ -182,6 +183,7 @@ struct gateway_read;
 
 struct gateway_read_part {
     struct session_call call;
+    struct session_story story;
     struct gateway_read *read;
     bool calling;
     bool has_rows;  // this round wants no more of it

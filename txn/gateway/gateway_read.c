@@ -66,6 +66,9 @@ static void end(struct gateway_read *read, const struct session_result *result) 
     struct gateway *self = read->gateway;
     struct session_call *call = read->call;
     ASSERT(call != NULL);
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        if (read->parts[i].calling) { session_story_join(call->story, &read->parts[i].story); }
+    }
     read->call = NULL;
     read->generation++;
     cancel_parts(read);
@@ -350,6 +353,7 @@ static void part_done(struct session_call *call, const struct session_result *re
     part->calling = false;
     read->calling--;
     if (read->call == NULL) { return; }  // cancelled
+    session_story_join(read->call->story, &part->story);
     if (result->status != STATUS_OK && result->uncertain.v == 0) {
         end(read, result);
         return;
@@ -403,6 +407,7 @@ static void ask_part(struct gateway_read_part *part) {
     buf_reset(&part->request);
     codec_writer_init(&w, &part->request);
     part->call = (struct session_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
+    part->call.story = session_story_fork(read->call->story, &part->story);
     read->shape->encode(part, &snapshot, &w);
     if (w.status != STATUS_OK) {
         end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
@@ -476,6 +481,7 @@ static void split_and_begin(struct gateway_read *read) {
     read->part_count = 0;
     const enum status st = read->shape->split(read);
     if (st == STATUS_UNAVAILABLE) {
+        session_story_turn(read->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
         read->due_ns = gateway__now(self) + gateway__backoff_ns(self, read->waits++);
         set_timer(read);
     } else if (st != STATUS_OK) {

@@ -185,6 +185,7 @@ void gateway__settle_start(struct gateway *self, struct session_call *call) {
     }
     settling->next = self->settling;
     self->settling = settling;
+    session_story_turn(call->story, gateway__now(self), COMMAND_WAIT_RESOLVE);
     call->id = GATEWAY_ID_SETTLE;
     drive(settling);
 }

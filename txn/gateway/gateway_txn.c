@@ -315,6 +315,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
 static void wait_for_map(struct gateway_txn *txn) {
     MARK("gateway.no_shard");
     struct gateway *self = txn->gateway;
+    session_story_turn(txn->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
     txn->retry_at_ns = gateway__now(self) + gateway__backoff_ns(self, txn->waits++);
     set_timer(txn);
 }
@@ -446,6 +447,21 @@ static void note_refusal(struct gateway_txn *txn, const struct session_result *r
     txn->text[size] = 0;
 }
 
+// Returns the story of the client's call while prepares are what it waits for; else NULL.
+static struct session_story *story_of(const struct gateway_txn *txn) {
+    const bool waits = txn->call != NULL && txn->coordinator.phase == COORDINATOR_PREPARING;
+    return waits ? txn->call->story : NULL;
+}
+
+// After any answer but "prepared" an attempt has to end first: this one, or one that is in the way.
+static void note_wait(const struct gateway_txn *txn, const struct command_txn_answer *answer) {
+    if (answer->state == COMMAND_TXN_PREPARED) { return; }
+    session_story_turn(story_of(txn), gateway__now(txn->gateway), COMMAND_WAIT_RESOLVE);
+    if (answer->reason == COMMAND_REASON_LOCKED) {
+        session_story_holder(story_of(txn), answer->holder);
+    }
+}
+
 static void prepare_done(struct session_call *call, const struct session_result *result) {
     struct gateway_member *member =
         (struct gateway_member *)(void *)((char *)call - offsetof(struct gateway_member, call));
@@ -453,11 +469,13 @@ static void prepare_done(struct session_call *call, const struct session_result 
     const uint32_t i = (uint32_t)(member - txn->members);
     ASSERT(member->calling && txn->state == GATEWAY_TXN_RUNNING);
     member->calling = false;
+    session_story_join(story_of(txn), &member->story);
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, result->payload);
     if (result->status == STATUS_OK && result->certificate.method != COMMAND_METHOD_NONE &&
         command_txn_answer_decode(&r, &answer) == STATUS_OK) {
+        note_wait(txn, &answer);
         take_answer(txn, i, COORDINATOR_SEND_PREPARE, &answer, &result->certificate);
     } else {
         note_refusal(txn, result);
@@ -497,6 +515,7 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
         .payload = member->prepare,
         .deadline_ns = txn->deadline_ns,
         .done = prepare_done,
+        .story = session_story_fork(story_of(txn), &member->story),
     };
     session_start(txn->gateway->config.session, &member->call);
 }
@@ -565,6 +584,7 @@ static void finish(struct gateway_txn *txn, uint64_t now_ns) {
         return;
     }
     const uint64_t at = now_ns + next_attempt_in(txn);
+    if (txn->begins_alone) { session_story_turn(txn->call->story, now_ns, COMMAND_WAIT_LOCK); }
     if (at >= txn->deadline_ns) {
         gateway__tell_conflict(txn);
         gateway__txn_release(txn);
@@ -615,6 +635,9 @@ void gateway__txn_drive(struct gateway_txn *txn) {
 
 // True when the object is gone.
 static bool give_up(struct gateway_txn *txn, enum status otherwise) {
+    for (uint32_t i = 0; txn->state == GATEWAY_TXN_RUNNING && i < txn->coordinator.count; i++) {
+        if (txn->members[i].calling) { session_story_join(story_of(txn), &txn->members[i].story); }
+    }
     gateway__tell_open(txn, otherwise);
     if (txn->state == GATEWAY_TXN_WAITING) {
         gateway__txn_release(txn);

@@ -20,8 +20,10 @@ lightcone_cc_library(
         "session_rows.c",
         "session_serve.c",
         "session_silence.c",
+        "session_story.c",
         "session_target.c",
         "session_versions.c",
+        "session_waits.c",
         "session_window.c",
     ],
     hdrs = [
@@ -31,6 +33,7 @@ lightcone_cc_library(
         "session_latch.h",
         "session_route.h",
         "session_silence.h",
+        "session_story.h",
         "session_window.h",
     ],
     visibility = ["//visibility:public"],

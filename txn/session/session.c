@@ -122,6 +122,7 @@ void session_start(struct session *self, struct session_call *call) {
         const uint64_t budget = call->deadline_ns > now ? call->deadline_ns - now : 0;
         slot->patient_ns = now + session__outcome_patience(budget);
     }
+    slot->exec.story = call->story;
     call->id = (uint64_t)(slot - self->slots) + 1;
     self->stats.in_flight++;
     heap_put(&self->timers, &slot->timer, call->deadline_ns);

@@ -19,6 +19,7 @@
 #include "txn/dispatch/dispatch.h"
 #include "txn/lock/lock_table.h"
 #include "txn/participant/participant.h"
+#include "txn/session/session_story.h"
 #include "txn/trace/trace.h"
 
 struct session;
@@ -58,6 +59,7 @@ struct session_config {
     uint64_t recovery_after_us;  // txn_recovery_after; 0 = SESSION_RECOVERY_AFTER_US
     uint32_t waits_max;   // requests that wait for prepared transactions; 0 = SESSION_WAITS_MAX
     struct trace *trace;  // may be NULL
+    bool tells_waits;     // an answer to another gateway that took long says why
 };
 
 enum { SESSION_WAITS_MAX = 4096, SESSION_RECOVERY_AFTER_US = 500000 };
@@ -95,7 +97,8 @@ struct session_call {
     struct hlc_ts begin;
     uint64_t deadline_ns;  // monotonic
     void (*done)(struct session_call *self, const struct session_result *result);
-    uint64_t id;  // private
+    struct session_story *story;  // goes on with what the call waits for; may be NULL
+    uint64_t id;                  // private
 };
 
 struct session *session_create(const struct session_config *config);

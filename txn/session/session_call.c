@@ -88,12 +88,14 @@ void session__wait_until(struct session_slot *slot, uint64_t at_ns) {
     set_timer(slot, at_ns);
 }
 
-static void back_off(struct session_slot *slot) {
+static void back_off(struct session_slot *slot, enum command_wait cause) {
     struct session *self = slot->exec.session;
     const uint64_t delay = session_route_backoff_ns(slot->waits, env_random(self->config.env));
     slot->waits++;
     slot->hops = 0;
-    session__wait_until(slot, session__now(self) + delay);
+    const uint64_t now = session__now(self);
+    session_story_turn(slot->call->story, now, cause);
+    session__wait_until(slot, now + delay);
 }
 
 // --- The end ---
@@ -120,6 +122,8 @@ void session__finish(struct session_slot *slot, const struct session_result *res
                                                      .state = (uint8_t)result->status,
                                                      .shard = result->certificate.shard.v,
                                                      .value = result->certificate.timestamp.v});
+    if (slot->exec.pending) { session__note_pending(&slot->exec); }
+    slot->exec.story = NULL;
     slot->call = NULL;
     slot->maybe_applied = false;
     slot->state = SESSION_SLOT_ENDED;
@@ -290,6 +294,7 @@ static bool waits_for_lock(struct node_id from, const struct command_response *r
 // What the answer to the present attempt leads to. True: try again at once.
 static bool on_answer(struct session_slot *slot, struct node_id from,
                       const struct command_response *response) {
+    session__note_answer(slot, from, response);
     const struct session_verdict verdict = judge(slot, from, response);
     if (verdict.step == SESSION_FINISH) {
         finish_with(slot, verdict.status, response);
@@ -309,7 +314,7 @@ static bool on_answer(struct session_slot *slot, struct node_id from,
         slot->hops++;
         return true;
     }
-    back_off(slot);
+    back_off(slot, session__pause_cause(response, waits_for_lock(from, response)));
     return false;
 }
 
@@ -364,8 +369,9 @@ static void send_request(struct session_slot *slot, struct command_request *requ
 static bool attempt(struct session_slot *slot, uint64_t now_ns) {
     struct session *self = slot->exec.session;
     if (!session__route(slot)) { return false; }
+    session__note_attempt(slot, now_ns);
     if (slot->target.v == 0) {
-        back_off(slot);
+        back_off(slot, COMMAND_WAIT_LEADER);
         return false;
     }
     self->stats.retries += slot->attempts > 0 ? 1 : 0;
@@ -439,6 +445,7 @@ static void attempt_timed_out(struct session_slot *slot) {
     if (command_traits(slot->call->kind).mutates) { slot->maybe_applied = true; }
     slot->last_status = STATUS_DEADLINE_EXCEEDED;
     slot->avoid = slot->target;
+    if (slot->silent.v == 0) { slot->silent = slot->target; }
     slot->anywhere = false;
     note_silence(slot);
     slot->state = SESSION_SLOT_LOCAL;
@@ -496,6 +503,7 @@ static bool refused_clock(struct session *self, const struct session_slot *slot,
     *response = (struct command_response){
         .id = response->id,
         .status = again ? STATUS_UNAVAILABLE : STATUS_CLOCK_AHEAD,
+        .waits.us[COMMAND_WAIT_CLOCK] = 1,
         .detail = SLICE_LITERAL("the clock of the shard's leader is too far ahead of this node's")};
     return true;
 }
@@ -522,6 +530,7 @@ enum status session__on_response(struct session *self, struct node_id from, stru
     // Late, from an attempt that was given up: a result still counts, anything else is only noted.
     if (refused) { return STATUS_OK; }
     MARK("session.late_answer");
+    session__note_answer(slot, from, &response);
     const struct session_verdict verdict = judge(slot, from, &response);
     if (verdict.step == SESSION_FINISH && response.certificate.method != COMMAND_METHOD_NONE) {
         finish_with(slot, verdict.status, &response);

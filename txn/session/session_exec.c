@@ -146,6 +146,9 @@ bool session__exec(struct session_exec *self, const struct command_request *requ
     self->payload = request->payload;
     self->begin = hlc_peek(session->config.hlc, session__wall(session));
     self->arrived_ns = session__now(session);
+    if (!self->lasting && self->story != NULL) {
+        *self->story = (struct session_story){.since_ns = self->arrived_ns};
+    }
     self->patient_ns = patience(self, request->budget_us);
     self->deadline_ns = request->budget_us < (UINT64_MAX - self->arrived_ns) / 1000
                             ? self->arrived_ns + request->budget_us * 1000

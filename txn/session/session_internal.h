@@ -29,8 +29,9 @@ typedef void (*session_exec_done_fn)(struct session_exec *exec,
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning.
 struct session_exec {
     struct session *session;
-    session_exec_done_fn done;  // of an execution that did not end at once
-    bool lasting;               // payload lives as long as this: it is a call of this gateway
+    session_exec_done_fn done;    // of an execution that did not end at once
+    struct session_story *story;  // of the call, or of the served request; may be NULL
+    bool lasting;                 // payload lives as long as this: it is a call of this gateway
     enum command_kind kind;
     bool alone;    // PREPARE: the attempt is nowhere else yet
     bool latched;  // what waiter.txn prepares is latched, while it is pending
@@ -74,6 +75,7 @@ struct session_slot {
     uint64_t epoch;
     struct node_id target;  // of the last attempt
     struct node_id avoid;
+    struct node_id silent;  // the first whose attempt timed out since a leader answered
     uint64_t retry_at_ns;
     uint64_t asked_ns;  // when the attempt under way was sent
     uint64_t attempt_until_ns;
@@ -97,6 +99,7 @@ struct session_served {
     struct session_exec exec;
     struct node_id from;
     uint64_t id;
+    struct session_story story;
     struct session_served *next_free;
 };
 
@@ -295,6 +298,18 @@ struct session_slot **session__waiters(struct session *self, struct shard_id sha
 void session__timer_fired(struct session_slot *slot);
 // An execution for a call ended.
 void session__exec_done(struct session_exec *exec, const struct command_response *response);
+
+// --- session_waits.c: the story of a call ---
+
+// The route is chosen: slot->target is asked now, if there is one.
+void session__note_attempt(struct session_slot *slot, uint64_t now_ns);
+// The wait of a pending execution ends.
+void session__note_pending(const struct session_exec *exec);
+// An answer came, to the present attempt or to an earlier one.
+void session__note_answer(struct session_slot *slot, struct node_id from,
+                          const struct command_response *response);
+// Returns what the back-off after that answer waits for.
+enum command_wait session__pause_cause(const struct command_response *response, bool locked);
 
 // --- session_serve.c ---
 

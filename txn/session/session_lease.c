@@ -64,6 +64,7 @@ static bool take(struct session_exec *self, const struct command_hold *hold,
         answer_held(self, other, hold->key, out);
         return true;
     }
+    session_story_holder(self->story, other->txn);
     self->waiter.txn = hold->txn;
     self->begin = hold->begin;
     const enum participant_line line =
@@ -128,6 +129,7 @@ bool session__waits_for_hold(struct session_exec *self, struct txn_id txn, struc
         MARK("session.write_passes_hold");
         return false;
     }
+    session_story_holder(self->story, hold->txn);
     const uint64_t again = again_ns(self, hold);
     const struct txn_id name = name_of(slice_make(hold->key, hold->key_size));
     if (session__park_in_line(self, PARTICIPANT_PASSES_BY, name, again < until ? again : until)) {

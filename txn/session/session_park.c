@@ -127,6 +127,7 @@ static void answer_waited(const struct session_exec *self, enum participant_line
 static void on_wake(struct participant_waiter *waiter, enum participant_wake why) {
     struct session_exec *self = exec_of_waiter(waiter);
     ASSERT(!self->pending && !self->session->closing);
+    session_story_turn(self->story, session__now(self->session), COMMAND_WAIT_NODE);
     struct command_response response = {0};
     bool ended = true;
     if (why == PARTICIPANT_EXPIRED && self->kind != COMMAND_TXN_STATUS) {
@@ -148,7 +149,11 @@ static enum status wait_until(struct session_exec *self, enum participant_line l
     self->waiter.again_ns = again_ns;
     self->waiter.deadline_ns = self->patient_ns;
     self->waiter.wake = on_wake;
-    return participant_wait(self->session->room, &self->waiter, session__now(self->session));
+    const uint64_t now = session__now(self->session);
+    // A wait for time alone is one for entries: the leader's first, those in flight, or a ceiling.
+    session_story_turn(self->story, now,
+                       txn_id_is_zero(holder) ? COMMAND_WAIT_REPLICATION : COMMAND_WAIT_LOCK);
+    return participant_wait(self->session->room, &self->waiter, now);
 }
 
 static void trace_wait(const struct session_exec *self, struct txn_id holder) {
@@ -167,6 +172,7 @@ static void trace_wait(const struct session_exec *self, struct txn_id holder) {
 
 bool session__park(struct session_exec *self, struct txn_id holder, struct command_response *out) {
     ASSERT(!txn_id_is_zero(holder) && !self->pending);
+    session_story_holder(self->story, holder);
     if (session__now(self->session) >= self->patient_ns) {
         answer_waited(self, PARTICIPANT_NOT_IN_LINE, out);
         return true;

@@ -132,6 +132,7 @@ static void on_proposed(struct replica_proposal *proposal,
         session__free_if_closed(session);
         return;
     }
+    session__note_pending(self);
     unlatch(self, result);
     struct command_response response = {0};
     const bool applied = result->status == STATUS_OK;
@@ -190,6 +191,7 @@ bool session__propose(struct session_exec *self, struct replica *replica,
     }
     self->pending = true;
     self->session->pending++;
+    session_story_blame(self->story, COMMAND_WAIT_REPLICATION);
     // The sender still has the payload; here it is gone with this turn.
     if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
     return false;

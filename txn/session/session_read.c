@@ -199,6 +199,7 @@ static bool read_confirm(struct session_exec *self, struct replica *replica,
     }
     self->pending = true;
     self->session->pending++;
+    session_story_blame(self->story, COMMAND_WAIT_REPLICATION);
     return false;
 }
 

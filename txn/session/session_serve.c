@@ -6,6 +6,13 @@
 #include "dataplane/base/mutant.h"
 #include "txn/session/session_internal.h"
 
+// Answers that come sooner say nothing of their waits, so that the usual one stays as small.
+enum { TOLD_WAIT_US_MIN = 10000 };
+
+static bool tells_waits(const struct session *self) {
+    return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
+}
+
 static void respond(struct session *self, struct node_id to, uint64_t id,
                     const struct command_response *answer) {
     struct command_response response = *answer;
@@ -37,7 +44,13 @@ static void served_end(struct session_served *served) {
 
 static void served_done(struct session_exec *exec, const struct command_response *response) {
     struct session_served *served = (struct session_served *)(void *)exec;
-    respond(exec->session, served->from, served->id, response);
+    struct command_response answer = *response;
+    if (exec->story != NULL) {
+        session_story_turn(exec->story, session__now(exec->session), COMMAND_WAIT_NODE);
+        const struct command_waits *waits = &exec->story->waits;
+        if (command_waits_us(waits) >= TOLD_WAIT_US_MIN) { answer.waits = *waits; }
+    }
+    respond(exec->session, served->from, served->id, &answer);
     served_end(served);
 }
 
@@ -53,6 +66,7 @@ static void serve(struct session *self, struct node_id from,
     self->stats.served++;
     served->exec.session = self;
     served->exec.done = served_done;
+    served->exec.story = tells_waits(self) ? &served->story : NULL;
     served->from = from;
     served->id = request->id;
     struct command_response response;
@@ -73,9 +87,11 @@ enum status session__on_request(struct session *self, struct node_id from, struc
     const enum session_belief belief =
         deaf ? SESSION_FOLLOWED : session__follow(self, from, request.hlc);
     if (belief != SESSION_FOLLOWED) {
-        refuse(self, from, request.id,
-               belief == SESSION_UNDECIDED ? STATUS_UNAVAILABLE : STATUS_CLOCK_AHEAD,
-               "the gateway's clock is too far ahead of the replica's");
+        const struct command_response answer = {
+            .status = belief == SESSION_UNDECIDED ? STATUS_UNAVAILABLE : STATUS_CLOCK_AHEAD,
+            .detail = SLICE_LITERAL("the gateway's clock is too far ahead of the replica's"),
+            .waits.us[COMMAND_WAIT_CLOCK] = tells_waits(self)};
+        respond(self, from, request.id, &answer);
         return STATUS_OK;
     }
     // Nobody waits any more: the answer alone would cost more than it is worth.

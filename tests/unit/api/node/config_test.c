@@ -58,6 +58,7 @@ static void test_config_minimal_file_gives_defaults(void **state) {
     assert_int_equal(config.max_commit_bytes, 16 << 20);
     assert_int_equal(config.support_duration_ms, defaults.support_duration_ms);
     assert_int_equal(config.log_level, LOG_LEVEL_INFO);
+    assert_int_equal(config.log_slow_ms, 1000);
 }
 
 static void test_config_every_setting_is_read(void **state) {

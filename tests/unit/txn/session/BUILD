@@ -43,6 +43,7 @@ lightcone_cc_library(
     "session_locks_test",
     "session_route_test",
     "session_silence_test",
+    "session_story_test",
     "session_test",
     "session_versions_test",
     "session_window_test",

@@ -212,6 +212,7 @@ static void create_session(struct world_node *node) {
         .distance = distance,
         .recover = on_recover,
         .waits_max = WORLD_WAITS_MAX,
+        .tells_waits = true,
     };
     node->session = session_create(&config);
     node->subscriptions =
@@ -322,7 +323,7 @@ uint32_t world_leader(struct world *self, struct shard_id shard) {
 void world_turn(struct world_node *node) {
     replica_table_turn(node->table);
     struct log_completion done[FAKE_LOG_SHARDS_MAX];
-    const uint32_t count = fake_log_sync(node->log, done);
+    const uint32_t count = node->disk_hangs ? 0 : fake_log_sync(node->log, done);
     replica_table_on_durable(node->table, done, count);
     replica_table_turn(node->table);
     if (timers_fire(&node->timers, node->world->now_ns)) { world_turn(node); }
@@ -413,6 +414,8 @@ static struct codec_writer prepare(struct world_node *node, struct world_call *c
 
 static void start(struct world_node *node, struct world_call *call) {
     call->call.payload = buf_slice(&call->payload);
+    call->call.story = node->world->next_story;
+    node->world->next_story = NULL;
     session_start(node->session, &call->call);
     world_turn(node);
 }

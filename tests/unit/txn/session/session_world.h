@@ -46,6 +46,7 @@ struct world_node {
     struct state_machine catalog;  // answers ALREADY_EXISTS to "again", else echoes
     uint64_t catalog_applied;
     int64_t wall_offset_us;
+    bool disk_hangs;      // nothing becomes durable
     uint32_t recoveries;  // times that session_config.recover was called
     struct txn_id recovered;
 };
@@ -74,7 +75,8 @@ struct world {
     struct bytes *kept_request;  // copy of the last PEER_REQUEST
     uint32_t calls_max;
     uint32_t served_max;
-    struct command_topic topic;  // the settings of every topic
+    struct session_story *next_story;  // of the next call that starts; may be NULL
+    struct command_topic topic;        // the settings of every topic
 };
 
 // Of the worlds that are created from now on.
