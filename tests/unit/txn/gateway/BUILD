@@ -32,6 +32,7 @@ lightcone_cc_library(
     "gateway_read_test",
     "gateway_settle_test",
     "gateway_split_test",
+    "gateway_story_test",
     "gateway_test",
     "gateway_traced_test",
 ]]
