@@ -161,11 +161,13 @@ class DataTest(unittest.TestCase):
 
     def test_bad_arguments_name_the_field_and_the_limit(self):
         invalid = grpc.StatusCode.INVALID_ARGUMENT
-        for key in (b"", b"k" * 4097, b"\xff\xff reserved"):
+        for key in (b"", b"k" * 4097):
             info, text = self.refused(invalid, self.put, key, b"v")
             self.assertIsNotNone(info)
             self.assertIn("key", (info.field + text).lower())
         self.put(b"k" * 4096, b"v")
+        self.put(b"\xff\xff like any key", b"v")
+        self.assertEqual(self.get(b"\xff\xff like any key").rows[0].value, b"v")
         info, text = self.refused(invalid, self.put, b"k", b"v" * (1024 * 1024 + 1))
         self.assertIn("value", (info.field + text).lower())
         self.put(b"k", b"v" * (1024 * 1024))
