@@ -4,6 +4,7 @@ commit went over the nodes."""
 import json
 import os
 import queue
+import subprocess
 import unittest
 
 from cluster import Cluster, cli, wait
@@ -121,7 +122,11 @@ class TxnCommandTest(unittest.TestCase):
         shown = self.cli("txn", "list", "--node", str(stuck.ids[stuck.witness]), address=witness)
         self.assertIn(stuck.txn.hex(), shown.stdout)
         self.assertIn("write one/", shown.stdout)
-        self.assertIn("1 prepared", shown.stderr)
+        screen, terminal = os.openpty()  # remarks go with a terminal
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        remarks = subprocess.run(shown.args, stdout=terminal, stderr=subprocess.PIPE, text=True, timeout=60, check=True).stderr
+        self.assertIn("1 prepared", remarks)
         # It is what holds the closed timestamp of its shard back.
         replicas = self.json("shard", "show", str(stuck.shard.id), address=witness)["replicas"]
         holds = {item["node"]: item["closed_held_by"] for item in replicas if item["reachable"]}
