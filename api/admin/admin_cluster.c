@@ -76,9 +76,11 @@ static void fill_liveness(struct admin_call *call, const struct catalog *catalog
         response->catalog_leader = 0;
     }
     response->leaderless = admin__alloc(call, LEADERLESS_MAX * sizeof(*response->leaderless));
+    struct node_hearing hearing;
+    node_health_hearing(admin__core(call), &hearing);
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-        if (node_health_is_led(admin__core(call), shard)) { continue; }
+        if (node_health_is_led(admin__core(call), &hearing, shard)) { continue; }
         if (shard->id.v == SHARD_CATALOG.v) { response->catalog_leader = 0; }
         if (response->shard_leaderless_count++ < LEADERLESS_MAX) {
             response->leaderless[response->n_leaderless++] = shard->id.v;

@@ -256,6 +256,8 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
     cli_json_string(object, "rpc_address", address);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->peer_port);
     cli_json_string(object, "peer_address", address);
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->http_port);
+    cli_json_string(object, "http_address", node->http_port != 0 ? address : NULL);
     if (sight->state == DEV_DOWN) {
         cli_json_string(object, "pid", NULL);
     } else {

@@ -21,7 +21,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { DEV_STATE_VERSION = 1, DEV_RPC_PORT = 7401, DEV_PEER_PORT = 7501, DEV_PORTS_TRIED = 100 };
+enum {
+    DEV_STATE_VERSION = 1,
+    DEV_RPC_PORT = 7401,
+    DEV_PEER_PORT = 7501,
+    DEV_HTTP_PORT = 7601,
+    DEV_PORTS_TRIED = 100
+};
 
 static const char DEV_DEFAULT_REGIONS[] = "eu-central,us-east,ap-southeast";
 
@@ -87,13 +93,16 @@ static bool read_node(const json_t *object, struct dev_node *out) {
     json_int_t id = 0;
     json_int_t peer_port = 0;
     json_int_t rpc_port = 0;
+    json_int_t http_port = 0;
     const char *region = NULL;
     json_t *mutable = (json_t *)object;
-    if (json_unpack(mutable, "{s:I,s:I,s:I,s:I,s:s}", "number", &number, "id", &id, "peer_port",
-                    &peer_port, "rpc_port", &rpc_port, "region", &region) != 0) {
+    if (json_unpack(mutable, "{s:I,s:I,s:I,s:I,s?I,s:s}", "number", &number, "id", &id, "peer_port",
+                    &peer_port, "rpc_port", &rpc_port, "http_port", &http_port, "region",
+                    &region) != 0) {
         return false;
     }
-    bool ports = peer_port > 0 && peer_port <= UINT16_MAX && rpc_port > 0 && rpc_port <= UINT16_MAX;
+    bool ports = peer_port > 0 && peer_port <= UINT16_MAX && rpc_port > 0 &&
+                 rpc_port <= UINT16_MAX && http_port >= 0 && http_port <= UINT16_MAX;
     if (!ports || number < 1 || number > DEV_NODES_MAX || id < 0 || id > UINT32_MAX ||
         strlen(region) >= DEV_REGION_SIZE) {
         return false;
@@ -101,7 +110,8 @@ static bool read_node(const json_t *object, struct dev_node *out) {
     *out = (struct dev_node){.number = (uint32_t)number,
                              .id = (uint32_t)id,
                              .peer_port = (uint16_t)peer_port,
-                             .rpc_port = (uint16_t)rpc_port};
+                             .rpc_port = (uint16_t)rpc_port,
+                             .http_port = (uint16_t)http_port};
     (void)snprintf(out->region, sizeof(out->region), "%s", region);
     return true;
 }
@@ -169,10 +179,11 @@ static json_t *state_json(const struct dev_cluster *self) {
     json_t *nodes = json_array();
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct dev_node *node = &self->nodes[i];
-        (void)json_array_append_new(nodes, json_pack("{s:i,s:I,s:i,s:i,s:s}", "number",
+        (void)json_array_append_new(nodes, json_pack("{s:i,s:I,s:i,s:i,s:i,s:s}", "number",
                                                      (int)node->number, "id", (json_int_t)node->id,
                                                      "peer_port", (int)node->peer_port, "rpc_port",
-                                                     (int)node->rpc_port, "region", node->region));
+                                                     (int)node->rpc_port, "http_port",
+                                                     (int)node->http_port, "region", node->region));
     }
     return json_pack("{s:i,s:b,s:o}", "version", DEV_STATE_VERSION, "initialized",
                      (int)self->initialized, "nodes", nodes);
@@ -242,20 +253,21 @@ static enum status region_of(const char *regions, uint32_t i, char out[DEV_REGIO
 }
 
 // Ports of nodes that are down are free and taken all the same: new ones lie beyond.
-static uint16_t first_port(const struct dev_cluster *self, uint16_t base, bool peer) {
-    uint16_t first = base;
-    for (uint32_t i = 0; i < self->node_count; i++) {
-        uint16_t port = peer ? self->nodes[i].peer_port : self->nodes[i].rpc_port;
-        if (port >= first) { first = (uint16_t)(port + 1); }
-    }
-    return first;
+static void pass_port(uint16_t *first, uint16_t taken) {
+    if (taken >= *first) { *first = (uint16_t)(taken + 1); }
 }
 
 enum status dev_cluster_plan(struct dev_cluster *self, uint32_t node_count, const char *regions,
                              struct err *err) {
     ASSERT(node_count > self->node_count && node_count <= DEV_NODES_MAX);
-    uint16_t rpc = first_port(self, DEV_RPC_PORT, false);
-    uint16_t peer = first_port(self, DEV_PEER_PORT, true);
+    uint16_t rpc = DEV_RPC_PORT;
+    uint16_t peer = DEV_PEER_PORT;
+    uint16_t http = DEV_HTTP_PORT;
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        pass_port(&rpc, self->nodes[i].rpc_port);
+        pass_port(&peer, self->nodes[i].peer_port);
+        pass_port(&http, self->nodes[i].http_port);
+    }
     for (uint32_t i = self->node_count; i < node_count; i++) {
         struct dev_node *node = &self->nodes[i];
         *node = (struct dev_node){.number = i + 1};
@@ -264,9 +276,10 @@ enum status dev_cluster_plan(struct dev_cluster *self, uint32_t node_count, cons
         if (st != STATUS_OK) { return st; }
         node->rpc_port = take_port(&rpc, DEV_RPC_PORT + DEV_PORTS_TRIED);
         node->peer_port = take_port(&peer, DEV_PEER_PORT + DEV_PORTS_TRIED);
-        if (node->rpc_port == 0 || node->peer_port == 0) {
+        node->http_port = take_port(&http, DEV_HTTP_PORT + DEV_PORTS_TRIED);
+        if (node->rpc_port == 0 || node->peer_port == 0 || node->http_port == 0) {
             return err_set(err, STATUS_UNAVAILABLE, "no free ports from %d to %d on 127.0.0.1",
-                           DEV_RPC_PORT, DEV_PEER_PORT + DEV_PORTS_TRIED - 1);
+                           DEV_RPC_PORT, DEV_HTTP_PORT + DEV_PORTS_TRIED - 1);
         }
     }
     self->node_count = node_count;

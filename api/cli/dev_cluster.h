@@ -24,6 +24,7 @@ struct dev_node {
     uint32_t id;      // given by the cluster; 0 = not yet known
     uint16_t peer_port;
     uint16_t rpc_port;
+    uint16_t http_port;  // 0 in a cluster that an older release has planned
     char region[DEV_REGION_SIZE];
 };
 

@@ -36,9 +36,10 @@ void dev_config_write(const struct dev_cluster *cluster, const struct dev_node *
                   "data_dir: \"%s/node-%u/data\"\n"
                   "listen:\n"
                   "  peer: \"127.0.0.1:%u\"\n"
-                  "  rpc: \"127.0.0.1:%u\"\n"
-                  "join:\n",
+                  "  rpc: \"127.0.0.1:%u\"\n",
                   cluster->dir, node->number, node->peer_port, node->rpc_port);
+    if (node->http_port != 0) { (void)fprintf(out, "  http: \"127.0.0.1:%u\"\n", node->http_port); }
+    (void)fputs("join:\n", out);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         (void)fprintf(out, "  - \"127.0.0.1:%u\"\n", cluster->nodes[i].peer_port);
     }

@@ -2,17 +2,24 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "daemon",
-    srcs = ["daemon.c"],
+    srcs = [
+        "daemon.c",
+        "monitor.c",
+        "monitor.h",
+    ],
     hdrs = ["daemon.h"],
     visibility = ["//visibility:public"],
     deps = [
+        ":process",
         "//api/admin",
         "//api/data",
+        "//api/http",
         "//api/node",
         "//api/proto:services_descriptor",
         "//api/rpc",
         "//api/stream",
         "//dataplane/base",
+        "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/transport",
     ],

@@ -7,6 +7,7 @@
 #include "api/daemon/daemon.h"
 
 #include "api/admin/admin.h"
+#include "api/daemon/monitor.h"
 #include "api/data/data.h"
 #include "api/node/node_health.h"
 #include "api/proto/services.descriptor.h"
@@ -30,6 +31,7 @@ struct daemon {
     bool current;             // loop: the catalogue is as new as others say
     enum node_health health;  // loop: as published
     uint64_t health_due_ns;
+    struct monitor *monitor;
     struct node *node;
     struct rpc_server *server;
     struct data *data;
@@ -125,6 +127,7 @@ static void on_turn(void *ctx) {
     if (self->current) { publish_health(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
+    monitor_turn(self->monitor);
 }
 
 // --- start and stop
@@ -211,10 +214,12 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     node.turn = on_turn;
     node.ctx = self;
     enum status st = check_listen(options, err);
+    if (st == STATUS_OK) { st = monitor_create(options->http_listen, &self->monitor, err); }
     if (st == STATUS_OK) { st = node_create(&node, &self->node, err); }
     if (st == STATUS_OK) { st = start_server(self, options, err); }
     if (st == STATUS_OK) {
         tell_rpc_address(self, options);
+        monitor_attach(self->monitor, self->node, self->server, self->data);
         rpc_start(self->server);
         st = node_start(self->node, err);
     }
@@ -222,14 +227,17 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
         daemon_stop(self);
         return st;
     }
+    monitor_log_address(self->monitor);
     rpc_health_set(self->server, "lightcone.v1.Admin", true);
     *out_daemon = self;
     return STATUS_OK;
 }
 
 void daemon_stop(struct daemon *self) {
+    if (self->monitor != NULL) { monitor_stopping(self->monitor); }
     if (self->server != NULL) { rpc_stop(self->server, DAEMON_DRAIN_MS); }
     if (self->node != NULL) { node_stop(self->node); }
+    monitor_destroy(self->monitor);
     if (self->admin != NULL) { admin_destroy(self->admin); }
     if (self->data != NULL) { data_destroy(self->data); }
     rpc_destroy(self->server);

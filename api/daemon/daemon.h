@@ -15,6 +15,7 @@ struct daemon_options {
     struct node_options node;
     const char *rpc_listen;     // "host:port"
     const char *rpc_advertise;  // NULL: rpc_listen with the bound port
+    const char *http_listen;    // NULL: the default address, if it is free
     uint64_t commit_size_max;   // 0 = the largest
     uint32_t poller_count;
     bool dev;

@@ -28,6 +28,7 @@ struct arguments {
     char *data;
     char *rpc;
     char *peer;
+    char *http;
     int version;
     int pollers;
     bool dev;
@@ -35,7 +36,7 @@ struct arguments {
 
 static const char USAGE[] =
     "usage: lightconed --config node.yaml [--pollers N]\n"
-    "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT]\n"
+    "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
     "       lightconed --version\n"
     "\n"
     "lightconed is a node of a Lightcone cluster. `dev` needs no configuration: one process, one\n"
@@ -59,6 +60,7 @@ static int parse(int argc, const char **argv, struct arguments *out) {
         {"data", 'd', POPT_ARG_STRING, &out->data, 0, "data directory (dev)", "DIR"},
         {"rpc", 0, POPT_ARG_STRING, &out->rpc, 0, "where clients dial (dev)", "HOST:PORT"},
         {"peer", 0, POPT_ARG_STRING, &out->peer, 0, "where nodes dial (dev)", "HOST:PORT"},
+        {"http", 0, POPT_ARG_STRING, &out->http, 0, "metrics and probes (dev)", "HOST:PORT"},
         {"pollers", 0, POPT_ARG_INT, &out->pollers, 0, "threads that serve clients", "N"},
         {"version", 0, POPT_ARG_NONE, &out->version, 0, "print the version", NULL},
         {"help", 'h', POPT_ARG_NONE, &help, 0, "print this", NULL},
@@ -94,6 +96,7 @@ static void options_from(const struct node_config *config, struct daemon_options
     *out = (struct daemon_options){
         .rpc_listen = config->listen_rpc,
         .rpc_advertise = or_null(config->advertise_rpc),
+        .http_listen = or_null(config->listen_http),
         .dev = config->dev,
         .commit_size_max = config->max_commit_bytes,
         .node =
@@ -138,6 +141,9 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
     copy(config->region, sizeof(config->region), "dev");
     if (arguments->rpc != NULL) {
         copy(config->listen_rpc, sizeof(config->listen_rpc), arguments->rpc);
+    }
+    if (arguments->http != NULL) {
+        copy(config->listen_http, sizeof(config->listen_http), arguments->http);
     }
     copy(config->listen_peer, sizeof(config->listen_peer),
          arguments->peer != NULL ? arguments->peer : "127.0.0.1:0");
@@ -236,6 +242,7 @@ int main(int argc, const char **argv) {
     free(arguments.config);  // lint: allow allocation: made by popt
     free(arguments.data);    // lint: allow allocation: made by popt
     free(arguments.rpc);     // lint: allow allocation: made by popt
+    free(arguments.http);    // lint: allow allocation: made by popt
     free(arguments.peer);    // lint: allow allocation: made by popt
     return code;
 }

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 // The lowest free number is the one that open gives, so the three are filled in order.
@@ -78,6 +79,35 @@ struct process_files process_files_count(void) {
     }
     (void)closedir(files);
     return count;
+}
+
+static uint64_t resident_size(void) {
+    char text[128] = "";
+    const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) { return 0; }
+    const char *second = read(fd, text, sizeof(text) - 1) > 0 ? strchr(text, ' ') : NULL;
+    (void)close(fd);
+    return second == NULL ? 0 : strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static uint64_t open_files(void) {
+    DIR *files = opendir("/proc/self/fd");
+    if (files == NULL) { return 0; }
+    uint64_t count = 0;
+    for (const struct dirent *file = readdir(files); file != NULL; file = readdir(files)) {
+        count += file->d_name[0] != '.';
+    }
+    (void)closedir(files);
+    return count - 1;  // without that of the listing
+}
+
+struct process_usage process_usage(void) {
+    struct timespec cpu = {0};
+    struct rlimit limit = {0};
+    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    return (struct process_usage){(uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec,
+                                  resident_size(), open_files(), limit.rlim_cur};
 }
 
 void process_ignore_write_signals(void) {

@@ -26,6 +26,12 @@ struct process_files {
 };
 struct process_files process_files_count(void);
 
+// Returns what the process uses now; 0 for what cannot be read. Any thread.
+struct process_usage {
+    uint64_t cpu_ns, resident_size, files, files_max;
+};
+struct process_usage process_usage(void);
+
 // Signals that would end the process for what is an error of a write become one: a reader that went
 // away, a file that grows beyond its limit.
 void process_ignore_write_signals(void);

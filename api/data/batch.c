@@ -22,6 +22,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 
 #include <stddef.h>
@@ -194,6 +195,9 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
         stream->out.size = before;
         stream->overflow = true;
     }
+    struct rpc_meter *meter = &stream->data->meters[item->call.kind];
+    rpc_meter_count(meter, error != NULL ? error->status : STATUS_OK);
+    rpc_meter_time(meter, loop_monotonic_ns() - item->batch->arrived_ns);
     data_stream_wants_flush(stream);
 }
 
@@ -686,6 +690,13 @@ static void data_batch_released(void *ctx, struct rpc_call *call) {
 }
 
 void data__batch_register(struct data *self) {
+    for (size_t i = 0; i < COMMAND_KIND_COUNT; i++) {
+        rpc_meter_init(&self->meters[i], "/lightcone.v1.Data/Batch");
+    }
+#define DATA_METER(name, kind, ...) \
+    rpc_meter_init(&self->meters[kind], "/lightcone.v1.Data/" #name);
+    DATA_METHODS(DATA_METER)
+#undef DATA_METER
     static const struct rpc_handler handler = {
         .start = data_batch_start,
         .message = data_batch_message,

@@ -235,6 +235,8 @@ struct data {
     struct buf out;                // one answer
     struct data_stream *flushing;  // streams with answers that gathered in this turn
     atomic_uint_fast64_t slow_ns;  // relaxed: a setting
+    // Requests of Batch count as their unary twins; those that name no method, as Batch.
+    struct rpc_meter meters[COMMAND_KIND_COUNT];
     // Relaxed counters.
     atomic_uint_fast64_t items;  // in flight, of all Batch streams
     atomic_uint_fast64_t reads;

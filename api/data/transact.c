@@ -110,6 +110,7 @@ void data__transact_fail(struct data_transact *state, const struct rpc_error *er
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_ERROR, DATA_TRANSACT_HINT);
     rpc_error_encode(&state->reply, error);
     proto_close(&state->reply, mark);
+    rpc_count_as(rpc_call_of(state), error->status);
     data__transact_send(state, true);
 }
 

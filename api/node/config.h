@@ -30,6 +30,8 @@ struct node_config {
     char listen_peer[NODE_CONFIG_ADDRESS_SIZE_MAX];
     // listen.rpc: host:port for clients, 127.0.0.1:7401. Port 0 = any free one.
     char listen_rpc[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    // listen.http: host:port for metrics and probes. Empty = 127.0.0.1:7399 if that is free.
+    char listen_http[NODE_CONFIG_ADDRESS_SIZE_MAX];
     // advertise.peer, advertise.rpc: what others dial. Empty = as listened; needed when that is a
     // wildcard address.
     char advertise_peer[NODE_CONFIG_ADDRESS_SIZE_MAX];

@@ -29,6 +29,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
     TEXT(CONFIG__PATH, "data_dir", data_dir),
     TEXT(CONFIG__LISTEN, "listen.peer", listen_peer),
     TEXT(CONFIG__LISTEN, "listen.rpc", listen_rpc),
+    TEXT(CONFIG__LISTEN, "listen.http", listen_http),
     TEXT(CONFIG__ADDRESS, "advertise.peer", advertise_peer),
     TEXT(CONFIG__ADDRESS, "advertise.rpc", advertise_rpc),
     {"join", CONFIG__JOIN, FIELD(join), 0, NODE_CONFIG_ADDRESS_SIZE_MAX},
@@ -333,8 +334,10 @@ static enum status config_check_setting(const struct config__setting *setting,
     const void *place = (const uint8_t *)self + setting->offset;
     switch (setting->type) {
     case CONFIG__PATH:
-    case CONFIG__LISTEN:
     case CONFIG__NAME:
+        return config_check_text(setting, place, err);
+    case CONFIG__LISTEN:
+        if (place == self->listen_http && self->listen_http[0] == '\0') { return STATUS_OK; }
         return config_check_text(setting, place, err);
     case CONFIG__ADDRESS:
         return *(const char *)place == '\0' ? STATUS_OK : config_check_text(setting, place, err);

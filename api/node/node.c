@@ -218,6 +218,7 @@ static void on_message(void *ctx, struct node_id from, enum peer_message_type ty
                        struct bytes *owner, struct slice body) {
     struct node *self = ctx;
     if (self->core == NULL) { return; }
+    loop_note_work(self->loop);
     enum status st = type == PEER_ADDRESSES
                          ? node__on_addresses(self, from, body)
                          : node_core_on_message(self->core, from, type, owner, body);

@@ -8,6 +8,7 @@
 // node_watchdog.c, stopping the process is for who runs it.
 
 #include "api/node/node_core_internal.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_resign.h"
 
 void node_core_on_sync_started(struct node_core *self) {
@@ -16,6 +17,7 @@ void node_core_on_sync_started(struct node_core *self) {
 
 void node_core_on_sync_finished(struct node_core *self) {
     node_watchdog_finished(&self->watchdog, env_now(self->config.env));
+    metrics_observe(METRIC_log_sync_duration_seconds, NULL, self->watchdog.last_ns);
 }
 
 void node_core__disk_turn(struct node_core *self) {

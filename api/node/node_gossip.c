@@ -94,10 +94,14 @@ static bool members_agree(const struct node_core *self) {
     return told > self->config.member_count / 2;
 }
 
+bool node_core__is_confirmed_current(struct node_core *self) {
+    return leads_catalog(self) || members_agree(self);
+}
+
 bool node_core_is_current(struct node_core *self) {
     if (self->current) { return true; }
     bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
-    self->current = waited || leads_catalog(self) || members_agree(self);
+    self->current = waited || node_core__is_confirmed_current(self);
     return self->current;
 }
 

@@ -34,31 +34,57 @@ bool node_health_hears(const struct node_core *self, struct node_id node) {
                              SILENCE_NS_MAX + support_distance_ns(&self->support, node);
 }
 
-static bool has_majority(const struct node_core *self, const struct shard_descriptor *shard) {
+void node_health_hearing(const struct node_core *self, struct node_hearing *out) {
+    out->self = self->config.self.id;
+    out->count = 0;
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_id node = self->heard[i].node;
+        if (node_health_hears(self, node)) { out->others[out->count++] = node; }
+    }
+}
+
+bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (node_id_equal(self->others[i], node)) { return true; }
+    }
+    return node_id_equal(self->self, node);
+}
+
+static bool has_majority(const struct node_hearing *hearing, const struct shard_descriptor *shard) {
     uint32_t voters = 0;
     uint32_t heard = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (shard->replicas[i].role != SHARD_VOTER) { continue; }
         voters++;
-        heard += node_health_hears(self, shard->replicas[i].node);
+        heard += node_hearing_has(hearing, shard->replicas[i].node);
     }
     return heard > voters / 2;
 }
 
-bool node_health_is_led(const struct node_core *self, const struct shard_descriptor *shard) {
+bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
+                        const struct shard_descriptor *shard) {
     const struct replica *replica = replica_table_find(self->table, shard->id);
     uint64_t term = 0;
-    return has_majority(self, shard) &&
-           (replica == NULL || node_health_hears(self, replica_leader(replica, &term)));
+    return has_majority(hearing, shard) &&
+           (replica == NULL || node_hearing_has(hearing, replica_leader(replica, &term)));
+}
+
+bool node_health_is_lost(const struct node_core *self, const struct shard_descriptor *shard) {
+    struct node_hearing hearing;
+    node_health_hearing(self, &hearing);
+    return env_now(self->config.env) - self->started_ns > SILENCE_NS_MAX &&
+           !has_majority(&hearing, shard);
 }
 
 // One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
 // The catalogue's group counts only while there is no keyspace.
 static bool reaches_data(const struct node_core *self) {
     const uint32_t count = catalog_shard_count(self->catalog);
+    struct node_hearing hearing;
+    node_health_hearing(self, &hearing);
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_majority(self, shard)) {
+        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_majority(&hearing, shard)) {
             return true;
         }
     }

@@ -12,8 +12,21 @@
 uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node);
 // Returns whether a message of the node came within two seconds and a round trip.
 bool node_health_hears(const struct node_core *self, struct node_id node);
+
+// The nodes that are heard at one moment, for callers that look at many shards.
+struct node_hearing {
+    struct node_id self;
+    uint32_t count;
+    struct node_id others[CATALOG_NODES_MAX];
+};
+void node_health_hearing(const struct node_core *self, struct node_hearing *out);
+bool node_hearing_has(const struct node_hearing *self, struct node_id node);
+
 // Returns whether a majority of the shard is heard, and its leader too when a replica is here.
-bool node_health_is_led(const struct node_core *self, const struct shard_descriptor *shard);
+bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
+                        const struct shard_descriptor *shard);
+// Returns whether it has no majority, although this node has run long enough to hear one.
+bool node_health_is_lost(const struct node_core *self, const struct shard_descriptor *shard);
 
 enum node_health { NODE_SERVES_NOTHING, NODE_SERVES_READS, NODE_SERVES_ALL };
 

@@ -21,10 +21,13 @@
 #include <string.h>
 
 #define RPC_DETAIL_KEY "lightcone-error-bin"
+#define RPC_STATUS_KEY "grpc-status-details-bin"
 // What the retries that are built into gRPC's clients go by.
 #define RPC_PUSHBACK_KEY "grpc-retry-pushback-ms"
 
 enum { RPC_DETAIL_SIZE_MAX = 4096, RPC_OPS_MAX = 4, RPC_DIGITS_SIZE = 12 };
+// A larger detail is not sent twice: many clients take 8 KiB of trailers in all.
+enum { RPC_STATUS_DETAIL_SIZE_MAX = 1024 };
 
 // --- References ---
 
@@ -69,7 +72,8 @@ struct rpc_batch {
     grpc_op ops[RPC_OPS_MAX];
     size_t count;
     grpc_slice text;
-    grpc_metadata trailing[2];  // detail, pushback
+    grpc_metadata trailing[3];  // detail, status, pushback
+    size_t trailing_count;
 };
 
 static grpc_op *rpc_batch_add(struct rpc_batch *batch, grpc_op_type type) {
@@ -100,14 +104,43 @@ static grpc_slice rpc_core_slice(struct slice s) {
     return grpc_slice_from_copied_buffer((const char *)s.data, s.size);
 }
 
-static struct slice rpc_pushback(uint32_t ms, char digits[RPC_DIGITS_SIZE]) {
-    (void)snprintf(digits, RPC_DIGITS_SIZE, "%u", ms);
-    return slice_from_string(digits);
+static void rpc_batch_trailer(struct rpc_batch *batch, const char *key, struct slice value) {
+    batch->trailing[batch->trailing_count++] =
+        (grpc_metadata){.key = grpc_slice_from_static_string(key), .value = rpc_core_slice(value)};
+}
+
+static void rpc_batch_error(struct rpc_batch *batch, const struct rpc_call *call) {
+    const struct slice detail = bytes_slice(call->finish_detail);
+    rpc_batch_trailer(batch, RPC_DETAIL_KEY, detail);
+    if (detail.size <= RPC_STATUS_DETAIL_SIZE_MAX) {
+        struct buf status;
+        struct proto_writer w;
+        buf_init(&status, RPC_DETAIL_SIZE_MAX);
+        proto_writer_init(&w, &status);
+        rpc_status_encode(&w, call->finish_status, bytes_slice(call->finish_message), detail);
+        if (w.status == STATUS_OK) { rpc_batch_trailer(batch, RPC_STATUS_KEY, buf_slice(&status)); }
+        buf_deinit(&status);
+    }
+    if (call->finish_retry_ms > 0) {
+        char digits[RPC_DIGITS_SIZE];
+        (void)snprintf(digits, sizeof(digits), "%u", call->finish_retry_ms);
+        rpc_batch_trailer(batch, RPC_PUSHBACK_KEY, slice_from_string(digits));
+    }
+}
+
+static void rpc_meter_call(const struct rpc_call *call) {
+    struct rpc_meter *meter = &call->slot->meter;
+    rpc_meter_count(meter,
+                    call->finish_status != STATUS_OK ? call->finish_status : call->counted_as);
+    if (call->slot->method.kind == RPC_UNARY) {
+        rpc_meter_time(meter, loop_monotonic_ns() - call->accepted_ns);
+    }
 }
 
 // The core copies text and detail while the batch starts; rpc_batch_clear drops ours after that.
 static void rpc_batch_status(struct rpc_batch *batch, struct rpc_call *call) {
-    char digits[RPC_DIGITS_SIZE];
+    rpc_meter_call(call);
+    batch->trailing_count = 0;
     grpc_op *op = rpc_batch_add(batch, GRPC_OP_SEND_STATUS_FROM_SERVER);
     op->data.send_status_from_server.status = (grpc_status_code)rpc_code(call->finish_status);
     if (call->finish_message != NULL) {
@@ -115,14 +148,9 @@ static void rpc_batch_status(struct rpc_batch *batch, struct rpc_call *call) {
         op->data.send_status_from_server.status_details = &batch->text;
     }
     if (call->finish_detail != NULL) {
-        memset(batch->trailing, 0, sizeof(batch->trailing));
-        batch->trailing[0].key = grpc_slice_from_static_string(RPC_DETAIL_KEY);
-        batch->trailing[0].value = rpc_core_slice(bytes_slice(call->finish_detail));
-        batch->trailing[1].key = grpc_slice_from_static_string(RPC_PUSHBACK_KEY);
-        batch->trailing[1].value = rpc_core_slice(rpc_pushback(call->finish_retry_ms, digits));
+        rpc_batch_error(batch, call);
         op->data.send_status_from_server.trailing_metadata = batch->trailing;
-        op->data.send_status_from_server.trailing_metadata_count =
-            call->finish_retry_ms > 0 ? 2 : 1;
+        op->data.send_status_from_server.trailing_metadata_count = batch->trailing_count;
     }
     if (call->slot->method.kind == RPC_UNARY && !call->slot->method.watch_cancel) {
         rpc_batch_add(batch, GRPC_OP_RECV_CLOSE_ON_SERVER)->data.recv_close_on_server.cancelled =
@@ -136,9 +164,8 @@ static void rpc_batch_start(struct rpc_batch *batch, struct rpc_call *call, enum
     rpc__start(call, batch->ops, batch->count, op);
     // Nothing of the call may be touched from here on but through a reference that is ours.
     if (text) { grpc_slice_unref(batch->text); }
-    if (detail) {
-        grpc_slice_unref(batch->trailing[0].value);
-        grpc_slice_unref(batch->trailing[1].value);
+    for (size_t i = 0; detail && i < batch->trailing_count; i++) {
+        grpc_slice_unref(batch->trailing[i].value);
     }
 }
 
@@ -252,6 +279,10 @@ static void rpc_stream_end(struct rpc_call *call, const struct rpc_error *error)
 void rpc_finish(struct rpc_call *call) {
     ASSERT(call->slot->method.kind != RPC_UNARY);
     rpc_stream_end(call, NULL);
+}
+
+void rpc_count_as(struct rpc_call *call, enum status st) {
+    call->counted_as = st;
 }
 
 void rpc_fail(struct rpc_call *call, const struct rpc_error *error) {

@@ -75,3 +75,13 @@ void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     proto_put_bytes(w, 10, error->key);
     proto_put_bytes(w, 11, error->holder);
 }
+
+void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,
+                       struct slice detail) {
+    proto_put_uint(w, 1, (uint64_t)rpc_code(st));
+    proto_put_bytes(w, 2, text);
+    const size_t any = proto_open(w, 3, detail.size);
+    proto_put_bytes(w, 1, SLICE_LITERAL("type.googleapis.com/lightcone.v1.ErrorDetail"));
+    proto_put_bytes(w, 2, detail);
+    proto_close(w, any);
+}

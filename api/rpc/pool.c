@@ -81,6 +81,7 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
     struct rpc_slot *self = mem_alloc(sizeof(*self));
     self->server = server;
     self->method = *method;
+    rpc_meter_init(&self->meter, method->path);
     self->accept_count = server->config.accept_count;
     self->call_count_max = self->accept_count + server->config.calls_max + RPC_REFUSALS_MAX;
     int error = pthread_mutex_init(&self->mu, NULL);

@@ -19,6 +19,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct metric;
 struct rpc_server;
 struct rpc_call;
 struct ProtobufCAllocator;
@@ -50,6 +51,24 @@ struct rpc_error {
 int rpc_code(enum status st);
 // Appends the fields of an ErrorDetail.
 void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error);
+// Appends a google.rpc.Status around an encoded ErrorDetail.
+void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,
+                       struct slice detail);
+
+// --- Metrics ---
+
+enum { RPC_CODE_COUNT = 17 };
+
+// The series of one method. The server meters each call; a service meters what a stream carries.
+struct rpc_meter {
+    char name[64];  // "Data.Read"
+    struct metric *_Atomic requests[RPC_CODE_COUNT];
+    struct metric *_Atomic duration;
+};
+// path as in rpc_method; "" stands for all methods that do not exist.
+void rpc_meter_init(struct rpc_meter *self, const char *path);
+void rpc_meter_count(struct rpc_meter *self, enum status st);
+void rpc_meter_time(struct rpc_meter *self, uint64_t ns);
 
 // --- Methods ---
 
@@ -171,6 +190,9 @@ void rpc_replies_flush(struct rpc_server *self);
 void rpc_fail(struct rpc_call *call, const struct rpc_error *error);
 // Streams: the good end, after what was gathered. Consumes the handler's reference.
 void rpc_finish(struct rpc_call *call);
+
+// Streams: meters the call under this status, since its last message carries an error.
+void rpc_count_as(struct rpc_call *call, enum status st);
 
 // Streams: adds bytes to the message that gathers. Encoded protobuf messages put behind one another
 // are one message with their repeated fields joined, hence replies may be added piece by piece.

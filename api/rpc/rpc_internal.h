@@ -88,6 +88,8 @@ struct rpc_call {
     struct bytes *finish_detail;   // encoded ErrorDetail, NULL = none
     struct bytes *finish_message;  // text, NULL = none
     uint32_t finish_retry_ms;      // 0 = none
+    enum status counted_as;        // instead of STATUS_OK
+    uint64_t accepted_ns;
 
     _Alignas(max_align_t) uint8_t state[];
 };
@@ -96,6 +98,7 @@ struct rpc_call {
 struct rpc_slot {
     struct rpc_server *server;
     struct rpc_method method;
+    struct rpc_meter meter;
     void *handle;  // of the core; NULL = every method that is not registered
     uint32_t accept_count;
     pthread_mutex_t mu;

@@ -121,6 +121,8 @@ void rpc__on_accept(struct rpc_call *call, bool ok) {
         return;
     }
     call->bytes = 0;
+    call->counted_as = STATUS_OK;
+    call->accepted_ns = loop_monotonic_ns();
     atomic_store_explicit(&call->refs, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&server->calls, 1, memory_order_relaxed);
     uint64_t in_flight = 1 + atomic_fetch_add(&server->in_flight, 1);

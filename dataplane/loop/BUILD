@@ -20,6 +20,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/obs",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:uv",
     ],

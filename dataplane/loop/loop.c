@@ -20,6 +20,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
+#include "dataplane/obs/metrics.h"
 
 #include <uv.h>
 
@@ -40,6 +41,7 @@ struct loop {
     struct prng prng;
     uint64_t deadline_ns;  // asked for
     uint64_t armed_ns;     // what the timer is set to
+    uint64_t woke_ns;      // when this turn's work began; 0 = none came yet
     bool stopping;
     atomic_bool stop_asked;
     atomic_bool running;
@@ -89,8 +91,13 @@ static void stop_now(struct loop *self) {
     uv_close((uv_handle_t *)&self->bell, NULL);
 }
 
+void loop_note_work(struct loop *self) {
+    if (self->woke_ns == 0) { self->woke_ns = loop_monotonic_ns(); }
+}
+
 static void on_bell(uv_async_t *bell) {
     struct loop *self = bell->data;
+    loop_note_work(self);
     // What is posted from now on rings again; one take per turn keeps a turn bounded.
     run_tasks(self, mailbox_take(&self->mailbox));
     // Acquire pairs with the release of loop_stop: what its caller did before is seen by on_stop.
@@ -101,6 +108,7 @@ static void on_bell(uv_async_t *bell) {
 
 static void on_timer(uv_timer_t *timer) {
     struct loop *self = timer->data;
+    loop_note_work(self);
     self->armed_ns = LOOP_NO_DEADLINE;
     self->deadline_ns = LOOP_NO_DEADLINE;
     if (self->hooks.on_time != NULL) { self->hooks.on_time(self->hooks.ctx); }
@@ -129,8 +137,11 @@ static void on_prepare(uv_prepare_t *turn) {
     struct loop *self = turn->data;
     ASSERT(!self->stopping);
     add(&self->turns, 1);
+    loop_note_work(self);
     if (self->hooks.on_turn != NULL) { self->hooks.on_turn(self->hooks.ctx); }
     arm(self);
+    metrics_observe(METRIC_loop_turn_duration_seconds, NULL, loop_monotonic_ns() - self->woke_ns);
+    self->woke_ns = 0;
     thread_rests();
 }
 

@@ -71,6 +71,9 @@ void loop_join(struct loop *self);
 // before (a poster may still be ringing while the loop ends). NULL is allowed.
 void loop_destroy(struct loop *self);
 
+// Starts the clock of this turn, unless it runs. For callbacks of handles that others put here.
+void loop_note_work(struct loop *self);
+
 // Runs the task on the loop's thread, soon. STATUS_RESOURCE_EXHAUSTED when the mailbox is full: the
 // caller refuses its own work then, early. STATUS_CANCELLED when the loop has closed its mailbox.
 NODISCARD enum status loop_post(struct loop *self, struct loop_task *task);

@@ -16,6 +16,7 @@ lightcone_cc_library(
         "histogram.h",
         "log.h",
         "metrics.h",
+        "metrics_list.h",
     ],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],

@@ -1,168 +1,196 @@
 // SPDX-License-Identifier: Apache-2.0
-// Registered metrics hang in a list that only grows, newest first; export turns it round, so that
-// series of one name, which are registered together, stay together as the format demands.
-// Histograms here are coarse (a bucket per power of two) since every bucket is a line in every
-// scrape; the bench uses dataplane/obs/histogram.h.
+// Each name has a list of series that only grows. Histograms are coarse, since each bucket is a
+// line in each scrape; the bench uses dataplane/obs/histogram.h.
 #include "dataplane/obs/metrics.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
-static_assert(offsetof(struct metric_counter, metric) == 0, "cast from the common part");
-static_assert(offsetof(struct metric_gauge, metric) == 0, "cast from the common part");
-static_assert(offsetof(struct metric_histogram, metric) == 0, "cast from the common part");
-
-static struct metric *_Atomic metric_list;
-
-static bool name_is_sound(const char *name) {
-    for (const char *at = name; *at != '\0'; at++) {
-        if (!((*at >= 'a' && *at <= 'z') || (*at >= '0' && *at <= '9') || *at == '_')) {
-            return false;
-        }
-    }
-    return name[0] >= 'a' && name[0] <= 'z';
-}
-
-void metric_register(struct metric *self) {
-    ASSERT(name_is_sound(self->name));
-    ASSERT((self->label == NULL) == (self->label_value == NULL));
-    ASSERT((unsigned)self->type < METRIC_TYPE_COUNT);
-    if (atomic_exchange_explicit(&self->registered, true, memory_order_relaxed)) { return; }
-    self->next = atomic_load_explicit(&metric_list, memory_order_relaxed);
-    // Release: a reader that finds the metric also finds its next.
-    while (!atomic_compare_exchange_weak_explicit(&metric_list, &self->next, self,
-                                                  memory_order_release, memory_order_relaxed)) {}
-}
-
-void metric_histogram_record(struct metric_histogram *self, uint64_t ns) {
-    // A value belongs to the first bucket whose end it does not exceed.
-    const uint64_t us = ns / 1000 + (ns % 1000 != 0 ? 1 : 0);
-    unsigned bucket = us <= 1 ? 0 : 64 - (unsigned)__builtin_clzll(us - 1);
-    bucket = bucket < METRIC_BUCKET_COUNT - 1 ? bucket : METRIC_BUCKET_COUNT - 1;
-    atomic_fetch_add_explicit(&self->buckets[bucket], 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&self->sum_ns, ns, memory_order_relaxed);
-}
-
-uint64_t metric_histogram_count(const struct metric_histogram *self) {
-    uint64_t count = 0;
-    for (unsigned i = 0; i < METRIC_BUCKET_COUNT; i++) {
-        count += atomic_load_explicit(&self->buckets[i], memory_order_relaxed);
-    }
-    return count;
-}
-
-void metrics_each(metric_visit_fn visit, void *ctx) {
-    const struct metric *newest = atomic_load_explicit(&metric_list, memory_order_acquire);
-    size_t count = 0;
-    for (const struct metric *at = newest; at != NULL; at = at->next) {
-        count++;
-    }
-    const struct metric **all = (const struct metric **)mem_alloc_array(count, sizeof(*all));
-    size_t left = count;
-    for (const struct metric *at = newest; at != NULL; at = at->next) {
-        all[--left] = at;
-    }
-    for (size_t i = 0; i < count; i++) {
-        visit(ctx, all[i]);
-    }
-    mem_free(all);
-}
-
-// The text being written; the status is sticky.
-struct text_writer {
-    struct buf *out;
-    enum status status;
-    const char *name_before;  // series of one name share their head
+enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
+enum {
+    LABELS_MAX = 2,
+    LABEL_SIZE = 64,
+    LINE_SIZE = 512,
+    BUCKET_COUNT = 22,  // the last has no end
+    BUCKET_FIRST_NS = 64000,
 };
 
-static void put_line(struct text_writer *self, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+struct family {
+    enum metric_type type;
+    const char *name;
+    const char *help;
+    const char *labels[LABELS_MAX];
+};
 
-static void put_line(struct text_writer *self, const char *format, ...) {
-    enum { LINE_SIZE_MAX = 512 };
-    char line[LINE_SIZE_MAX];
+#define METRICS_ROW(type, name, help, ...) {METRIC_##type, #name, help, {__VA_ARGS__}},
+static const struct family FAMILIES[] = {METRICS_LIST(METRICS_ROW)};
+
+struct metric {
+    struct metric *_Atomic next;  // released when it is linked, acquired by each walk
+    char labels[LABELS_MAX][LABEL_SIZE];
+    _Atomic int64_t value;  // of a histogram: the sum
+    uint32_t bucket_count;
+    _Atomic uint64_t buckets[];
+};
+
+static struct metric *_Atomic series[METRIC_NAME_COUNT];
+
+static struct metric *create(const struct family *family, const char *const labels[LABELS_MAX]) {
+    const uint32_t bucket_count = family->type == METRIC_HISTOGRAM ? BUCKET_COUNT : 0;
+    struct metric *self = mem_alloc(sizeof(*self) + bucket_count * sizeof(self->buckets[0]));
+    self->bucket_count = bucket_count;
+    for (int i = 0; i < LABELS_MAX; i++) {
+        ASSERT((family->labels[i] == NULL) == (labels[i] == NULL));
+        if (labels[i] == NULL) { continue; }
+        const size_t size = strlen(labels[i]);
+        ASSERT(size < LABEL_SIZE);
+        ASSERT(strcspn(labels[i], "\"\\\n") == size);
+        memcpy(self->labels[i], labels[i], size + 1);
+    }
+    return self;
+}
+
+static bool has_labels(const struct metric *self, const char *const labels[LABELS_MAX]) {
+    for (int i = 0; i < LABELS_MAX && labels[i] != NULL; i++) {
+        if (strcmp(self->labels[i], labels[i]) != 0) { return false; }
+    }
+    return true;
+}
+
+struct metric *metric_of(enum metric_name name, const char *first, const char *second) {
+    ASSERT((unsigned)name < METRIC_NAME_COUNT);
+    const char *const labels[LABELS_MAX] = {first, second};
+    for (struct metric *_Atomic *link = &series[name];;) {
+        struct metric *at = atomic_load(link);
+        if (at == NULL) {
+            struct metric *made = create(&FAMILIES[name], labels);
+            if (atomic_compare_exchange_strong(link, &at, made)) { return made; }
+            mem_free(made);
+        }
+        if (has_labels(at, labels)) { return at; }
+        link = &at->next;
+    }
+}
+
+void metric_add(struct metric *self, uint64_t more) {
+    atomic_fetch_add_explicit(&self->value, (int64_t)more, memory_order_relaxed);
+}
+
+void metric_set(struct metric *self, int64_t value) {
+    atomic_store_explicit(&self->value, value, memory_order_relaxed);
+}
+
+void metric_observe(struct metric *self, uint64_t ns) {
+    ASSERT(self->bucket_count == BUCKET_COUNT);
+    // A duration belongs to the first bucket whose end it does not exceed.
+    const uint64_t firsts = ns == 0 ? 0 : (ns - 1) / BUCKET_FIRST_NS;
+    const int bucket = firsts == 0 ? 0 : 64 - __builtin_clzll(firsts);
+    atomic_fetch_add_explicit(&self->buckets[bucket < BUCKET_COUNT ? bucket : BUCKET_COUNT - 1], 1,
+                              memory_order_relaxed);
+    metric_add(self, ns);
+}
+
+int64_t metric_value(const struct metric *self) {
+    if (self->bucket_count == 0) { return atomic_load(&self->value); }
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < self->bucket_count; i++) {
+        count += atomic_load(&self->buckets[i]);
+    }
+    return (int64_t)count;
+}
+
+// --- Export
+
+// The text of one family; the status is sticky.
+struct writer {
+    struct buf *out;
+    enum status status;
+    const struct family *family;
+    const char *prefix;
+};
+
+__attribute__((format(printf, 2, 3))) static void put(struct writer *self, const char *format,
+                                                      ...) {
+    char line[LINE_SIZE];
     va_list args;
     va_start(args, format);
     const int size = vsnprintf(line, sizeof(line), format, args);
     va_end(args);
-    ASSERT(size > 0 && size < LINE_SIZE_MAX);  // names and helps are ours
+    ASSERT(size > 0 && size < LINE_SIZE);
     if (self->status == STATUS_OK) {
         self->status = buf_append(self->out, slice_make(line, (size_t)size));
     }
 }
 
-static const char *const type_names[] = {"counter", "gauge", "histogram"};
-static_assert(sizeof(type_names) / sizeof(type_names[0]) == METRIC_TYPE_COUNT, "a name a type");
+// Writes a line up to its value. `bound` is the end of a bucket, or NULL.
+static void put_name(struct writer *self, const struct metric *metric, const char *suffix,
+                     const char *bound) {
+    char before = '{';
+    put(self, "%s%s%s", self->prefix, self->family->name, suffix);
+    for (int i = 0; i < LABELS_MAX && self->family->labels[i] != NULL; i++) {
+        put(self, "%c%s=\"%s\"", before, self->family->labels[i], metric->labels[i]);
+        before = ',';
+    }
+    if (bound != NULL) { put(self, "%cle=\"%s\"", before, bound); }
+    put(self, before == ',' || bound != NULL ? "} " : " ");
+}
 
-// `name{label="value"} ` up to the value; nothing in braces without a label.
-static void series_name(const struct metric *metric, char *out, size_t size) {
-    if (metric->label != NULL) {
-        (void)snprintf(out, size, "%s{%s=\"%s\"}", metric->name, metric->label,
-                       metric->label_value);
+static void put_value(struct writer *self, const struct metric *metric, const char *suffix) {
+    const int64_t value = atomic_load(&metric->value);
+    put_name(self, metric, suffix, NULL);
+    if (strstr(self->family->name, "_seconds") != NULL) {
+        put(self, "%.6f\n", (double)value / 1e9);
     } else {
-        (void)snprintf(out, size, "%s", metric->name);
+        put(self, "%" PRId64 "\n", value);
     }
 }
 
-static void put_histogram(struct text_writer *w, const struct metric_histogram *self) {
-    const struct metric *m = &self->metric;
-    char label[128] = "";
-    if (m->label != NULL) {
-        (void)snprintf(label, sizeof(label), "%s=\"%s\",", m->label, m->label_value);
-    }
+static void put_histogram(struct writer *self, const struct metric *metric) {
     uint64_t below = 0;
-    for (unsigned i = 0; i < METRIC_BUCKET_COUNT; i++) {
-        below += atomic_load_explicit(&self->buckets[i], memory_order_relaxed);
-        if (i + 1 < METRIC_BUCKET_COUNT) {
-            put_line(w, "%s_bucket{%sle=\"%.6f\"} %" PRIu64 "\n", m->name, label,
-                     (double)(UINT64_C(1) << i) / 1e6, below);
-        } else {
-            put_line(w, "%s_bucket{%sle=\"+Inf\"} %" PRIu64 "\n", m->name, label, below);
+    for (uint32_t i = 0; i < BUCKET_COUNT; i++) {
+        char bound[16] = "+Inf";
+        if (i + 1 < BUCKET_COUNT) {
+            (void)snprintf(bound, sizeof(bound), "%.6f",
+                           (double)((uint64_t)BUCKET_FIRST_NS << i) / 1e9);
         }
+        below += atomic_load(&metric->buckets[i]);
+        put_name(self, metric, "_bucket", bound);
+        put(self, "%" PRIu64 "\n", below);
     }
-    const uint64_t sum_ns = atomic_load_explicit(&self->sum_ns, memory_order_relaxed);
-    const size_t comma = strlen(label);
-    if (comma > 0) { label[comma - 1] = '\0'; }
-    const char *open = comma > 0 ? "{" : "";
-    const char *close = comma > 0 ? "}" : "";
-    put_line(w, "%s_sum%s%s%s %.9f\n", m->name, open, label, close, (double)sum_ns / 1e9);
-    put_line(w, "%s_count%s%s%s %" PRIu64 "\n", m->name, open, label, close, below);
+    put_value(self, metric, "_sum");
+    put_name(self, metric, "_count", NULL);
+    put(self, "%" PRIu64 "\n", below);
 }
 
-static void put_metric(void *ctx, const struct metric *metric) {
-    struct text_writer *w = (struct text_writer *)ctx;
-    if (w->name_before == NULL || strcmp(w->name_before, metric->name) != 0) {
-        put_line(w, "# HELP %s %s\n", metric->name, metric->help);
-        put_line(w, "# TYPE %s %s\n", metric->name, type_names[metric->type]);
-    }
-    w->name_before = metric->name;
-    char name[256];
-    series_name(metric, name, sizeof(name));
-    switch (metric->type) {
-    case METRIC_COUNTER:
-        put_line(w, "%s %" PRIu64 "\n", name,
-                 metric_counter_value((const struct metric_counter *)(const void *)metric));
-        break;
-    case METRIC_GAUGE:
-        put_line(w, "%s %" PRId64 "\n", name,
-                 metric_gauge_value((const struct metric_gauge *)(const void *)metric));
-        break;
-    case METRIC_HISTOGRAM:
-        put_histogram(w, (const struct metric_histogram *)(const void *)metric);
-        break;
-    case METRIC_TYPE_COUNT:
-        ASSERT(false);
+static void put_family(struct writer *self, enum metric_name name) {
+    static const char *const types[] = {"counter", "gauge", "histogram"};
+    const struct family *family = &FAMILIES[name];
+    const bool from_start = family->labels[0] == NULL && family->type != METRIC_GAUGE;
+    const struct metric *at = from_start ? metric_of(name, NULL, NULL) : atomic_load(&series[name]);
+    if (at == NULL) { return; }
+    self->family = family;
+    self->prefix = strstr(family->name, "process_") == family->name ? "" : "lightcone_";
+    put(self, "# HELP %s%s %s\n", self->prefix, family->name, family->help);
+    put(self, "# TYPE %s%s %s\n", self->prefix, family->name, types[family->type]);
+    for (; at != NULL; at = atomic_load(&at->next)) {
+        if (family->type == METRIC_HISTOGRAM) {
+            put_histogram(self, at);
+        } else {
+            put_value(self, at, "");
+        }
     }
 }
 
 enum status metrics_write_text(struct buf *out) {
-    struct text_writer writer = {.out = out, .status = STATUS_OK};
-    metrics_each(put_metric, &writer);
+    struct writer writer = {.out = out};
+    for (int name = 0; name < METRIC_NAME_COUNT; name++) {
+        put_family(&writer, (enum metric_name)name);
+    }
     return writer.status;
 }

@@ -26,6 +26,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
 
 enum {
@@ -200,6 +201,7 @@ static void tell(struct replica *self, struct digest_item *item, uint64_t digest
     MARK("replica.digest.differs");
     item->told = true;
     self->round->differs = true;
+    metrics_count(METRIC_digest_mismatches_total, NULL);
     LOG_ERROR("replica.digest.differs", LOG_U64("shard", self->descriptor.id.v),
               LOG_U64("node", item->node.v), LOG_U64("index", self->round->index),
               LOG_U64("digest", item->digest), LOG_U64("majority", digest));
@@ -232,6 +234,7 @@ static void judge(struct replica *self) {
     if (round->split || !all_voters_spoke(round, members)) { return; }
     MARK("replica.digest.split");
     round->split = true;
+    metrics_count(METRIC_digest_mismatches_total, NULL);
     LOG_ERROR("replica.digest.no_majority", LOG_U64("shard", self->descriptor.id.v),
               LOG_U64("index", round->index), LOG_U64("own", self->digest));
 }

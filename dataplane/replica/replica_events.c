@@ -9,6 +9,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <stdio.h>
@@ -39,6 +40,7 @@ static void election_started(struct replica *self, enum raft_role role, uint64_t
 }
 
 static void election_ended(const struct replica *self, enum replica_election result) {
+    metrics_count(METRIC_raft_elections_total, replica_election_name(result));
     LOG_DEBUG("raft.election.ended",
               LOG_SHARD(self, self->events.term, replica_election_name(result)));
 }
@@ -58,6 +60,7 @@ static void leader_won(struct replica *self, uint64_t term) {
 
 static void leader_lost(const struct replica *self, enum raft_reason reason,
                         struct node_id successor) {
+    metrics_count(METRIC_raft_leader_changes_total, raft_reason_name(reason));
     LOG_INFO("raft.leader.lost", LOG_SHARD(self, self->events.led_term, raft_reason_name(reason)),
              LOG_U64("successor", successor.v));
 }

@@ -39,6 +39,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 // A sender gives up after ten seconds; what is silent for longer than that is not coming back.
@@ -256,6 +257,7 @@ static void on_header(struct replica *self, struct node_id from,
 static void break_off(struct replica_incoming *in) {
     const struct replica_snapshot_reply reply = reply_of(in, REPLICA_SNAPSHOT_REFUSED);
     post(in->replica->table, in->from, &reply);
+    metric_add(metric_of(METRIC_snapshots_total, "in", "failed"), 1);
     incoming_free(in);
 }
 
@@ -314,6 +316,7 @@ static enum status take_chunk(struct replica_incoming *in) {
     if (st == STATUS_OK && taken) {
         in->next++;
         in->bytes += chunk->size;
+        metric_add(metric_of(METRIC_snapshot_bytes_total, "in", NULL), chunk->size);
         if (in->next == in->last + 1) { st = ingested(in); }
     }
     bytes_unref(chunk);
@@ -508,6 +511,7 @@ static void install(struct replica_incoming *in) {
     adopt(self, &in->header);
     in->state = REPLICA_INCOMING_INSTALLED;
     in->sequence = self->sequence_submitted - self->sequence_base;
+    metric_add(metric_of(METRIC_snapshots_total, "in", "done"), 1);
     LOG_INFO("replica.snapshot.installed", LOG_U64("shard", self->descriptor.id.v),
              LOG_U64("index", self->applied), LOG_U64("bytes", in->bytes));
     replica__mark_dirty(self);

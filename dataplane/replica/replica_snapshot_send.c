@@ -33,6 +33,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 #include <string.h>
@@ -212,6 +213,7 @@ static void end(struct replica_outgoing *out, uint64_t index, bool busy) {
 
 static void give_up(struct replica_outgoing *out, const char *why) {
     MARK("replica.snapshot.send_failed");
+    metric_add(metric_of(METRIC_snapshots_total, "out", "failed"), 1);
     LOG_INFO("replica.snapshot.send_failed", LOG_U64("shard", out->replica->descriptor.id.v),
              LOG_U64("to", out->node.v), LOG_U64("index", out->header.index), LOG_STR("why", why));
     struct replica_snapshot_message message = message_of(out, REPLICA_SNAPSHOT_ABORT);
@@ -625,6 +627,7 @@ static enum status on_take(struct replica_outgoing *out, uint64_t next, uint64_t
         struct bytes **chunk = &out->chunks[out->acked % REPLICA_CHUNKS_MAX];
         out->flying -= (*chunk)->size;
         out->bytes += (*chunk)->size;
+        metric_add(metric_of(METRIC_snapshot_bytes_total, "out", NULL), (*chunk)->size);
         bytes_unref(*chunk);
         *chunk = NULL;
     }
@@ -659,6 +662,7 @@ enum status replica__on_snapshot_reply(struct replica_table *table, struct node_
         break;
     case REPLICA_SNAPSHOT_DONE:
         if (reply.index < out->header.index) { return STATUS_CORRUPT; }
+        metric_add(metric_of(METRIC_snapshots_total, "out", "done"), 1);
         LOG_INFO("replica.snapshot.sent", LOG_U64("shard", out->replica->descriptor.id.v),
                  LOG_U64("to", out->node.v), LOG_U64("index", out->header.index));
         end(out, out->header.index, false);

@@ -22,19 +22,6 @@
 enum { BACKLOG = 256 };
 #define SEED_LOG_INTERVAL_NS UINT64_C(60000000000)
 
-struct transport_metrics transport__metrics = {
-#define TRANSPORT_METRIC_INIT(field, name, help) .field = METRIC_COUNTER_INIT(name, help),
-    TRANSPORT_METRIC_LIST(TRANSPORT_METRIC_INIT)
-#undef TRANSPORT_METRIC_INIT
-};
-
-static void register_metrics(void) {
-#define TRANSPORT_METRIC_REGISTER(field, name, help) \
-    metric_counter_register(&transport__metrics.field);
-    TRANSPORT_METRIC_LIST(TRANSPORT_METRIC_REGISTER)
-#undef TRANSPORT_METRIC_REGISTER
-}
-
 bool transport__may_log(struct transport *self) {
     uint64_t second = loop_monotonic_ns() / 1000000000U;
     if (second != self->log_second) {
@@ -264,7 +251,6 @@ enum status transport_create(const struct transport_config *config, struct trans
     self->hello.instance = transport_instance(loop_entropy(), CLUSTER_VERSION_MAX);
     set_hello(self, &config->identity);
     transport_pool_init(&self->pool);
-    register_metrics();
     transport__timer_init(self);
     self->handles = 1;
     self->resolver = transport_resolver_create(config->loop, config->resolve, config->resolve_ctx);

@@ -55,7 +55,6 @@ static void refuse(struct transport_connection *conn, enum transport_refusal ref
                    const struct transport_hello *theirs) {
     struct transport *self = conn->transport;
     self->stats.refusals[refusal]++;
-    metric_counter_add(&transport__metrics.refusals, 1);
     if (conn->role != TRANSPORT_ACCEPTED) {
         if (!is_self(conn, theirs) && transport__may_log_dialled(conn)) {
             log_refusal(conn, "transport.peer_unsuitable", refusal, theirs);

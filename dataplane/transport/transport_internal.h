@@ -11,7 +11,6 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
-#include "dataplane/obs/metrics.h"
 #include "dataplane/transport/transport.h"
 #include "dataplane/transport/transport_address.h"
 #include "dataplane/transport/transport_input.h"
@@ -144,33 +143,7 @@ struct transport {
     uint8_t wire_room[TRANSPORT_WIRE_ROOM_SIZE];
 };
 
-// The process's counters; one transport's own are in its stats. X(FIELD, NAME, HELP)
-#define TRANSPORT_METRIC_LIST(X)                                                             \
-    X(messages_sent, "transport_messages_sent_total", "Messages written to peers.")          \
-    X(frames_sent, "transport_frames_sent_total", "Frames written to peers.")                \
-    X(bytes_sent, "transport_bytes_sent_total", "Bytes of frames written to peers.")         \
-    X(messages_received, "transport_messages_received_total", "Messages read from peers.")   \
-    X(frames_received, "transport_frames_received_total", "Frames read from peers.")         \
-    X(bytes_received, "transport_bytes_received_total", "Bytes read from sockets.")          \
-    X(messages_dropped, "transport_messages_dropped_total", "Messages without room.")        \
-    X(messages_lost, "transport_messages_lost_total", "Messages lost with a connection.")    \
-    X(messages_blocked, "transport_messages_blocked_total", "Messages of blocked peers.")    \
-    X(messages_unknown, "transport_messages_unknown_total", "Messages of a newer type.")     \
-    X(connections_accepted, "transport_connections_accepted_total", "Connections accepted.") \
-    X(connections_corrupt, "transport_connections_corrupt_total", "Closed for bad bytes.")   \
-    X(connections_timed_out, "transport_connections_timed_out_total", "Closed as too slow.") \
-    X(connections_turned_away, "transport_connections_turned_away_total", "Over a maximum.") \
-    X(refusals, "transport_refusals_total", "Handshakes refused.")
-
-struct transport_metrics {
-#define TRANSPORT_METRIC_FIELD(field, name, help) struct metric_counter field;
-    TRANSPORT_METRIC_LIST(TRANSPORT_METRIC_FIELD)
-#undef TRANSPORT_METRIC_FIELD
-};
-extern struct transport_metrics transport__metrics;
-
-#define TRANSPORT_TALLY(self, field, n) \
-    ((self)->stats.field += (n), metric_counter_add(&transport__metrics.field, (n)))
+#define TRANSPORT_TALLY(self, field, n) ((self)->stats.field += (n))
 
 // True when a line about a stranger may be logged: they must not fill the disk.
 bool transport__may_log(struct transport *self);

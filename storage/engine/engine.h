@@ -46,6 +46,7 @@ struct engine_pressure {
     uint64_t compaction_pending_size;  // bytes to rewrite until all levels are in shape
     uint64_t disk_free_size;           // bytes an unprivileged process may still write
     uint64_t files;                    // tables of the store: each stays open
+    uint64_t files_size;               // their bytes
     uint64_t files_max;                // that the process may have open, sockets among them
     uint64_t background_errors;        // failed flushes and compactions since the store was opened
     bool stalled;                      // writers wait at this moment

@@ -17,6 +17,7 @@
 // (docs/decisions/0016-errors-at-the-border-of-files.md).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <string.h>
@@ -257,6 +258,24 @@ static void ops_destroy(struct engine_cursor *base) {
     mem_free(self);
 }
 
+// Of this thread.
+static _Thread_local bool counts_blocks;
+
+void rocksdb_engine_count_blocks(bool counts) {
+    counts_blocks = counts;
+    rocksdb_set_perf_level(counts ? rocksdb_enable_count : rocksdb_disable);
+}
+
+struct rocksdb_engine_blocks rocksdb_engine_blocks(void) {
+    rocksdb_perfcontext_t *perf = rocksdb_perfcontext_create();
+    const struct rocksdb_engine_blocks blocks = {
+        .cached = rocksdb_perfcontext_metric(perf, rocksdb_block_cache_hit_count),
+        .read = rocksdb_perfcontext_metric(perf, rocksdb_block_read_count),
+    };
+    rocksdb_perfcontext_destroy(perf);
+    return blocks;
+}
+
 static rocksdb_readoptions_t *make_options(const struct rocksdb_cursor *self, bool merged) {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(options, 1);
@@ -293,8 +312,8 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
     self->options = make_options(self, false);
     self->merged_options = make_options(self, true);
     // Of this thread, which the cursor is confined to. By default RocksDB counts comparisons and
-    // block reads in thread-local variables, for a tenth of a read's time; nobody looks at them.
-    rocksdb_set_perf_level(rocksdb_disable);
+    // block reads in thread-local variables, for a tenth of a read's time.
+    rocksdb_engine_count_blocks(counts_blocks);
     renew(self);
     return &self->base;
 }

@@ -228,6 +228,7 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
         .compaction_pending_size = property(self, "rocksdb.estimate-pending-compaction-bytes"),
         .disk_free_size = statvfs(self->path, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0,
         .files = files,
+        .files_size = property(self, "rocksdb.live-sst-files-size"),
         .files_max = files_max(),
         .background_errors = property(self, "rocksdb.background-errors"),
         .stalled = property(self, "rocksdb.is-write-stopped") > 0,

@@ -32,3 +32,12 @@ struct rocksdb_engine_options {
 // STATUS_NOT_SUPPORTED: written by a newer version. err says which, with the path.
 NODISCARD enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
                                           struct engine **out_engine, struct err *err);
+
+// Starts or stops counting the blocks of the calling thread, which makes its reads a tenth slower.
+void rocksdb_engine_count_blocks(bool counts);
+// Returns how many it has found in a cache meanwhile, and how many it has read, in any store.
+struct rocksdb_engine_blocks {
+    uint64_t cached;
+    uint64_t read;
+};
+struct rocksdb_engine_blocks rocksdb_engine_blocks(void);

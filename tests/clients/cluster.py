@@ -77,13 +77,17 @@ def wait(condition, deadline=30, what="the condition"):
 
 class Node:
     def __init__(self, directory, number, ports, join, extra="", host="127.0.0.1", advertise=None):
+        """ports: for peers and clients; a third one is for metrics and probes."""
         self.number = number
-        self.peer, self.rpc = (f"{host}:{port}" for port in ports)
+        self.peer, self.rpc, *http = (f"{host}:{port}" for port in ports)
+        self.http = http[0] if http else None
         self.advertised_rpc = advertise and advertise[1] or self.rpc
         self.data = directory / f"data{number}"
         self.log = directory / f"node{number}.log"
         self.config = directory / f"node{number}.yaml"
         lines = [f"data_dir: {self.data}", "listen:", f"  peer: {self.peer}", f"  rpc: {self.rpc}"]
+        if self.http:
+            lines += [f"  http: {self.http}"]
         if advertise:
             lines += ["advertise:", f"  peer: {advertise[0]}", f"  rpc: {self.advertised_rpc}"]
         if join:
@@ -158,11 +162,11 @@ class Node:
 class Cluster:
     """`count` nodes that know each other; found() makes a cluster of them."""
 
-    def __init__(self, count=3, extra="", hosts=None, advertise=None):
+    def __init__(self, count=3, extra="", hosts=None, advertise=None, http=False):
         """advertise: where others reach each node, (peer, rpc), when that is not where it listens; rpc may be None."""
         self.directory = tempfile.TemporaryDirectory(prefix="lightcone-test-")
         path = pathlib.Path(self.directory.name)
-        pairs = [free_ports(2) for _ in range(count)]
+        pairs = [free_ports(3 if http else 2) for _ in range(count)]
         hosts = hosts or ["127.0.0.1"] * count
         advertise = advertise or [None] * count
         peers = [advertise[i][0] if advertise[i] else f"{hosts[i]}:{pairs[i][0]}" for i in range(count)]

@@ -22,6 +22,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/obs",
         "//dataplane/replica",
         "//dataplane/shard",
         "//txn/apply",

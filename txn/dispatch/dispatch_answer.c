@@ -2,6 +2,7 @@
 // Answers and silence. `done` lets the key go on as soon as the removal is proposed. A burial does
 // not: the key sleeps until apply tells that the effect has gone.
 #include "dataplane/base/mutant.h"
+#include "dataplane/obs/metrics.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 #include <stdio.h>
@@ -81,6 +82,7 @@ void dispatch__await(struct dispatch_line *line) {
 }
 
 void dispatch__timed_out(struct dispatch_line *line) {
+    metrics_count(METRIC_outbox_deliveries_total, "timed_out");
     line->taker->suspect_ns =
         dispatch__now(line->queue->dispatch) + SUSPECT_TIMES * visibility_ns(line);
     dispatch__park(line, &(struct command_act){
@@ -133,11 +135,16 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
 }
 
 void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts) {
+    static const char *const results[] = {
+        [COMMAND_DONE] = "done", [COMMAND_LATER] = "later", [COMMAND_REFUSED] = "refused"};
     struct codec_reader r = command_acts_open(acts);
     for (struct command_act act; command_acts_next(&r, &act);) {
         struct dispatch_line *line = line_of(self, shard, &act);
         if (!is_awaited(line, &act) || act.kind >= COMMAND_SKIP) { continue; }
         if (line->state == DISPATCH_OUT) { line->taker->suspect_ns = 0; }
+        if (act.kind != COMMAND_WORKING) {
+            metrics_count(METRIC_outbox_deliveries_total, results[act.kind]);
+        }
         if (act.kind == COMMAND_DONE || (MUTANT(BURY_EARLY) && buries(line, &act))) {
             dispatch__pass(line);
         } else if (act.kind != COMMAND_WORKING) {

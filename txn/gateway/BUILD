@@ -28,6 +28,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
         "//txn/command",

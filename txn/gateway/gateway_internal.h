@@ -61,6 +61,7 @@ struct gateway_txn {
     struct gateway_txn *next_same;  // bucket
 
     struct session_call *call;  // NULL: told, or a recovery
+    uint64_t started_ns;        // of the call
     uint64_t deadline_ns;       // of the call
     uint64_t linger_ns;         // end of the object once there is no call
     uint64_t retry_at_ns;       // WAITING

@@ -6,6 +6,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/session/session_count.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -48,6 +49,7 @@ static void end(struct gateway_txn *txn, const struct session_result *result) {
     self->stats.committed += committed ? 1 : 0;
     self->stats.unknown += unknown ? 1 : 0;
     self->stats.aborted += committed || unknown ? 0 : 1;
+    session_count_commit("many", result->status, gateway__now(self) - txn->started_ns);
     gateway__trace(txn,
                    (struct trace_event){.kind = TRACE_TOLD,
                                         .state = (uint8_t)result->status,

@@ -16,6 +16,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/session/session_route.h"
 
@@ -366,6 +367,7 @@ void gateway__txn_start(struct gateway *self, struct session_call *call) {
     }
     txn->call = call;
     txn->begin = call->begin;
+    txn->started_ns = gateway__now(self);
     txn->deadline_ns = call->deadline_ns;
     call->id = GATEWAY_ID_TXN | txn->place;
     begin_by_split(txn, st, &err);
@@ -577,7 +579,11 @@ static uint64_t next_attempt_in(struct gateway_txn *txn) {
 // All participants have answered. Who still waits for an answer gets another attempt.
 static void finish(struct gateway_txn *txn, uint64_t now_ns) {
     struct gateway *self = txn->gateway;
-    if (txn->recovering) { self->stats.recovered++; }
+    if (txn->recovering) {
+        self->stats.recovered++;
+        metrics_count(METRIC_txn_recoveries_total,
+                      txn->coordinator.result == COORDINATOR_COMMITTED ? "committed" : "aborted");
+    }
     gateway__trace(txn, (struct trace_event){.kind = TRACE_ENDED});
     if (txn->call == NULL) {
         gateway__txn_release(txn);

@@ -9,6 +9,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/hlc",
+        "//dataplane/obs",
         "//dataplane/shard",
         "//txn/lock",
     ],

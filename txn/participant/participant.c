@@ -17,6 +17,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/obs/metrics.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -241,6 +242,9 @@ void participant_leave(struct participant_waiter *waiter) {
 static void wake(struct participant *self, struct participant_waiter *waiter,
                  enum participant_wake why) {
     take_out(waiter);
+    if (!txn_id_is_zero(waiter->holder) && self->now_ns > waiter->since_ns) {
+        metrics_observe(METRIC_lock_wait_duration_seconds, NULL, self->now_ns - waiter->since_ns);
+    }
     self->stats.expired += why == PARTICIPANT_EXPIRED ? 1 : 0;
     waiter->wake(waiter, why);
 }

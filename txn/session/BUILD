@@ -29,6 +29,7 @@ lightcone_cc_library(
     hdrs = [
         "session.h",
         "session_clock.h",
+        "session_count.h",
         "session_hold.h",
         "session_latch.h",
         "session_route.h",

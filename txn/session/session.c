@@ -117,6 +117,7 @@ void session_start(struct session *self, struct session_call *call) {
                                   .generation = slot->generation + 1,
                                   .anywhere = may_go_anywhere(call),
                                   .last_status = STATUS_OK};
+    if (call->kind == COMMAND_COMMIT) { slot->started_ns = session__now(self); }
     if (call->kind == COMMAND_TXN_STATUS) {
         const uint64_t now = session__now(self);
         const uint64_t budget = call->deadline_ns > now ? call->deadline_ns - now : 0;

@@ -17,6 +17,7 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/session/session_count.h"
 #include "txn/session/session_internal.h"
 
 #include <stdio.h>
@@ -124,6 +125,9 @@ void session__finish(struct session_slot *slot, const struct session_result *res
                                                      .value = result->certificate.timestamp.v});
     if (slot->exec.pending) { session__note_pending(&slot->exec); }
     slot->exec.story = NULL;
+    if (call->kind == COMMAND_COMMIT) {
+        session_count_commit("one", result->status, session__now(self) - slot->started_ns);
+    }
     slot->call = NULL;
     slot->maybe_applied = false;
     slot->state = SESSION_SLOT_ENDED;
@@ -296,6 +300,8 @@ static bool on_answer(struct session_slot *slot, struct node_id from,
                       const struct command_response *response) {
     session__note_answer(slot, from, response);
     const struct session_verdict verdict = judge(slot, from, response);
+    metrics_count(METRIC_gateway_attempts_total,
+                  verdict.step == SESSION_FINISH ? "answered" : "refused");
     if (verdict.step == SESSION_FINISH) {
         finish_with(slot, verdict.status, response);
         return false;
@@ -466,6 +472,7 @@ void session__timer_fired(struct session_slot *slot) {
     }
     if (slot->state == SESSION_SLOT_REMOTE) {
         ASSERT(now >= slot->attempt_until_ns);
+        metrics_count(METRIC_gateway_attempts_total, "silent");
         attempt_timed_out(slot);
         return;
     }

@@ -77,7 +77,8 @@ struct session_slot {
     struct node_id avoid;
     struct node_id silent;  // the first whose attempt timed out since a leader answered
     uint64_t retry_at_ns;
-    uint64_t asked_ns;  // when the attempt under way was sent
+    uint64_t started_ns;  // of a commit
+    uint64_t asked_ns;    // when the attempt under way was sent
     uint64_t attempt_until_ns;
     uint64_t patient_ns;  // TXN_STATUS: the caller hears by then that there is no outcome
     uint32_t attempts;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Metrics: registration, buckets, the exported text.
+// Metrics: series by label, buckets, the exported text. Series outlive a test: each uses its own.
 #include "dataplane/obs/metrics.h"
 
 #include "tests/unit/dataplane/base/death.h"
@@ -9,114 +9,90 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
 
-static struct metric_counter commits = METRIC_COUNTER_INIT("test_commits_total", "Commits.");
-static struct metric_counter refused = {.metric = {.name = "test_commits_total",
-                                                   .help = "Commits.",
-                                                   .label = "outcome",
-                                                   .label_value = "refused",
-                                                   .type = METRIC_COUNTER}};
-static struct metric_gauge open_files = METRIC_GAUGE_INIT("test_open_files", "Files open now.");
-static struct metric_histogram syncs = METRIC_HISTOGRAM_INIT("test_sync_seconds", "Log syncs.");
-
-// The registry of this process: metrics stay, so the group registers them once.
-static int setup_group(void **state) {
-    (void)state;
-    metric_counter_register(&commits);
-    metric_counter_register(&refused);
-    metric_counter_register(&commits);  // again: no effect
-    metric_gauge_register(&open_files);
-    metric_histogram_register(&syncs);
-    metric_counter_add(&commits, 3);
-    metric_counter_add(&refused, 1);
-    metric_gauge_set(&open_files, 5);
-    metric_gauge_add(&open_files, -7);
-    metric_histogram_record(&syncs, 1000);
-    metric_histogram_record(&syncs, 1001);
-    metric_histogram_record(&syncs, 3000000);
-    metric_histogram_record(&syncs, UINT64_C(100000000000));
-    return 0;
-}
-
-static void append_name(void *ctx, const struct metric *metric) {
-    struct buf *buf = (struct buf *)ctx;
-    assert_int_equal(buf_append(buf, slice_from_string(metric->name)), STATUS_OK);
-    assert_int_equal(buf_append(buf, SLICE_LITERAL(" ")), STATUS_OK);
-}
-
-// Goal: each registered metric once, in order.
-static void test_metrics_each_visits_in_order_of_registration(void **state) {
-    (void)state;
+// Returns whether whole lines of the export begin with the text.
+static bool exports(const char *lines) {
     struct buf buf;
-    buf_init(&buf, 1000);
-    metrics_each(append_name, &buf);
-    assert_true(slice_equal(
-        buf_slice(&buf),
-        SLICE_LITERAL("test_commits_total test_commits_total test_open_files test_sync_seconds ")));
-    buf_deinit(&buf);
-}
-
-// Goal: values read back as updated.
-static void test_metrics_values(void **state) {
-    (void)state;
-    assert_int_equal(metric_counter_value(&commits), 3);
-    assert_int_equal(metric_gauge_value(&open_files), -2);
-    assert_int_equal(metric_histogram_count(&syncs), 4);
-}
-
-// Goal: a value lands in the first bucket whose end it does not exceed, at both sides of each end.
-static void test_metrics_histogram_bucket_edges(void **state) {
-    (void)state;
-    for (unsigned k = 0; k + 1 < METRIC_BUCKET_COUNT; k++) {
-        struct metric_histogram h = METRIC_HISTOGRAM_INIT("test_edges_seconds", "Edges.");
-        const uint64_t end_ns = (UINT64_C(1) << k) * 1000;
-        metric_histogram_record(&h, end_ns);
-        metric_histogram_record(&h, end_ns + 1);
-        assert_int_equal(atomic_load(&h.buckets[k]), 1);
-        assert_int_equal(atomic_load(&h.buckets[k + 1]), 1);
-    }
-    struct metric_histogram h = METRIC_HISTOGRAM_INIT("test_edges_seconds", "Edges.");
-    metric_histogram_record(&h, 0);
-    metric_histogram_record(&h, UINT64_MAX);
-    assert_int_equal(atomic_load(&h.buckets[0]), 1);
-    assert_int_equal(atomic_load(&h.buckets[METRIC_BUCKET_COUNT - 1]), 1);
-}
-
-static bool has_line(const char *text, const char *line) {
-    const char *at = strstr(text, line);
-    return at != NULL && (at == text || at[-1] == '\n');
-}
-
-// Goal: the text that a scraper reads: one head a name, series, cumulative buckets, seconds.
-static void test_metrics_text_is_what_prometheus_reads(void **state) {
-    (void)state;
-    struct buf buf;
-    buf_init(&buf, 1 << 16);
+    char wanted[512];
+    (void)snprintf(wanted, sizeof(wanted), "\n%s", lines);
+    buf_init(&buf, 1 << 20);
+    assert_int_equal(buf_append(&buf, SLICE_LITERAL("\n")), STATUS_OK);
     assert_int_equal(metrics_write_text(&buf), STATUS_OK);
     assert_int_equal(buf_append(&buf, slice_make("", 1)), STATUS_OK);
-    const char *text = (const char *)buf.data;
-    static const char head[] = "# HELP test_commits_total Commits.\n"
-                               "# TYPE test_commits_total counter\n"
-                               "test_commits_total 3\n"
-                               "test_commits_total{outcome=\"refused\"} 1\n"
-                               "# HELP test_open_files Files open now.\n"
-                               "# TYPE test_open_files gauge\n"
-                               "test_open_files -2\n"
-                               "# HELP test_sync_seconds Log syncs.\n"
-                               "# TYPE test_sync_seconds histogram\n"
-                               "test_sync_seconds_bucket{le=\"0.000001\"} 1\n"
-                               "test_sync_seconds_bucket{le=\"0.000002\"} 2\n";
-    assert_int_equal(strncmp(text, head, sizeof(head) - 1), 0);
-    assert_true(has_line(text, "test_sync_seconds_bucket{le=\"0.002048\"} 2\n"));
-    assert_true(has_line(text, "test_sync_seconds_bucket{le=\"0.004096\"} 3\n"));
-    assert_true(has_line(text, "test_sync_seconds_bucket{le=\"67.108864\"} 3\n"));
-    assert_true(has_line(text, "test_sync_seconds_bucket{le=\"+Inf\"} 4\n"));
-    assert_true(has_line(text, "test_sync_seconds_sum 100.003002001\n"));
-    assert_true(has_line(text, "test_sync_seconds_count 4\n"));
+    const bool found = strstr((const char *)buf.data, wanted) != NULL;
     buf_deinit(&buf);
+    return found;
+}
+
+// Goal: a name has one head, and its series follow in the order of their making, each once.
+static void test_metrics_series_of_a_name_stand_together(void **state) {
+    (void)state;
+    metric_add(metric_of(METRIC_snapshots_total, "in", "done"), 2);
+    metrics_count(METRIC_snapshot_bytes_total, "in");
+    metric_add(metric_of(METRIC_snapshots_total, "in", "failed"), 1);
+    metric_add(metric_of(METRIC_snapshots_total, "in", "done"), 1);
+    assert_int_equal(metric_value(metric_of(METRIC_snapshots_total, "in", "done")), 3);
+    assert_true(exports("# HELP lightcone_snapshots_total Snapshots that ended.\n"
+                        "# TYPE lightcone_snapshots_total counter\n"
+                        "lightcone_snapshots_total{direction=\"in\",result=\"done\"} 3\n"
+                        "lightcone_snapshots_total{direction=\"in\",result=\"failed\"} 1\n"
+                        "# HELP"));
+}
+
+// Goal: increase() sees a counter's first step, and no gauge claims a 0 that was never measured.
+static void test_metrics_counters_begin_at_zero_and_gauges_absent(void **state) {
+    (void)state;
+    assert_true(exports("lightcone_digest_mismatches_total 0\n"));
+    assert_false(exports("lightcone_disk_healthy"));
+    metrics_set(METRIC_disk_healthy, NULL, 1);
+    assert_true(exports("# TYPE lightcone_disk_healthy gauge\nlightcone_disk_healthy 1\n"));
+}
+
+// Goal: nanoseconds come out as seconds, with their sign; names of the process have no prefix.
+static void test_metrics_units_and_prefixes(void **state) {
+    (void)state;
+    metrics_set(METRIC_clock_offset_seconds, NULL, -2500000);
+    metrics_set(METRIC_process_open_fds, NULL, 7);
+    assert_true(exports("lightcone_clock_offset_seconds -0.002500\n"));
+    assert_true(exports("process_open_fds 7\n"));
+}
+
+// Goal: a duration lands in the first bucket whose end it does not exceed, at each end.
+static void test_metrics_histogram_bucket_edges(void **state) {
+    (void)state;
+    struct metric *metric = metric_of(METRIC_rpc_duration_seconds, "edges", NULL);
+    metric_observe(metric, 0);
+    for (unsigned k = 0; k <= 20; k++) {
+        const uint64_t end_ns = UINT64_C(64000) << k;
+        char line[128];
+        metric_observe(metric, end_ns);
+        metric_observe(metric, end_ns + 1);
+        (void)snprintf(line, sizeof(line),
+                       "lightcone_rpc_duration_seconds_bucket{method=\"edges\",le=\"%.6f\"} %u\n",
+                       (double)end_ns / 1e9, 2 * k + 2);
+        assert_true(exports(line));
+    }
+    metric_observe(metric, UINT64_MAX);
+    assert_int_equal(metric_value(metric), 44);
+    assert_true(
+        exports("lightcone_rpc_duration_seconds_bucket{method=\"edges\",le=\"+Inf\"} 44\n"));
+}
+
+// Goal: buckets are cumulative, and end with sum and count.
+static void test_metrics_histogram_text(void **state) {
+    (void)state;
+    metrics_observe(METRIC_log_sync_duration_seconds, NULL, 3000000);
+    metrics_observe(METRIC_log_sync_duration_seconds, NULL, UINT64_C(100000000000));
+    assert_true(exports("lightcone_log_sync_duration_seconds_bucket{le=\"0.002048\"} 0\n"
+                        "lightcone_log_sync_duration_seconds_bucket{le=\"0.004096\"} 1\n"));
+    assert_true(exports("lightcone_log_sync_duration_seconds_bucket{le=\"67.108864\"} 1\n"
+                        "lightcone_log_sync_duration_seconds_bucket{le=\"+Inf\"} 2\n"
+                        "lightcone_log_sync_duration_seconds_sum 100.003000\n"
+                        "lightcone_log_sync_duration_seconds_count 2\n"));
 }
 
 // Goal: a buffer that is too small is reported, not overrun.
@@ -129,48 +105,58 @@ static void test_metrics_text_respects_the_maximum(void **state) {
     buf_deinit(&buf);
 }
 
-static void *count_up(void *ctx) {
-    for (unsigned i = 0; i < 10000; i++) {
-        metric_counter_add((struct metric_counter *)ctx, 1);
-    }
-    return NULL;
+enum { RACED_SERIES = 100, RACED_COUNTS = 100, RACERS = 4 };
+
+static struct metric *raced(unsigned i) {
+    char label[16];
+    (void)snprintf(label, sizeof(label), "%u", i % RACED_SERIES);
+    return metric_of(METRIC_txn_aborts_total, label, NULL);
 }
 
-// Goal: no update is lost between threads.
+static void *count_up(void *ctx) {
+    for (unsigned i = 0; i < RACED_SERIES * RACED_COUNTS; i++) {
+        metric_add(raced(i), 1);
+    }
+    return ctx;
+}
+
+// Goal: threads that make and feed the same series lose no update.
 static void test_metrics_updates_of_threads_all_count(void **state) {
     (void)state;
-    struct metric_counter counter = METRIC_COUNTER_INIT("test_threads_total", "Threads.");
-    pthread_t threads[4];
-    for (unsigned i = 0; i < 4; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, count_up, &counter), 0);
+    pthread_t threads[RACERS];
+    for (unsigned i = 0; i < RACERS; i++) {
+        assert_int_equal(pthread_create(&threads[i], NULL, count_up, NULL), 0);
     }
-    for (unsigned i = 0; i < 4; i++) {
+    for (unsigned i = 0; i < RACERS; i++) {
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     }
-    assert_int_equal(metric_counter_value(&counter), 40000);
+    for (unsigned i = 0; i < RACED_SERIES; i++) {
+        assert_int_equal(metric_value(raced(i)), RACERS * RACED_COUNTS);
+    }
 }
 
-static void register_bad_name(void *ctx) {
-    (void)ctx;
-    static struct metric_counter bad = METRIC_COUNTER_INIT("Bad-Name", "Bad.");
-    metric_counter_register(&bad);
+static void make_with_label(void *label) {
+    (void)metric_of(METRIC_replicas, label, NULL);
 }
 
-// Goal: a name that no scraper takes is a bug, found at start.
-static void test_metrics_bad_name_is_asserted(void **state) {
+// Goal: a label that is missing, or would break its line, is a bug.
+static void test_metrics_bad_label_is_asserted(void **state) {
     (void)state;
-    assert_true(death_by_assert(register_bad_name, NULL));
+    char quoted[] = "a\"b";
+    assert_true(death_by_assert(make_with_label, NULL));
+    assert_true(death_by_assert(make_with_label, quoted));
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_metrics_each_visits_in_order_of_registration),
-        cmocka_unit_test(test_metrics_values),
+        cmocka_unit_test(test_metrics_series_of_a_name_stand_together),
+        cmocka_unit_test(test_metrics_counters_begin_at_zero_and_gauges_absent),
+        cmocka_unit_test(test_metrics_units_and_prefixes),
         cmocka_unit_test(test_metrics_histogram_bucket_edges),
-        cmocka_unit_test(test_metrics_text_is_what_prometheus_reads),
+        cmocka_unit_test(test_metrics_histogram_text),
         cmocka_unit_test(test_metrics_text_respects_the_maximum),
         cmocka_unit_test(test_metrics_updates_of_threads_all_count),
-        cmocka_unit_test(test_metrics_bad_name_is_asserted),
+        cmocka_unit_test(test_metrics_bad_label_is_asserted),
     };
-    return cmocka_run_group_tests(tests, setup_group, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

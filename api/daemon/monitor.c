@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// The shard loop leaves its verdicts in atomics, and the HTTP thread turns them into pages.
+#include "api/daemon/monitor.h"
+
+#include "api/daemon/process.h"
+#include "api/http/http.h"
+#include "api/node/node_metrics.h"
+#include "api/node/node_ready.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/release.h"
+#include "dataplane/loop/clock.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+// deploy/package defines it.
+#ifndef LIGHTCONE_COMMIT
+#define LIGHTCONE_COMMIT "unknown"
+#endif
+
+#define LOOP_SILENCE_NS_MAX UINT64_C(30000000000)
+static const char DEFAULT_ADDRESS[] = "127.0.0.1:7399";
+
+struct monitor {
+    struct http_server *http;  // NULL = the default address was taken
+    struct err why_absent;
+    struct rpc_server *server;
+    struct data *data;
+    struct node *_Atomic node;  // set last: a thread that sees it sees server and data
+    atomic_bool stopping;
+    // The loop's, and its copies for the pages.
+    struct node_metrics metrics;
+    struct node_ready ready;
+    _Atomic uint64_t turned_ns;  // 0 = not yet
+    _Atomic enum node_ready_step step;
+    _Atomic uint64_t awaited_shard;
+};
+
+// --- Pages
+
+static bool answer(struct buf *body, bool good, const char *text) {
+    return buf_append(body, slice_from_string(text)) == STATUS_OK && good;
+}
+
+static bool write_health(void *ctx, struct buf *body) {
+    const struct monitor *self = ctx;
+    const uint64_t turned_ns = self->turned_ns;
+    const bool turns = turned_ns == 0 || loop_monotonic_ns() - turned_ns < LOOP_SILENCE_NS_MAX;
+    return answer(body, turns, turns ? "ok\n" : "the shard loop has not turned for 30 s\n");
+}
+
+static bool write_readiness(void *ctx, struct buf *body) {
+    const struct monitor *self = ctx;
+    char text[80];
+    if (self->stopping) { return answer(body, false, "the node is stopping\n"); }
+    if (self->turned_ns == 0) { return answer(body, false, "the node opens its stores\n"); }
+    switch (atomic_load(&self->step)) {
+    case NODE_READY_IDENTITY:
+        return answer(body, false, "the node waits for `cluster init`, or for a node of `join`\n");
+    case NODE_READY_CATALOG:
+        return answer(body, false, "the node waits for a majority of the catalogue's replicas\n");
+    case NODE_READY_CLOCK:
+        return answer(body, false, "the node waits for its clock to agree: see `node skew`\n");
+    case NODE_READY_REPLICAS:
+        (void)snprintf(text, sizeof(text), "the replica of shard %" PRIu64 " catches up\n",
+                       self->awaited_shard);
+        return answer(body, false, text);
+    case NODE_READY:
+        break;
+    }
+    return answer(body, true, "ok\n");
+}
+
+static void set_process(void) {
+    const struct process_usage usage = process_usage();
+    metrics_set(METRIC_process_cpu_seconds_total, NULL, (int64_t)usage.cpu_ns);
+    metrics_set(METRIC_process_resident_memory_bytes, NULL, (int64_t)usage.resident_size);
+    metrics_set(METRIC_process_open_fds, NULL, (int64_t)usage.files);
+    metrics_set(METRIC_process_max_fds, NULL, (int64_t)usage.files_max);
+    for (enum log_level level = 0; level < LOG_LEVEL_COUNT; level++) {
+        metrics_set(METRIC_log_lines_total, log_level_name(level), (int64_t)log_line_count(level));
+    }
+    metrics_set(METRIC_log_dropped_lines_total, NULL, (int64_t)log_lost_count());
+}
+
+static void set_calls(const struct monitor *self) {
+    struct rpc_stats calls;
+    struct data_stats items;
+    rpc_stats(self->server, &calls);
+    data_stats(self->data, &items);
+    metrics_set(METRIC_rpc_in_flight_requests, NULL, (int64_t)(calls.in_flight + items.in_flight));
+    metrics_set(METRIC_rpc_refused_total, "overloaded", (int64_t)calls.refused);
+    metrics_set(METRIC_rpc_refused_total, "descriptors", (int64_t)calls.connections_refused);
+}
+
+static bool write_metrics(void *ctx, struct buf *body) {
+    const struct monitor *self = ctx;
+    struct node *node = self->node;
+    set_process();
+    if (node != NULL) {
+        set_calls(self);
+        node_metrics_scrape(node);
+    }
+    return metrics_write_text(body) == STATUS_OK;
+}
+
+static const struct http_page PAGES[] = {
+    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", write_metrics},
+    {"/healthz", "text/plain; charset=utf-8", write_health},
+    {"/readyz", "text/plain; charset=utf-8", write_readiness},
+};
+
+// --- Life
+
+// Series with labels that are there before their first event, which rate() would miss otherwise.
+static const struct {
+    enum metric_name name;
+    const char *second;
+    const char *firsts[5];
+} FIRST_SERIES[] = {
+    {METRIC_gateway_attempts_total, NULL, {"answered", "refused", "silent"}},
+    {METRIC_txn_commits_total, NULL, {"one", "many"}},
+    {METRIC_txn_commit_duration_seconds, NULL, {"one", "many"}},
+    {METRIC_txn_aborts_total, NULL, {"ABORTED_RETRY", "CONDITION_FAILED"}},
+    {METRIC_txn_recoveries_total, NULL, {"committed", "aborted"}},
+    {METRIC_raft_leader_changes_total, NULL, {"transfer", "lease", "higher_term", "disk", "clock"}},
+    {METRIC_raft_elections_total, NULL, {"won", "lost", "timed_out"}},
+    {METRIC_snapshots_total, "done", {"in", "out"}},
+    {METRIC_snapshots_total, "failed", {"in", "out"}},
+    {METRIC_snapshot_bytes_total, NULL, {"in", "out"}},
+    {METRIC_outbox_deliveries_total, NULL, {"done", "later", "refused", "timed_out"}},
+};
+
+static void set_first_series(void) {
+    const size_t firsts_max = sizeof(FIRST_SERIES[0].firsts) / sizeof(FIRST_SERIES[0].firsts[0]);
+    for (size_t i = 0; i < sizeof(FIRST_SERIES) / sizeof(FIRST_SERIES[0]); i++) {
+        for (size_t k = 0; k < firsts_max && FIRST_SERIES[i].firsts[k] != NULL; k++) {
+            (void)metric_of(FIRST_SERIES[i].name, FIRST_SERIES[i].firsts[k],
+                            FIRST_SERIES[i].second);
+        }
+    }
+    metric_set(metric_of(METRIC_build_info, RELEASE_VERSION, LIGHTCONE_COMMIT), 1);
+    metrics_set(METRIC_process_start_time_seconds, NULL, (int64_t)loop_wall_us() * 1000);
+}
+
+enum status monitor_create(const char *address, struct monitor **out, struct err *err) {
+    struct monitor *self = mem_alloc(sizeof(*self));
+    const struct http_config config = {address != NULL ? address : DEFAULT_ADDRESS, PAGES,
+                                       sizeof(PAGES) / sizeof(PAGES[0]), self};
+    set_first_series();
+    const enum status st = http_start(&config, &self->http, &self->why_absent);
+    if (st != STATUS_OK && address != NULL) {
+        (void)err_set(err, st, "listen.http: %.200s", self->why_absent.message);
+        mem_free(self);
+        return st;
+    }
+    *out = self;
+    return STATUS_OK;
+}
+
+void monitor_attach(struct monitor *self, struct node *node, struct rpc_server *server,
+                    struct data *data) {
+    self->server = server;
+    self->data = data;
+    self->node = node;
+}
+
+void monitor_log_address(const struct monitor *self) {
+    if (self->http != NULL) {
+        LOG_INFO("daemon.http.listening", LOG_STR("address", http_address(self->http)));
+    } else {
+        LOG_WARN("daemon.http.absent", LOG_STR("why", self->why_absent.message),
+                 LOG_STR("set", "listen.http"));
+    }
+}
+
+void monitor_turn(struct monitor *self) {
+    struct node *node = self->node;
+    if (node == NULL) { return; }
+    const uint64_t now_ns = loop_monotonic_ns();
+    atomic_store_explicit(&self->turned_ns, now_ns, memory_order_relaxed);
+    node_metrics_turn(&self->metrics, node, now_ns);
+    if (self->ready.step == NODE_READY) { return; }
+    node_ready_advance(&self->ready, node_core_get(node));
+    self->awaited_shard = self->ready.shard.v;
+    self->step = self->ready.step;
+    if (self->ready.step == NODE_READY) { LOG_INFO("node.ready"); }
+}
+
+void monitor_stopping(struct monitor *self) {
+    self->stopping = true;
+}
+
+void monitor_destroy(struct monitor *self) {
+    if (self == NULL) { return; }
+    http_stop(self->http);
+    mem_free(self);
+}

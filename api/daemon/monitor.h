@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// monitor.h - what a node shows on its HTTP port: /metrics, /healthz and /readyz.
+// Invariants: no page waits for the shard loop.
+// Ownership:  the monitor owns the HTTP server; what it is attached to outlives it.
+// Thread:     monitor_turn: the shard loop. The rest: the owner.
+// See:        docs/MONITORING.md; tests/clients/metrics_test.py; tests/clients/probes_test.py
+#pragma once
+
+#include "api/data/data.h"
+#include "api/node/node.h"
+
+struct monitor;
+
+// Serves at once, since a node may take long to open its stores. With an address of NULL it tries
+// the default one, and does without the port when that is taken.
+NODISCARD enum status monitor_create(const char *address, struct monitor **out, struct err *err);
+// Names the parts to be shown, before the loop starts.
+void monitor_attach(struct monitor *self, struct node *node, struct rpc_server *server,
+                    struct data *data);
+// Call it once the node has started: a start that fails writes one line, its cause.
+void monitor_log_address(const struct monitor *self);
+void monitor_turn(struct monitor *self);
+// Makes /readyz fail from now on.
+void monitor_stopping(struct monitor *self);
+// After the loop has ended. NULL is allowed.
+void monitor_destroy(struct monitor *self);

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// http.h - a small HTTP server for metrics and probes: GET and HEAD of a few pages, in plain text.
+// Invariants: at most 64 connections, 16 of one address; each serves one request, and is closed
+//             after 5 s of silence or 10 s in all.
+// Ownership:  the server owns its socket and thread; pages and ctx are borrowed until http_stop.
+// Thread:     start and stop: the owner. Pages are written on the server's thread, one at a time.
+// See:        api/http/README.md; tests/clients/metrics_test.py
+#pragma once
+
+#include "dataplane/base/bytes.h"
+#include "dataplane/base/err.h"
+
+#include <stdint.h>
+
+struct http_server;
+
+struct http_page {
+    const char *path;
+    const char *content_type;
+    // Appends the body. Returns true for status 200, false for 503.
+    bool (*write)(void *ctx, struct buf *body);
+};
+
+struct http_config {
+    const char *address;  // "host:port"; port 0 = any free one; a name stands for its first address
+    const struct http_page *pages;
+    uint32_t page_count;
+    void *ctx;
+};
+
+// STATUS_INVALID_ARGUMENT, or STATUS_IO when the address cannot be had; err names it.
+NODISCARD enum status http_start(const struct http_config *config, struct http_server **out,
+                                 struct err *err);
+// Returns "host:port" as bound.
+const char *http_address(const struct http_server *self);
+// Closes all connections and frees the server. NULL is allowed.
+void http_stop(struct http_server *self);

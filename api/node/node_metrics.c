@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parts that keep statistics of their own are read here, so that their hot paths count once.
+#include "api/node/node_metrics.h"
+
+#include "api/node/node_internal.h"
+#include "api/node/node_skew.h"
+#include "dataplane/obs/metrics.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define GAUGES_NS UINT64_C(1000000000)
+enum { TURNS_A_COUNTED_ONE = 16 };  // counting the blocks of the cache slows reads down
+
+static void set(enum metric_name name, const char *label, uint64_t value) {
+    metrics_set(name, label, (int64_t)value);
+}
+
+static void set_transport(const struct node *node) {
+    struct transport_stats stats;
+    transport_stats(node->transport, &stats);
+    set(METRIC_peer_bytes_total, "in", stats.bytes_received);
+    set(METRIC_peer_bytes_total, "out", stats.bytes_sent);
+    set(METRIC_peer_dropped_messages_total, NULL, stats.messages_dropped + stats.messages_lost);
+    for (int i = TRANSPORT_REFUSAL_NONE + 1; i < TRANSPORT_REFUSAL_COUNT; i++) {
+        set(METRIC_peer_refused_total, transport_refusal_name((enum transport_refusal)i),
+            stats.refusals[i]);
+    }
+}
+
+static void set_peer(const struct node *node, struct node_id id) {
+    char label[16];
+    struct transport_peer_stats stats;
+    if (transport_peer_stats(node->transport, id, &stats) != STATUS_OK) { return; }
+    (void)snprintf(label, sizeof(label), "%u", id.v);
+    set(METRIC_peer_up, label, stats.is_heard && node_health_hears(node->core, id));
+    set(METRIC_peer_queue_bytes, label, stats.queue_bytes);
+    const struct support_peer *peer = support_find(node_core_support(node->core), id);
+    if (peer != NULL) { set(METRIC_peer_round_trip_seconds, label, peer->round_trip_ns); }
+}
+
+static int by_offset(const void *a, const void *b) {
+    const int64_t left = *(const int64_t *)a;
+    const int64_t right = *(const int64_t *)b;
+    return (left > right) - (left < right);
+}
+
+// Against the median, one wrong clock shows at its own node alone.
+static void set_clock(const struct node *node, uint64_t now_ns) {
+    const struct hlc_skew *skew = node_core_skew(node->core);
+    int64_t offsets_us[HLC_SKEW_PEERS_MAX + 1] = {0};
+    size_t count = 1;
+    for (uint32_t i = 0; i < skew->peer_count; i++) {
+        struct hlc_skew_sample sample;
+        if (skew->peers[i].counts && hlc_skew_best(skew, &skew->peers[i], now_ns, &sample)) {
+            offsets_us[count++] = sample.offset_us;
+        }
+    }
+    qsort(offsets_us, count, sizeof(offsets_us[0]), by_offset);
+    metrics_set(METRIC_clock_offset_seconds, NULL, -offsets_us[count / 2] * 1000);
+    set(METRIC_clock_synced, NULL, skew->state == HLC_SKEW_SYNCED);
+}
+
+static void set_core(const struct node *node) {
+    const struct session_stats session = session_stats(node_core_session(node->core));
+    const struct gateway_stats gateway = gateway_stats(node_core_gateway(node->core));
+    struct node_disk_status disk;
+    node_core_disk(node->core, &disk);
+    set(METRIC_lock_waiters, NULL, session.locks.waiting);
+    set(METRIC_lock_oldest_seconds, NULL, session.locks.oldest_age_us * 1000);
+    set(METRIC_clock_refused_total, NULL, session.clock_ahead + gateway.turned_away);
+    set(METRIC_log_sync_pending_seconds, NULL, disk.pending_ns);
+    set(METRIC_disk_healthy, NULL, disk.state == NODE_DISK_OK);
+    set(METRIC_cluster_version, NULL, node_core_cluster_version(node->core));
+    const struct catalog *catalog = node_core_catalog(node->core);
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (!node_id_equal(id, node->self.id)) { set_peer(node, id); }
+    }
+}
+
+void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns) {
+    if (node->core == NULL) { return; }
+    rocksdb_engine_count_blocks(loop_random(node->loop) % TURNS_A_COUNTED_ONE == 0);
+    node_survey_step(&self->survey, node->core, now_ns);
+    node_backlog_step(&self->backlog, node->core, now_ns);
+    if (now_ns < self->due_ns) { return; }
+    self->due_ns = now_ns + GAUGES_NS;
+    set_transport(node);
+    set_clock(node, now_ns);
+    set_core(node);
+    const struct rocksdb_engine_blocks blocks = rocksdb_engine_blocks();
+    set(METRIC_store_cache_requests_total, "hit", blocks.cached * TURNS_A_COUNTED_ONE);
+    set(METRIC_store_cache_requests_total, "miss", blocks.read * TURNS_A_COUNTED_ONE);
+}
+
+static void set_store(const char *name, struct engine *engine) {
+    struct engine_pressure pressure;
+    engine_pressure(engine, &pressure);
+    set(METRIC_disk_free_bytes, name, pressure.disk_free_size);
+    set(METRIC_store_size_bytes, name, pressure.files_size);
+    set(METRIC_store_memtable_bytes, name, pressure.memtable_size);
+    set(METRIC_store_pending_compaction_bytes, name, pressure.compaction_pending_size);
+    set(METRIC_store_level0_files, name, pressure.level0_files);
+    set(METRIC_store_write_stopped, name, pressure.stalled);
+}
+
+void node_metrics_scrape(struct node *node) {
+    struct loop_stats loop;
+    loop_stats(node->loop, &loop);
+    set(METRIC_loop_queue_tasks, NULL, loop.mailbox_count);
+    set(METRIC_disk_reserve_bytes, NULL, node->options.disk_reserve_size);
+    set_store("data", node->data_engine);
+    set_store("log", node->log_engine);
+}

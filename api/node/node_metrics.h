@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_metrics.h - copies what the parts of a node know about themselves into its metrics.
+// Invariants: a scrape never waits for the shard loop; what the loop sets is about a second old.
+// Ownership:  the caller owns the struct, which begins zeroed.
+// Thread:     see each function.
+// See:        docs/MONITORING.md "Metrics"; tests/clients/metrics_test.py
+#pragma once
+
+#include "api/node/node.h"
+#include "api/node/node_backlog.h"
+#include "api/node/node_survey.h"
+
+struct node_metrics {
+    uint64_t due_ns;
+    struct node_survey survey;
+    struct node_backlog backlog;
+};
+
+// The shard loop, at the end of each turn.
+void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns);
+// Any thread, before a scrape: sets what matters most while the loop hangs, its stores and queue.
+void node_metrics_scrape(struct node *node);

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_survey.h - what is wrong with each shard, as far as this node sees; and the gauges that sum
+// it up.
+// Invariants: a step looks at 1000 shards at most; no protocol depends on what it finds.
+// Ownership:  reads the core; the caller owns the structs, which begin zeroed.
+// Thread:     the shard loop, between turns of the core.
+// See:        docs/MONITORING.md "Metrics"; tests/clients/metrics_test.py
+#pragma once
+
+#include "api/node/node_health.h"
+
+enum { NODE_SURVEY_STEP = 1000 };
+
+// Zeros stand for all that is well, or that only another node can see.
+struct node_trouble {
+    bool leaderless;
+    uint32_t voters_short;     // leader: voters that are not heard, or lack a whole copy
+    uint64_t replication_lag;  // leader: entries that the slowest member that is heard lacks
+    uint64_t apply_lag;        // committed entries that the replica here has not applied
+    uint64_t closed_age_us;    // of a closed timestamp that is behind its ceiling
+};
+
+void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
+                       const struct shard_descriptor *shard, struct node_trouble *out);
+
+// A pass over all shards of the catalogue.
+struct node_survey {
+    uint64_t due_ns;
+    uint32_t position;
+    uint32_t leaders, followers, leaderless, short_of_voters;
+    struct node_trouble worst;
+};
+
+// Goes on with the pass, of which one begins each second, and sets the gauges at its end.
+void node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""/metrics: each figure moves with what it counts, and none multiplies with shards. tests/alerts has the incidents."""
+import contextlib
+import ctypes
+import os
+import pathlib
+import subprocess
+import unittest
+
+import grpc
+
+from cluster import LIGHTCONE, Cluster, cli, get, put, put_request, wait
+from scrape import page, series, total
+from stubs import pb
+
+PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WAIT_FOR_THREADS = 0x4206, 0x4207, 17, 0x40000000
+
+
+def requests(method, code="OK"):
+    return f'rpc_requests_total{{method="{method}",code="{code}"}}'
+
+
+class CountTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(3, http=True)).found().create("t", shards=2, splits=[b"m"])
+        cls.nodes = cls.cluster.nodes
+        cls.node = cls.nodes[0]
+
+    @contextlib.contextmanager
+    def moves(self, wanted):
+        before = {name: total(self.nodes, name) for name in wanted}
+        yield
+        with contextlib.suppress(AssertionError):
+            wait(lambda: all(total(self.nodes, name) - before[name] >= by for name, by in wanted.items()), 20)
+        self.assertEqual({name: total(self.nodes, name) - before[name] for name in wanted}, wanted)
+
+    def test_unary_calls_and_commits(self):
+        both = pb.CommitRequest(keyspace="t", mutations=[pb.Mutation(put=pb.Put(key=key, value=b"v")) for key in (b"a", b"z")])
+        with self.moves({requests("Data.Commit"): 4, requests("Data.Read"): 1,
+                         requests("Data.Read", "NOT_FOUND"): 1, 'rpc_duration_seconds_count{method="Data.Commit"}': 4,
+                         'txn_commits_total{shards="one"}': 2, 'txn_commits_total{shards="many"}': 1,
+                         'txn_aborts_total{reason="CONDITION_FAILED"}': 1, 'txn_commit_duration_seconds_count{shards="one"}': 3}):
+            put(self.node, "t", b"a", b"1")
+            put(self.node, "t", b"z", b"2")
+            self.node.data_service.Commit(both, timeout=10)
+            put(self.node, "t", b"a", b"3", conditions=[pb.Condition(key=b"a", absent=True)])
+            get(self.node, "t", b"a")
+            self.assertRaises(grpc.RpcError, get, self.node, "none", b"a")
+
+    def test_requests_in_streams_count_by_their_own_answers(self):
+        items = [pb.BatchItem(tag=1, commit=put_request("t", b"b", b"v", txn_id=os.urandom(16))),
+                 pb.BatchItem(tag=2, read=pb.ReadRequest(keyspace="t", keys=[b"b"]))]
+        with self.moves({requests("Data.Commit"): 1, requests("Data.Read"): 1, requests("Data.Batch"): 1,
+                         requests("Data.Transact", "NOT_FOUND"): 1, requests("Data.Transact"): 0}):
+            list(self.node.data_service.Batch(iter([pb.BatchRequest(items=items)]), timeout=10))
+            list(self.node.data_service.Transact(iter([pb.TransactRequest(begin=pb.TransactBegin(keyspace="none"))]), timeout=10))
+
+    def test_names_of_unknown_methods_make_no_series(self):
+        with self.moves({requests("unknown", "UNIMPLEMENTED"): 2}):
+            for name in ("One", "Two"):
+                self.assertRaises(grpc.RpcError, self.node.channel.unary_unary(f"/lightcone.v1.Data/{name}"), b"", timeout=10)
+
+    def test_a_transfer_counts_at_both_nodes(self):
+        other = next(number for number, node in self.cluster.node_ids().items() if node is not self.cluster.leader_of(16, self.node))
+        before = total(self.nodes, 'raft_elections_total{result="won"}')
+        with self.moves({'raft_leader_changes_total{reason="transfer"}': 1}):
+            cli("shard", "transfer", "16", "--to", str(other), address=self.cluster.addresses)
+        wait(lambda: total(self.nodes, 'raft_elections_total{result="won"}') > before, 30, "an election that was won")
+        wait(lambda: [total(self.nodes, f'replicas{{role="{role}"}}') for role in ("leader", "follower")] == [3, 6], 30, "three groups of three")
+
+    def test_effects_wait_until_they_are_answered(self):
+        cli("outbox", "topics", "create", "t", "mail", address=self.cluster.addresses)
+        effects = [pb.Mutation(emit=pb.Effect(topic="mail", key=b"%c%d" % (b"az"[i % 2], i))) for i in range(2500)]  # more than one step counts
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=effects), timeout=30)
+        wait(lambda: total(self.nodes, "outbox_pending_messages") == 2500 and total(self.nodes, "outbox_oldest_seconds") > 1, 60, "a backlog")
+        sink = pathlib.Path(self.cluster.directory.name, "mail.jsonl")
+        sender = self.enterContext(subprocess.Popen([LIGHTCONE, "--quiet", "--address", self.cluster.addresses, "outbox", "send", "t", "mail",
+                                                     "--file", sink]))
+        self.addCleanup(sender.kill)
+        wait(lambda: total(self.nodes, "outbox_pending_messages") == 0 == total(self.nodes, "outbox_oldest_seconds"), 60, "an empty outbox")
+        self.assertGreaterEqual(total(self.nodes, 'outbox_deliveries_total{result="done"}'), 2500)
+
+    def test_peers_stores_and_the_process(self):
+        put(self.node, "t", b"a", b"1")
+        wait(lambda: series(self.node)['peer_up{peer="2"}'] == 1 and series(self.node)["clock_synced"] == 1, 30, "a peer, and a good clock")
+        found = series(self.node)
+        for name in ('peer_round_trip_seconds{peer="3"}', 'peer_bytes_total{direction="in"}', "log_sync_duration_seconds_sum", "disk_healthy",
+                     'disk_free_bytes{store="log"}', 'store_memtable_bytes{store="log"}', "loop_turn_duration_seconds_sum", "cluster_version",
+                     "process_cpu_seconds_total"):
+            self.assertGreater(found[name], 0, name)
+        process = pathlib.Path(f"/proc/{self.node.process.pid}")
+        self.assertAlmostEqual(found["process_open_fds"], len(os.listdir(process / "fd")), delta=5)
+        resident = int((process / "statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE")
+        self.assertAlmostEqual(found["process_resident_memory_bytes"] / resident, 1, delta=0.3)
+
+
+class ScaleTest(unittest.TestCase):
+    def test_ten_thousand_shards_add_no_series(self):
+        with Cluster(1, http=True) as cluster:
+            node = cluster.found().create("first", 1, 1).nodes[0]
+            wait(lambda: series(node).get('replicas{role="leader"}') == 2, 30, "two leaders")
+            before = set(series(node))
+            for i in range(10):
+                node.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name=f"many{i}", shard_count=1000, replicas=1), timeout=120)
+            wait(lambda: series(node)['replicas{role="leader"}'] == 10002, 120, "all leaders")
+            self.assertEqual(set(series(node)) - before, set())
+
+    def test_reads_of_files_count_in_the_cache(self):
+        with Cluster(1, "  write_buffer_mb: 1", http=True) as cluster:
+            node = cluster.found().create("t", 1, 1).nodes[0]
+            for i in range(300):  # more than the cache holds
+                put(node, "t", b"%d" % i, os.urandom(100000))
+            wait(lambda: series(node)['store_size_bytes{store="data"}'] > 1000000, 60, "a flush")
+            before = series(node)
+            for name in ('store_cache_requests_total{result="miss"}', 'store_cache_requests_total{result="hit"}'):
+                wait(lambda: all(get(node, "t", b"%d" % (i // 2)) for i in range(600)) and series(node)[name] > before[name], 60, name)
+
+    def test_a_stopped_loop_delays_no_scrape(self):
+        with Cluster(1, http=True) as cluster:
+            node = cluster.found().create("t", 1, 1).nodes[0]
+            tasks = pathlib.Path(f"/proc/{node.process.pid}/task")
+            loop = next(int(task.name) for task in tasks.iterdir() if (task / "comm").read_text() == "shard\n")
+            ptrace = ctypes.CDLL(None).ptrace
+            if ptrace(PTRACE_SEIZE, loop, None, None) != 0:
+                self.skipTest("this machine lets no parent stop a thread of its child")
+            try:
+                ptrace(PTRACE_INTERRUPT, loop, None, None)
+                os.waitpid(loop, WAIT_FOR_THREADS)
+                self.assertRaises(grpc.RpcError, get, node, "t", b"k", timeout=1)
+                self.assertGreater(series(node)["loop_queue_tasks"], 0)
+                self.assertEqual(page(node, "/healthz")[0], 200)
+                wait(lambda: page(node, "/healthz") == (503, "the shard loop has not turned for 30 s\n"), 90, "a failing probe")
+            finally:
+                ptrace(PTRACE_DETACH, loop, None, None)
+            wait(lambda: page(node, "/healthz")[0] == 200, 30, "a loop that turns")
+
+
+if __name__ == "__main__":
+    unittest.main()
