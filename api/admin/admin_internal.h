@@ -116,7 +116,15 @@ void admin__outbox_amend(struct admin_call *call);
 void admin__outbox_tally(struct admin_call *call);
 // admin_outbox.c
 void admin__outbox_show(struct admin_call *call);
+// admin_heat.c
+void admin__shard_heat(struct admin_call *call);
+void admin__shard_troubles(struct admin_call *call);
 // admin_shard.c
+// Finds the keyspace that a request names by name or id; 0 = all. False: the call has failed.
+bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t id,
+                           uint32_t *out_id);
+// Returns 0 for the catalogue's shard.
+uint32_t admin__shard_keyspace(const struct shard_descriptor *shard);
 void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);
 void admin__shard_transfer_leader(struct admin_call *call);

@@ -10,19 +10,16 @@
 
 enum { ADMIN_SHARDS_DEFAULT = 1000, ADMIN_SHARDS_MAX = 10000 };
 
-// 0 = of every keyspace; false when the request names one that does not exist.
-static bool keyspace_of(struct admin_call *call, const char *name, uint32_t id, uint32_t *out_id) {
-    const struct catalog *catalog = node_core_catalog(admin__core(call));
-    *out_id = id;
-    if (name[0] == '\0') { return id == 0 || catalog_keyspace_by_id(catalog, id) != NULL; }
-    const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_name(catalog, slice_from_string(name));
-    if (keyspace == NULL) { return false; }
-    *out_id = keyspace->id;
-    return true;
+bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t id,
+                           uint32_t *out_id) {
+    *out_id = 0;
+    if (name[0] == '\0' && id == 0) { return true; }
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, name, id);
+    if (keyspace != NULL) { *out_id = keyspace->id; }
+    return keyspace != NULL;
 }
 
-static uint32_t prefix_of(const struct shard_descriptor *shard) {
+uint32_t admin__shard_keyspace(const struct shard_descriptor *shard) {
     uint32_t prefix = 0;
     for (uint32_t i = 0;
          i < SHARD_KEYSPACE_PREFIX_SIZE && shard->start->size >= SHARD_KEYSPACE_PREFIX_SIZE; i++) {
@@ -34,8 +31,7 @@ static uint32_t prefix_of(const struct shard_descriptor *shard) {
 void admin__shard_list(struct admin_call *call) {
     const Lightcone__V1__ShardListRequest *request = (const void *)call->request;
     uint32_t keyspace = 0;
-    if (!keyspace_of(call, request->keyspace, request->keyspace_id, &keyspace)) {
-        admin__fail(call, STATUS_NOT_FOUND, "keyspace", "no such keyspace");
+    if (!admin__keyspace_asked(call, request->keyspace, request->keyspace_id, &keyspace)) {
         return;
     }
     uint32_t limit = request->limit == 0 ? ADMIN_SHARDS_DEFAULT : request->limit;
@@ -50,7 +46,7 @@ void admin__shard_list(struct admin_call *call) {
     const struct shard_descriptor *at =
         shard_map_at_or_after(map, slice_make(request->resume.data, request->resume.len));
     while (at != NULL && response.n_shards < limit) {
-        if (keyspace == 0 || prefix_of(at) == keyspace) {
+        if (keyspace == 0 || admin__shard_keyspace(at) == keyspace) {
             // The catalogue's own entry shows what was ordered, too; the map routes.
             const struct shard_descriptor *entry = catalog_shard(catalog, at->id);
             response.shards[response.n_shards++] = admin__shard(call, entry != NULL ? entry : at);

@@ -3,7 +3,9 @@
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/session.h"
+#include "api/cli/shard_worst.h"
 #include "api/cli/text.h"
+#include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -14,17 +16,10 @@ enum { SHARD_LIST_PAGE = 1000 };
 struct listing {
     struct cli *cli;
     struct lc_client *client;
-    Lightcone__V1__KeyspaceListResponse *keyspaces;
+    struct txn_show_names names;
     struct table table;
     json_t *shards;
 };
-
-static const char *keyspace_name(const struct listing *self, uint32_t id) {
-    for (size_t i = 0; i < self->keyspaces->n_keyspaces; i++) {
-        if (self->keyspaces->keyspaces[i]->id == id) { return self->keyspaces->keyspaces[i]->name; }
-    }
-    return id == 0 ? "(catalogue)" : "?";
-}
 
 static void add_replicas(struct table *table, const Lightcone__V1__Shard *shard) {
     struct buf text;
@@ -64,7 +59,7 @@ static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
     struct admin_json_range range = admin_json_range_of(shard);
     struct table *table = &self->table;
     table_cell(table, "%" PRIu64, shard->id);
-    table_cell(table, "%s", keyspace_name(self, range.keyspace));
+    table_cell(table, "%s", txn_show_keyspace(&self->names, range.keyspace));
     if (range.start.size == 0) {
         table_cell(table, "-");
     } else {
@@ -91,8 +86,8 @@ static void add_page(struct listing *self, const Lightcone__V1__ShardListRespons
         const Lightcone__V1__Shard *shard = page->shards[i];
         if (self->cli->format == CLI_JSON) {
             uint32_t keyspace = admin_json_range_of(shard).keyspace;
-            (void)json_array_append_new(self->shards,
-                                        admin_json_shard(shard, keyspace_name(self, keyspace)));
+            (void)json_array_append_new(
+                self->shards, admin_json_shard(shard, txn_show_keyspace(&self->names, keyspace)));
         } else {
             add_row(self, shard);
         }
@@ -125,7 +120,7 @@ static enum status list_all(struct listing *self, struct err *err) {
 
 static enum status list_keyspaces(struct listing *self, struct err *err) {
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    return lc_admin_keyspace_list(self->client, 0, &request, &self->keyspaces, err);
+    return lc_admin_keyspace_list(self->client, 0, &request, &self->names.list, err);
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -140,6 +135,8 @@ static enum cli_exit run(struct cli *cli) {
         {.title = "REPLICAS"},
         {.title = "CHANGE"},
     };
+    if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
+    if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit goes with --worst"); }
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
@@ -157,10 +154,23 @@ static enum cli_exit run(struct cli *cli) {
     }
     json_decref(listing.shards);
     table_deinit(&listing.table);
-    lightcone__v1__keyspace_list_response__free_unpacked(listing.keyspaces, NULL);
+    txn_show_names_deinit(&listing.names);
     session_close(&session);
     return exit;
 }
+
+static const struct args_option options[] = {
+    {.name = "worst",
+     .kind = ARGS_FLAG,
+     .help = "show the shards that are leaderless, short of voters, locked, slow or behind"},
+    {.name = "limit",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "shards that --worst shows",
+     .fallback = "20",
+     .number_min = 1,
+     .number_max = 1000000},
+};
 
 const struct cli_command commands_shard_list = {
     .noun = "shard",
@@ -172,7 +182,9 @@ const struct cli_command commands_shard_list = {
         "node that was asked. CHANGE tells which nodes come (+) and go (-) by an order that is\n"
         "under way.",
     .examples = "  lightcone shard list\n"
+                "  lightcone shard list --worst\n"
                 "  lightcone shard list packages --format json\n",
+    .options = {options, sizeof(options) / sizeof(options[0])},
     .operand_max = 1,
     .run = run,
 };

@@ -64,6 +64,7 @@ bool commands_stands_alone(const char *noun);
     X(keyspace_create)       \
     X(keyspace_list)         \
     X(shard_list)            \
+    X(shard_hot)             \
     X(shard_show)            \
     X(shard_place)           \
     X(shard_move)            \

@@ -21,6 +21,25 @@ void txn_show_names_deinit(struct txn_show_names *self) {
     self->list = NULL;
 }
 
+enum cli_exit txn_show_gathered(struct cli *cli, const struct gather_question *question,
+                                void (*show)(struct cli *cli, const struct gather *gather,
+                                             const struct txn_show_names *names)) {
+    struct session session;
+    struct gather gather;
+    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    exit = gather_ask(cli, &session, question, &gather);
+    if (exit == CLI_OK) {
+        struct txn_show_names names;
+        txn_show_names_init(&names, &session);
+        show(cli, &gather, &names);
+        txn_show_names_deinit(&names);
+        gather_deinit(&gather);
+    }
+    session_close(&session);
+    return exit;
+}
+
 const char *txn_show_id(ProtobufCBinaryData id, char out[TXN_SHOW_ID_SIZE]) {
     if (id.len != LC_TXN_ID_SIZE) {
         (void)snprintf(out, TXN_SHOW_ID_SIZE, "-");
@@ -51,7 +70,12 @@ static const char *name_of(const struct txn_show_names *names, uint32_t id) {
     return NULL;
 }
 
-static struct slice user_key(ProtobufCBinaryData key) {
+const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id) {
+    const char *name = id == 0 ? "(catalogue)" : name_of(names, id);
+    return name != NULL ? name : "?";
+}
+
+struct slice txn_show_user_key(ProtobufCBinaryData key) {
     const size_t prefix = SHARD_KEYSPACE_PREFIX_SIZE;
     return key.len <= prefix ? SLICE_EMPTY : slice_make(key.data + prefix, key.len - prefix);
 }
@@ -64,7 +88,7 @@ void txn_show_key(const struct txn_show_names *names, ProtobufCBinaryData key, s
     } else {
         text_addf(out, "%" PRIu32 "/", id);
     }
-    text_add(out, user_key(key));
+    text_add(out, txn_show_user_key(key));
 }
 
 void txn_show_lock(const struct txn_show_names *names, const Lightcone__V1__LockedSpan *lock,
@@ -82,7 +106,7 @@ json_t *txn_show_key_json(const struct txn_show_names *names, ProtobufCBinaryDat
     json_t *object = json_object();
     cli_json_u64(object, "keyspace_id", keyspace_of(key));
     cli_json_string(object, "keyspace", name_of(names, keyspace_of(key)));
-    cli_json_bytes(object, "key", user_key(key));
+    cli_json_bytes(object, "key", txn_show_user_key(key));
     return object;
 }
 

@@ -7,6 +7,7 @@
 // See:        api/cli/README.md; api/proto/lightcone.proto
 #pragma once
 
+#include "api/cli/gather.h"
 #include "api/cli/session.h"
 
 // Keyspaces by their ids; without an answer, ids stand for them.
@@ -15,6 +16,15 @@ struct txn_show_names {
 };
 void txn_show_names_init(struct txn_show_names *self, struct session *session);
 void txn_show_names_deinit(struct txn_show_names *self);
+// Returns "(catalogue)" for 0, and "?" for an id that is not known.
+const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id);
+// Returns a full key without its keyspace's prefix.
+struct slice txn_show_user_key(ProtobufCBinaryData key);
+
+// Connects, asks every node, and has `show` print the answers.
+enum cli_exit txn_show_gathered(struct cli *cli, const struct gather_question *question,
+                                void (*show)(struct cli *cli, const struct gather *gather,
+                                             const struct txn_show_names *names));
 
 enum { TXN_SHOW_ID_SIZE = 2 * LC_TXN_ID_SIZE + 1 };
 

@@ -49,6 +49,7 @@ lightcone_cc_library(
         "//txn/command",
         "//txn/dispatch",
         "//txn/gateway",
+        "//txn/heat",
         "//txn/outbox",
         "//txn/session",
         "//txn/subscription",

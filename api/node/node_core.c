@@ -170,6 +170,7 @@ static void create_session(struct node_core *self) {
         .wall_of = node_core__wall_of,
         .recover = on_recover,
         .tells_waits = self->config.tells_waits,
+        .heat = self->heat,
         .trace = self->trace,
     };
     self->session = session_create(&session);
@@ -239,6 +240,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     node_core__skew_init(self);
     node_watchdog_init(&self->watchdog, &config->disk);
     node_core__trace_init(self);
+    if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
     self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     enum status st = create_catalog(self, err);
@@ -282,6 +284,7 @@ void node_core_destroy(struct node_core *self) {
     if (self->catalog != NULL) { catalog_destroy(self->catalog); }
     apply_destroy(self->apply);
     trace_destroy(self->trace);
+    heat_destroy(self->heat);
     buf_deinit(&self->scratch);
     buf_deinit(&self->register_payload);
     buf_deinit(&self->report_payload);
@@ -447,6 +450,9 @@ struct trace *node_core_trace(struct node_core *self) {
     return self->trace;
 }
 
+struct heat *node_core_heat(struct node_core *self) {
+    return self->heat;
+}
 struct apply *node_core_apply(struct node_core *self) {
     return self->apply;
 }

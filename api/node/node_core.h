@@ -53,6 +53,7 @@ struct node_core_config {
     uint32_t recoveries_max;     // transactions of others that are brought to an end here at once
     uint32_t trace_events;       // how many the trace keeps, a power of two; 0 = no trace
     bool tells_waits;            // see session_config
+    bool samples_heat;           // for `shard hot`
     uint32_t shard_pending_max;  // proposals in flight per shard
     uint64_t shard_pending_size_max;
     // Entries that logs keep for replicas that lag or are away; beyond that they get snapshots.
@@ -153,6 +154,8 @@ struct replica_table *node_core_table(struct node_core *self);
 struct apply *node_core_apply(struct node_core *self);
 // What happened lately to transactions here; NULL when nothing is noted.
 struct trace *node_core_trace(struct node_core *self);
+// NULL without config.samples_heat.
+struct heat *node_core_heat(struct node_core *self);
 struct support *node_core_support(struct node_core *self);
 struct hlc_clock *node_core_hlc(struct node_core *self);
 // True once this node stands in the catalogue as it describes itself.

@@ -58,6 +58,7 @@ struct node_core {
     struct catalog_machine *catalog_machine;  // NULL when this node is no member
     struct apply *apply;
     struct trace *trace;  // NULL = nothing is noted
+    struct heat *heat;    // likewise
     struct replica_table *table;
     struct session *session;
     struct gateway *gateway;

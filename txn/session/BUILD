@@ -50,6 +50,7 @@ lightcone_cc_library(
         "//txn/apply",
         "//txn/command",
         "//txn/dispatch",
+        "//txn/heat",
         "//txn/lock",
         "//txn/participant",
         "//txn/trace",

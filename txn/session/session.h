@@ -17,6 +17,7 @@
 #include "txn/apply/apply.h"
 #include "txn/command/command_txn.h"
 #include "txn/dispatch/dispatch.h"
+#include "txn/heat/heat.h"
 #include "txn/lock/lock_table.h"
 #include "txn/participant/participant.h"
 #include "txn/session/session_story.h"
@@ -60,6 +61,7 @@ struct session_config {
     uint32_t waits_max;   // requests that wait for prepared transactions; 0 = SESSION_WAITS_MAX
     struct trace *trace;  // may be NULL
     bool tells_waits;     // an answer to another gateway that took long says why
+    struct heat *heat;    // may be NULL
 };
 
 enum { SESSION_WAITS_MAX = 4096, SESSION_RECOVERY_AFTER_US = 500000 };

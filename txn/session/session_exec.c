@@ -136,6 +136,10 @@ static uint64_t patience(const struct session_exec *self, uint64_t budget_us) {
     return budget_ns < UINT64_MAX - self->arrived_ns ? self->arrived_ns + budget_ns : UINT64_MAX;
 }
 
+static bool is_for_another(const struct command_response *response) {
+    return response->status == STATUS_NOT_LEADER || response->status == STATUS_STALE_SHARD_MAP;
+}
+
 bool session__exec(struct session_exec *self, const struct command_request *request,
                    struct command_response *out) {
     struct session *session = self->session;
@@ -164,7 +168,21 @@ bool session__exec(struct session_exec *self, const struct command_request *requ
                         "this node's clock is too far ahead of the gateway's to prepare anything");
         return true;
     }
-    return session__exec_again(self, out);
+    const bool ended = session__exec_again(self, out);
+    if (session->config.heat != NULL && !(ended && is_for_another(out))) {
+        heat_note(session->config.heat, self->arrived_ns, self->shard, self->kind,
+                  request->payload);
+    }
+    return ended;
+}
+
+void session__exec_answer(struct session_exec *self, const struct command_response *response) {
+    struct heat *heat = self->session->config.heat;
+    if (heat != NULL) {
+        const uint64_t now_ns = session__now(self->session);
+        heat_note_time(heat, now_ns, self->shard, now_ns - self->arrived_ns);
+    }
+    self->done(self, response);
 }
 
 void session__exec_end(struct session_exec *self) {

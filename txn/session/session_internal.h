@@ -157,6 +157,8 @@ NODISCARD bool session__exec(struct session_exec *self, const struct command_req
 NODISCARD bool session__exec_again(struct session_exec *self, struct command_response *out);
 // After the answer was used.
 void session__exec_end(struct session_exec *self);
+// Calls `done` of an execution that did not end at once.
+void session__exec_answer(struct session_exec *self, const struct command_response *response);
 // Until when a request waits for a leader that cannot serve yet; then the gateway backs off.
 uint64_t session__ready_until_ns(const struct session_exec *self);
 void session__refuse(struct command_response *out, enum status status, const char *detail);

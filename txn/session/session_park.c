@@ -136,7 +136,7 @@ static void on_wake(struct participant_waiter *waiter, enum participant_wake why
         self->hasty = why == PARTICIPANT_EXPIRED;
         ended = session__exec_again(self, &response);
     }
-    if (ended) { self->done(self, &response); }
+    if (ended) { session__exec_answer(self, &response); }
 }
 
 static enum status wait_until(struct session_exec *self, enum participant_line line,

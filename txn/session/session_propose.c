@@ -148,7 +148,7 @@ static void on_proposed(struct replica_proposal *proposal,
     }
     // Lost with its place in the log: it may commit yet.
     if (result->status == STATUS_UNAVAILABLE) { response.certificate.index = result->index; }
-    self->done(self, &response);
+    session__exec_answer(self, &response);
 }
 
 // --- Proposing ---

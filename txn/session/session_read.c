@@ -182,7 +182,7 @@ static void on_confirmed(struct replica_read *read, enum status status) {
     } else {
         session__answer_route(self, status, &response);
     }
-    self->done(self, &response);
+    session__exec_answer(self, &response);
 }
 
 // Executed first, confirmed after (docs/protocols/time.md, "The read").

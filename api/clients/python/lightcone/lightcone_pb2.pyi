@@ -454,6 +454,24 @@ class ErrorDetail(_message.Message):
     txn_id: bytes
     def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ...) -> None: ...
 
+class HeatSample(_message.Message):
+    __slots__ = ["key", "key_count", "key_is_cut", "keyspace_id", "per_second", "shard", "writes"]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_COUNT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    KEY_IS_CUT_FIELD_NUMBER: _ClassVar[int]
+    PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    WRITES_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    key_count: int
+    key_is_cut: bool
+    keyspace_id: int
+    per_second: float
+    shard: int
+    writes: bool
+    def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
+
 class IncompleteReplica(_message.Message):
     __slots__ = ["node", "shard"]
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -1032,6 +1050,18 @@ class ShardCancelResponse(_message.Message):
     shard: Shard
     def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ...) -> None: ...
 
+class ShardHeatRequest(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+
+class ShardHeatResponse(_message.Message):
+    __slots__ = ["samples"]
+    SAMPLES_FIELD_NUMBER: _ClassVar[int]
+    samples: _containers.RepeatedCompositeFieldContainer[HeatSample]
+    def __init__(self, samples: _Optional[_Iterable[_Union[HeatSample, _Mapping]]] = ...) -> None: ...
+
 class ShardListRequest(_message.Message):
     __slots__ = ["keyspace", "keyspace_id", "limit", "resume"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
@@ -1163,6 +1193,40 @@ class ShardTransferLeaderResponse(_message.Message):
     leader: int
     term: int
     def __init__(self, leader: _Optional[int] = ..., term: _Optional[int] = ...) -> None: ...
+
+class ShardTrouble(_message.Message):
+    __slots__ = ["apply_lag", "closed_age_us", "keyspace_id", "leads", "lock_age_us", "replication_lag", "shard", "slowest_us", "voters_short"]
+    APPLY_LAG_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_AGE_US_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LEADS_FIELD_NUMBER: _ClassVar[int]
+    LOCK_AGE_US_FIELD_NUMBER: _ClassVar[int]
+    REPLICATION_LAG_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    SLOWEST_US_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_SHORT_FIELD_NUMBER: _ClassVar[int]
+    apply_lag: int
+    closed_age_us: int
+    keyspace_id: int
+    leads: bool
+    lock_age_us: int
+    replication_lag: int
+    shard: int
+    slowest_us: int
+    voters_short: int
+    def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., leads: bool = ..., voters_short: _Optional[int] = ..., replication_lag: _Optional[int] = ..., apply_lag: _Optional[int] = ..., closed_age_us: _Optional[int] = ..., lock_age_us: _Optional[int] = ..., slowest_us: _Optional[int] = ...) -> None: ...
+
+class ShardTroublesRequest(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+
+class ShardTroublesResponse(_message.Message):
+    __slots__ = ["shards"]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    shards: _containers.RepeatedCompositeFieldContainer[ShardTrouble]
+    def __init__(self, shards: _Optional[_Iterable[_Union[ShardTrouble, _Mapping]]] = ...) -> None: ...
 
 class SkewPeer(_message.Message):
     __slots__ = ["age_us", "agrees", "error_us", "measured", "node", "offset_us", "physics_violations", "round_trip_us"]

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Adds up the samples of all nodes, once by shard and once by key.
+#include "api/cli/commands.h"
+#include "api/cli/gather.h"
+#include "api/cli/text.h"
+#include "api/cli/txn_show.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+// With fewer samples a key may be there by chance, and its rate a hundred times too high.
+enum { KEY_SAMPLES_MIN = 5 };
+
+struct sum {
+    const Lightcone__V1__HeatSample *first;
+    uint32_t samples;
+    double reads, writes;  // a second
+};
+
+struct sums {
+    struct sum *items;
+    size_t count;
+};
+
+static int by_shard(const void *a, const void *b) {
+    const uint64_t left = ((const struct sum *)a)->first->shard;
+    const uint64_t right = ((const struct sum *)b)->first->shard;
+    return (left > right) - (left < right);
+}
+
+static int by_key(const void *a, const void *b) {
+    const ProtobufCBinaryData left = ((const struct sum *)a)->first->key;
+    const ProtobufCBinaryData right = ((const struct sum *)b)->first->key;
+    return slice_compare(slice_make(left.data, left.len), slice_make(right.data, right.len));
+}
+
+static int by_rate(const void *a, const void *b) {
+    const struct sum *left = a;
+    const struct sum *right = b;
+    const double more = right->reads + right->writes - left->reads - left->writes;
+    return more != 0 ? (more > 0) - (more < 0) : by_key(a, b);
+}
+
+// Returns one item for each sample. A request counts once for its shard, and once for each key.
+static struct sums list_samples(const struct gather *gather, bool of_keys) {
+    struct sums all = {0};
+    for (size_t i = 0; i < gather->count; i++) {
+        const Lightcone__V1__ShardHeatResponse *heat = (const void *)gather->answers[i].response;
+        if (heat == NULL) { continue; }
+        all.items = mem_realloc(all.items, (all.count + heat->n_samples + 1) * sizeof(*all.items));
+        for (size_t k = 0; k < heat->n_samples; k++) {
+            const Lightcone__V1__HeatSample *sample = heat->samples[k];
+            const double rate = sample->per_second * (of_keys ? sample->key_count : 1);
+            if (rate == 0) { continue; }
+            all.items[all.count++] =
+                (struct sum){sample, 1, sample->writes ? 0 : rate, sample->writes ? rate : 0};
+        }
+    }
+    return all;
+}
+
+static struct sums hottest(const struct gather *gather, bool of_keys, size_t limit) {
+    int (*const compare)(const void *, const void *) = of_keys ? by_key : by_shard;
+    const struct sums all = list_samples(gather, of_keys);
+    struct sums sums = {all.items, 0};
+    if (all.count == 0) { return sums; }
+    qsort(all.items, all.count, sizeof(*all.items), compare);
+    for (size_t i = 0; i < all.count;) {
+        struct sum sum = all.items[i++];
+        for (; i < all.count && compare(&sum, &all.items[i]) == 0; i++) {
+            sum.samples++;
+            sum.reads += all.items[i].reads;
+            sum.writes += all.items[i].writes;
+        }
+        if (!of_keys || sum.samples >= KEY_SAMPLES_MIN) { sums.items[sums.count++] = sum; }
+    }
+    qsort(sums.items, sums.count, sizeof(*sums.items), by_rate);
+    if (sums.count > limit) { sums.count = limit; }
+    return sums;
+}
+
+static json_t *sums_json(struct sums sums, bool of_keys, const struct txn_show_names *names) {
+    json_t *array = json_array();
+    for (const struct sum *sum = sums.items; sum < sums.items + sums.count; sum++) {
+        json_t *object = json_object();
+        cli_json_u64(object, "shard", sum->first->shard);
+        cli_json_string(object, "keyspace", txn_show_keyspace(names, sum->first->keyspace_id));
+        if (of_keys) {
+            cli_json_bytes(object, "key", txn_show_user_key(sum->first->key));
+            cli_json_bool(object, "key_is_cut", sum->first->key_is_cut);
+        }
+        (void)json_object_set_new(object, "reads_per_second", json_real(sum->reads));
+        (void)json_object_set_new(object, "writes_per_second", json_real(sum->writes));
+        (void)json_array_append_new(array, object);
+    }
+    return array;
+}
+
+static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
+                       const struct txn_show_names *names) {
+    static const struct table_column columns[] = {
+        {.title = "SHARD", .right = true},   {.title = "KEYSPACE", .elastic = true},
+        {.title = "READS/S", .right = true}, {.title = "WRITES/S", .right = true},
+        {.title = "KEY", .elastic = true},
+    };
+    struct table table;
+    struct buf key;
+    table_init(&table, columns, of_keys ? 5 : 4);
+    buf_init(&key, TEXT_BUF_MAX);
+    for (const struct sum *sum = sums.items; sum < sums.items + sums.count; sum++) {
+        table_cell(&table, "%" PRIu64, sum->first->shard);
+        table_cell(&table, "%s", txn_show_keyspace(names, sum->first->keyspace_id));
+        table_cell(&table, "%.*f", sum->reads > 0 && sum->reads < 10, sum->reads);
+        table_cell(&table, "%.*f", sum->writes > 0 && sum->writes < 10, sum->writes);
+        if (!of_keys) { continue; }
+        buf_reset(&key);
+        text_add(&key, txn_show_user_key(sum->first->key));
+        text_addf(&key, "%s", sum->first->key_is_cut ? "..." : "");
+        table_cell_bytes(&table, buf_slice(&key));
+    }
+    table_print(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+    buf_deinit(&key);
+}
+
+static void show(struct cli *cli, const struct gather *gather, const struct txn_show_names *names) {
+    const size_t limit = args_number(&cli->args, "limit");
+    const struct sums shards = hottest(gather, false, limit);
+    const struct sums keys = hottest(gather, true, limit);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli,
+                       json_pack("{s:o,s:o,s:o}", "shards", sums_json(shards, false, names), "keys",
+                                 sums_json(keys, true, names), "nodes", gather_nodes_json(gather)));
+    } else {
+        print_sums(cli, shards, false, names);
+        if (keys.count > 0) {
+            (void)fputc('\n', cli->out);
+            print_sums(cli, keys, true, names);
+        } else {
+            cli_note(cli, shards.count > 0 ? "no key stands out" : "no requests in ten seconds");
+        }
+        gather_note_silent(cli, gather);
+    }
+    mem_free(shards.items);
+    mem_free(keys.items);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    Lightcone__V1__ShardHeatRequest request = LIGHTCONE__V1__SHARD_HEAT_REQUEST__INIT;
+    const char *keyspace = args_operand(&cli->args, 0);
+    if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
+    return txn_show_gathered(
+        cli,
+        &(struct gather_question){"ShardHeat", &request.base,
+                                  &lightcone__v1__shard_heat_response__descriptor, 0},
+        show);
+}
+
+static const struct args_option options[] = {
+    {.name = "limit",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "shards, and keys, to show",
+     .fallback = "10",
+     .number_min = 1,
+     .number_max = 100000},
+};
+
+const struct cli_command commands_shard_hot = {
+    .noun = "shard",
+    .verb = "hot",
+    .operands = "[KEYSPACE]",
+    .summary = "the busiest shards and keys of the last ten seconds",
+    .details = "Rates are estimated from 256 requests a second and node. A key is shown when it\n"
+               "occurs in five of them. A scan counts for its first key.",
+    .examples = "  lightcone shard hot\n"
+                "  lightcone shard hot users --limit 3 --format json\n",
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .operand_max = 1,
+    .run = run,
+};

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+lightcone_cc_test(
+    name = "heat_test",
+    srcs = ["heat_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+        "//txn/heat",
+    ],
+)

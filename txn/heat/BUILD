@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "heat",
+    srcs = ["heat.c"],
+    hdrs = ["heat.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/shard",
+        "//txn/command",
+    ],
+)

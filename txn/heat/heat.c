@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each second has a reservoir (Vitter's algorithm R), so a request costs one random number, and
+// only those that are drawn are decoded. The generator is this module's own: a draw from env would
+// change the simulator's runs.
+#include "txn/heat/heat.h"
+
+#include "dataplane/base/mem.h"
+#include "dataplane/base/prng.h"
+#include "txn/command/command_txn.h"
+
+#include <string.h>
+
+#define SECOND_NS UINT64_C(1000000000)
+enum { SLOWEST_MAX = 8 };
+
+struct slow_shard {
+    struct shard_id shard;
+    uint64_t took_ns;
+};
+
+struct second {
+    uint64_t number;  // of the monotonic clock
+    uint64_t requests;
+    struct slow_shard slowest[SLOWEST_MAX];
+    struct heat_sample samples[HEAT_SAMPLES_A_SECOND];
+};
+
+struct heat {
+    uint64_t created_ns;
+    struct prng prng;
+    struct second seconds[HEAT_SECONDS];
+};
+
+struct heat *heat_create(uint64_t now_ns) {
+    struct heat *self = mem_alloc(sizeof(*self));
+    self->created_ns = now_ns;
+    prng_init(&self->prng, now_ns);
+    return self;
+}
+
+void heat_destroy(struct heat *self) {
+    mem_free(self);
+}
+
+static struct second *second_at(struct heat *self, uint64_t now_ns) {
+    const uint64_t number = now_ns / SECOND_NS;
+    struct second *second = &self->seconds[number % HEAT_SECONDS];
+    if (second->number != number) {
+        second->number = number;
+        second->requests = 0;
+        memset(second->slowest, 0, sizeof(second->slowest));
+    }
+    return second;
+}
+
+static bool is_recent(const struct second *second, uint64_t now_ns) {
+    return now_ns / SECOND_NS - second->number < HEAT_SECONDS;
+}
+
+// --- Keys
+
+static void offer_key(struct heat *self, struct heat_sample *sample, struct slice key) {
+    if (prng_next(&self->prng) % ++sample->key_count != 0) { return; }
+    sample->key_is_cut = key.size > HEAT_KEY_SIZE_MAX;
+    sample->key_size = sample->key_is_cut ? HEAT_KEY_SIZE_MAX : (uint32_t)key.size;
+    if (key.size > 0) { memcpy(sample->key, key.data, sample->key_size); }
+}
+
+static void offer_mutations(struct heat *self, struct heat_sample *sample, struct slice commit) {
+    if (command_commit_verify(commit) != STATUS_OK) { return; }
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        offer_key(self, sample, mutation.key);
+    }
+}
+
+static void offer_reads(struct heat *self, struct heat_sample *sample, struct slice read) {
+    struct command_read_reader reader;
+    struct slice key;
+    if (command_read_open(&reader, read) != STATUS_OK) { return; }
+    for (uint32_t i = 0; i < reader.key_count && command_read_next(&reader, &key) == STATUS_OK;
+         i++) {
+        offer_key(self, sample, key);
+    }
+}
+
+// A payload that does not decode leaves the sample without a key.
+static void offer_keys(struct heat *self, struct heat_sample *sample, enum command_kind kind,
+                       struct slice payload) {
+    struct command_prepare_view prepare;
+    struct command_scan scan;
+    if (kind == COMMAND_COMMIT) {
+        offer_mutations(self, sample, payload);
+    } else if (kind == COMMAND_READ) {
+        offer_reads(self, sample, payload);
+    } else if (kind == COMMAND_PREPARE) {
+        if (command_prepare_decode(payload, &prepare) != STATUS_OK) { return; }
+        offer_mutations(self, sample, prepare.part);
+    } else if (command_scan_decode(payload, &scan) == STATUS_OK) {
+        offer_key(self, sample, scan.start);
+    }
+}
+
+// --- Notes
+
+void heat_note(struct heat *self, uint64_t now_ns, struct shard_id shard, enum command_kind kind,
+               struct slice payload) {
+    const bool writes = kind == COMMAND_COMMIT || kind == COMMAND_PREPARE;
+    if (!writes && kind != COMMAND_READ && kind != COMMAND_SCAN && kind != COMMAND_COUNT_ROWS) {
+        return;
+    }
+    struct second *second = second_at(self, now_ns);
+    uint64_t place = second->requests++;
+    if (place >= HEAT_SAMPLES_A_SECOND) { place = prng_next(&self->prng) % second->requests; }
+    if (place >= HEAT_SAMPLES_A_SECOND) { return; }
+    second->samples[place] = (struct heat_sample){.shard = shard, .writes = writes};
+    offer_keys(self, &second->samples[place], kind, payload);
+}
+
+void heat_note_time(struct heat *self, uint64_t now_ns, struct shard_id shard, uint64_t took_ns) {
+    struct slow_shard *slowest = second_at(self, now_ns)->slowest;
+    struct slow_shard *place = &slowest[0];  // the shard's own, or else the fastest
+    for (uint32_t i = 1; i < SLOWEST_MAX && !shard_id_equal(place->shard, shard); i++) {
+        if (shard_id_equal(slowest[i].shard, shard) || slowest[i].took_ns < place->took_ns) {
+            place = &slowest[i];
+        }
+    }
+    if (took_ns > place->took_ns) { *place = (struct slow_shard){shard, took_ns}; }
+}
+
+// --- Questions
+
+void heat_each(const struct heat *self, uint64_t now_ns,
+               void (*visit)(void *ctx, const struct heat_sample *sample, double per_second),
+               void *ctx) {
+    uint64_t span_ns = (HEAT_SECONDS - 1) * SECOND_NS + now_ns % SECOND_NS;
+    if (span_ns > now_ns - self->created_ns) { span_ns = now_ns - self->created_ns + 1; }
+    for (uint32_t i = 0; i < HEAT_SECONDS; i++) {
+        const struct second *second = &self->seconds[i];
+        if (!is_recent(second, now_ns)) { continue; }
+        const uint64_t count =
+            second->requests < HEAT_SAMPLES_A_SECOND ? second->requests : HEAT_SAMPLES_A_SECOND;
+        for (uint64_t k = 0; k < count; k++) {
+            visit(ctx, &second->samples[k],
+                  (double)second->requests / (double)count * 1e9 / (double)span_ns);
+        }
+    }
+}
+
+uint64_t heat_slowest_ns(const struct heat *self, uint64_t now_ns, struct shard_id shard) {
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < HEAT_SECONDS; i++) {
+        for (uint32_t k = 0; k < SLOWEST_MAX && is_recent(&self->seconds[i], now_ns); k++) {
+            const struct slow_shard *slow = &self->seconds[i].slowest[k];
+            if (shard_id_equal(slow->shard, shard) && slow->took_ns > longest_ns) {
+                longest_ns = slow->took_ns;
+            }
+        }
+    }
+    return longest_ns;
+}
