@@ -120,6 +120,7 @@ lightcone_cc_library(
         "command_kv_put.c",
         "command_kv_scan.c",
         "command_kv_verify.c",
+        "command_logs_merge.c",
         "command_man.c",
         "command_node_list.c",
         "command_node_show.c",

@@ -52,6 +52,7 @@ const struct commands_noun commands_nouns[] = {
     {"history", "the versions of a key"},
     {"shell", "statements and commands, one after the other"},
     {"trace", "how a transaction went over the nodes"},
+    {"logs", "what nodes have logged"},
     {"bench", "measure latency and throughput"},
     {"completion", "completion for shells"},
     {"man", "write the manual pages"},

@@ -104,6 +104,7 @@ bool commands_stands_alone(const char *noun);
     X(history)               \
     X(trace)                 \
     X(shell)                 \
+    X(logs_merge)            \
     X(bench)                 \
     X(completion_bash)       \
     X(completion_zsh)        \
