@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+# Alerting rules for Prometheus, for one cluster. docs/OPERATIONS.md has a section under each alert's name.
+groups:
+  - name: lightcone
+    rules:
+      - alert: NodeDown
+        expr: up{job="lightcone"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          runbook: docs/OPERATIONS.md#nodedown
+      - alert: NoLeader
+        expr: max(lightcone_shards_without_leader) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "A node hears no leader of {{ $value }} shards"
+          runbook: docs/OPERATIONS.md#noleader
+      - alert: FewVoters
+        expr: lightcone_shards_short_of_voters > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} shards led by {{ $labels.instance }} lack a voter"
+          runbook: docs/OPERATIONS.md#fewvoters
+      - alert: Errors
+        expr: sum(rate(lightcone_rpc_requests_total{code=~"UNAVAILABLE|UNKNOWN|INTERNAL|DEADLINE_EXCEEDED"}[5m])) / sum(rate(lightcone_rpc_requests_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "More than 1 % of requests fail"
+          runbook: docs/OPERATIONS.md#errors
+      - alert: SlowCommits
+        expr: histogram_quantile(0.99, sum by (le) (rate(lightcone_txn_commit_duration_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1 % of commits take over a second"
+          runbook: docs/OPERATIONS.md#slowcommits
+      - alert: ReplicaBehind
+        expr: lightcone_replication_lag_entries > 10000 or lightcone_apply_lag_entries > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sees a replica {{ $value }} entries behind"
+          runbook: docs/OPERATIONS.md#replicabehind
+      - alert: StuckLock
+        expr: lightcone_lock_oldest_seconds > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A transaction keeps keys locked at {{ $labels.instance }}"
+          runbook: docs/OPERATIONS.md#stucklock
+      - alert: ClockOff
+        expr: lightcone_clock_synced == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} agrees with no majority"
+          runbook: docs/OPERATIONS.md#clockoff
+      - alert: DiskSlow
+        expr: lightcone_disk_healthy == 0 or lightcone_store_write_stopped == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} does not keep up"
+          runbook: docs/OPERATIONS.md#diskslow
+      - alert: DiskFills
+        expr: lightcone_disk_free_bytes < on (instance) group_left () 4 * lightcone_disk_reserve_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk under {{ $labels.store }} of {{ $labels.instance }} is nearly full"
+          runbook: docs/OPERATIONS.md#diskfills
+      - alert: ReplicasDiffer
+        expr: increase(lightcone_digest_mismatches_total[1h]) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found replicas that differ"
+          runbook: docs/OPERATIONS.md#replicasdiffer
+      - alert: TwoVersions
+        expr: count(count by (version) (lightcone_build_info)) > 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes have run different releases for a day"
+          runbook: docs/OPERATIONS.md#twoversions

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+# Scrapes the three nodes of `lightcone dev up`. For another cluster, name the listen.http of each node.
+# The rule NodeDown expects the job to be called lightcone.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files:
+  - alerts.yml
+scrape_configs:
+  - job_name: lightcone
+    static_configs:
+      - targets: ["127.0.0.1:7601", "127.0.0.1:7602", "127.0.0.1:7603"]

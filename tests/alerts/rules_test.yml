@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+# For `promtool test rules`: each alert is silent shortly before its time, then fires for the sick instances alone.
+rule_files: [../../deploy/monitoring/alerts.yml]
+evaluation_interval: 30s
+tests:
+  - name: NodeDown
+    interval: 30s
+    input_series:
+      - {series: 'up{job="lightcone",instance="a"}', values: '0x10'}
+      - {series: 'up{job="lightcone",instance="b"}', values: '1x10'}
+      - {series: 'up{job="other",instance="c"}', values: '0x10'}
+    promql_expr_test:
+      - {expr: &NodeDown 'count by (instance) (ALERTS{alertname="NodeDown",alertstate="firing"})', eval_time: 90s, exp_samples: []}
+      - {expr: *NodeDown, eval_time: 2m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: NoLeader
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_shards_without_leader{instance="a"}', values: '1x40'}
+      - {series: 'lightcone_shards_without_leader{instance="b"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: &NoLeader 'count by (instance) (ALERTS{alertname="NoLeader",alertstate="firing"})', eval_time: 0s, exp_samples: []}
+      - {expr: *NoLeader, eval_time: 30s, exp_samples: [{labels: '{}', value: 1}]}
+  - name: FewVoters
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_shards_short_of_voters{instance="a"}', values: '1x40'}
+      - {series: 'lightcone_shards_short_of_voters{instance="b"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: &FewVoters 'count by (instance) (ALERTS{alertname="FewVoters",alertstate="firing"})', eval_time: 9m, exp_samples: []}
+      - {expr: *FewVoters, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: Errors
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_rpc_requests_total{code="OK"}', values: '0+1000x60'}
+      - {series: 'lightcone_rpc_requests_total{code="ABORTED"}', values: '0+500x60'}
+      - {series: 'lightcone_rpc_requests_total{code="UNAVAILABLE"}', values: '0+14x19 280+100x40'}
+    promql_expr_test:
+      - {expr: &Errors 'count by (instance) (ALERTS{alertname="Errors",alertstate="firing"})', eval_time: 15m, exp_samples: []}
+      - {expr: *Errors, eval_time: 16m, exp_samples: [{labels: '{}', value: 1}]}
+  - name: SlowCommits
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_txn_commit_duration_seconds_bucket{le="0.524288"}', values: '0+1000x19 20000+900x40'}
+      - {series: 'lightcone_txn_commit_duration_seconds_bucket{le="4.194304"}', values: '0+1000x60'}
+      - {series: 'lightcone_txn_commit_duration_seconds_bucket{le="+Inf"}', values: '0+1000x60'}
+    promql_expr_test:
+      - {expr: &SlowCommits 'count by (instance) (ALERTS{alertname="SlowCommits",alertstate="firing"})', eval_time: 20m, exp_samples: []}
+      - {expr: *SlowCommits, eval_time: 22m, exp_samples: [{labels: '{}', value: 1}]}
+  - name: ReplicaBehind
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_replication_lag_entries{instance="a"}', values: '10001x40'}
+      - {series: 'lightcone_replication_lag_entries{instance="b"}', values: '10000x40'}
+      - {series: 'lightcone_apply_lag_entries{instance="c"}', values: '10001x40'}
+    promql_expr_test:
+      - {expr: &ReplicaBehind 'count by (instance) (ALERTS{alertname="ReplicaBehind",alertstate="firing"})', eval_time: 9m, exp_samples: []}
+      - {expr: *ReplicaBehind, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}
+  - name: StuckLock
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_lock_oldest_seconds{instance="a"}', values: '11x40'}
+      - {series: 'lightcone_lock_oldest_seconds{instance="b"}', values: '10x40'}
+    promql_expr_test:
+      - {expr: &StuckLock 'count by (instance) (ALERTS{alertname="StuckLock",alertstate="firing"})', eval_time: 30s, exp_samples: []}
+      - {expr: *StuckLock, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: ClockOff
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_clock_synced{instance="a"}', values: '0x40'}
+      - {series: 'lightcone_clock_synced{instance="b"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: &ClockOff 'count by (instance) (ALERTS{alertname="ClockOff",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *ClockOff, eval_time: 5m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: DiskSlow
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_disk_healthy{instance="a"}', values: '0x40'}
+      - {series: 'lightcone_disk_healthy{instance="b"}', values: '1x40'}
+      - {series: 'lightcone_store_write_stopped{instance="c",store="data"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: &DiskSlow 'count by (instance) (ALERTS{alertname="DiskSlow",alertstate="firing"})', eval_time: 30s, exp_samples: []}
+      - {expr: *DiskSlow, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}
+  - name: DiskFills
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_disk_free_bytes{instance="a",store="data"}', values: '399x40'}
+      - {series: 'lightcone_disk_free_bytes{instance="a",store="log"}', values: '400x40'}
+      - {series: 'lightcone_disk_free_bytes{instance="b",store="data"}', values: '399x40'}
+      - {series: 'lightcone_disk_reserve_bytes{instance="a"}', values: '100x40'}
+      - {series: 'lightcone_disk_reserve_bytes{instance="b"}', values: '99x40'}
+    promql_expr_test:
+      - {expr: &DiskFills 'count by (instance) (ALERTS{alertname="DiskFills",alertstate="firing"})', eval_time: 9m, exp_samples: []}
+      - {expr: *DiskFills, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: ReplicasDiffer
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_digest_mismatches_total{instance="a"}', values: '0x9 1x30'}
+      - {series: 'lightcone_digest_mismatches_total{instance="b"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: &ReplicasDiffer 'count by (instance) (ALERTS{alertname="ReplicasDiffer",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *ReplicasDiffer, eval_time: 5m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: TwoVersions
+    interval: 4m
+    input_series:
+      - {series: 'lightcone_build_info{instance="a",version="0.2"}', values: '1x420'}
+      - {series: 'lightcone_build_info{instance="b",version="0.2"}', values: '1x420'}
+      - {series: 'lightcone_build_info{instance="c",version="0.3"}', values: '_x30 1x390'}
+    promql_expr_test:
+      - {expr: &TwoVersions 'count by (instance) (ALERTS{alertname="TwoVersions",alertstate="firing"})', eval_time: 25h, exp_samples: []}
+      - {expr: *TwoVersions, eval_time: 26h, exp_samples: [{labels: '{}', value: 1}]}
