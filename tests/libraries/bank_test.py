@@ -17,12 +17,12 @@ class BankTest(JobCase):
         for watch in watches:
             watch.wait_for(1)
         banks = [self.start(self.url(), "bank", name, language=name) for name in LANGUAGES]
-        # The consumers share the effects: with enough keys each one gets some.
         consumers = [self.start(self.url(), "consume", language=name) for name in LANGUAGES]
 
         def progress():
             for job, goal in [(job, len(job.lines) + 10) for job in banks + watches]:
                 job.wait_for(goal)
+            # The consumers share the effects, so each one needs more keys than the banks use.
             for job, before in [(job, len(job.lines)) for job in consumers]:
                 wait(lambda: self.db.commit(*(lightcone.emit("mails", f"x{number}") for number in range(4))) and len(job.lines) > before, 120)
 

@@ -28,6 +28,7 @@ class Relay(grpc.GenericRpcHandler):
     def __init__(self, target: str) -> None:
         self.rules: dict[str, Iterator[Rule]] = collections.defaultdict(lambda: iter(()))  # by step; when they run out, it is passed on
         self.steps: list[Step] = []
+        self.begins: list[Any] = []  # of transactions
         self.held: list[Forward] = []
         self.harms = 0
         self._node = grpc.insecure_channel(target, options=SIZES)
@@ -64,7 +65,10 @@ class Relay(grpc.GenericRpcHandler):
             def forward(request: bytes = request) -> bytes:
                 onward.put(request)
                 return next(answers)
-            yield self._step("Transact." + pb.TransactRequest.FromString(request).WhichOneof("request"), forward, context)
+            decoded = pb.TransactRequest.FromString(request)
+            if decoded.HasField("begin"):
+                self.begins.append(decoded.begin)
+            yield self._step("Transact." + decoded.WhichOneof("request"), forward, context)
 
     def _answers(self, path: str, name: str, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
         answers = self._node.stream_stream(path)(requests)

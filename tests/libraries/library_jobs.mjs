@@ -29,6 +29,11 @@ const jobs = {
     say({ value, runs });
   },
 
+  async write_twice(db) {
+    const write = async () => String((await db.transact((txn) => txn.put('x', 'blind').then(() => txn))).timestamp);
+    say({ timestamps: [await write(), await write()] });
+  },
+
   async settle(db, txnId, key) {
     say({ committed: await db.settle(Buffer.from(txnId, 'hex'), key) !== undefined });
   },

@@ -51,6 +51,13 @@ def increment(db: Database) -> None:
     say(value=db.transact(body, traceparent=TRACEPARENT), runs=runs)
 
 
+def write_twice(db: Database) -> None:
+    def body(txn: Transaction) -> Transaction:
+        txn.put("x", "blind")
+        return txn
+    say(timestamps=[str(db.transact(body).timestamp) for _ in range(2)])
+
+
 def settle(db: Database, txn_id: str, key: str) -> None:
     say(committed=db.settle(bytes.fromhex(txn_id), key) is not None)
 

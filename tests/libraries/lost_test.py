@@ -88,10 +88,19 @@ class Lost:
 
     def test_a_commit_that_reached_no_node_leaves_no_doubt(self):
         addresses = [f"127.0.0.1:{port}" for port in free_ports(2)]
-        told = self.result(self.url(*addresses), "add", timeout=SHORT)
-        self.assertEqual(told["error"], "Unavailable")
-        for text in (*addresses, "cannot be reached"):
-            self.assertIn(text, told["message"])
+        for job in [self.start(self.url(*addresses), name, timeout=SHORT) for name in ("add", "write_twice")]:
+            told, = job.finish()
+            self.assertEqual(told["error"], "Unavailable")
+            for text in (*addresses, "cannot be reached"):
+                self.assertIn(text, told["message"])
+
+    def test_a_repeat_keeps_id_and_age_and_the_next_transaction_names_the_commit(self):
+        relay = self.relay()
+        relay.rules["Transact.write"] = iter([relay.overloaded(1, in_reply=True)])
+        timestamps = self.result(self.url(relay.address), "write_twice")["timestamps"]
+        first, repeat, *_, following = relay.begins
+        self.assertEqual((repeat.txn_id, bool(repeat.begin)), (first.txn_id, True))
+        self.assertEqual((following.begin, following.hlc), (0, int(timestamps[0])))
 
     def test_overloaded_is_tried_again_after_its_time(self):
         for job, name in (("add", "Commit"), ("increment", "Transact.get")):
