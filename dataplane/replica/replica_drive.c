@@ -155,7 +155,7 @@ static void act_role(struct replica *self, const struct raft_action *action) {
         }
         if (!MUTANT(LATE_CLOCK)) { hlc_adopt(table->config.hlc, self->timestamp_log); }
     }
-    // Told between the two, the leaders of a shard stand in the order of their terms by any clocks.
+    // Told here, a leader's line lies above its predecessors' entries and below its own.
     replica__tell_role(self, action->u.role.role, action->u.role.term);
     if (leads && !self->was_leader) { replica__append_empty(self); }
     bool lost = self->was_leader && !leads;
