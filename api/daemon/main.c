@@ -183,6 +183,7 @@ static int run(const struct arguments *arguments, const struct node_config *conf
         (void)fprintf(stderr, "lightconed: %s\n", err.message);
         return EXIT_FAILED;
     }
+    daemon_set_slow_ms(daemon, config->log_slow_ms);
     if (arguments->dev && daemon_wait_usable(daemon, DEV_START_MS)) {
         announce(config, daemon, temporary);
     }

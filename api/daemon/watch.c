@@ -10,7 +10,6 @@
 #include "dataplane/obs/log.h"
 
 #include <signal.h>
-#include <sys/stat.h>
 #include <time.h>
 
 enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20 };
@@ -77,28 +76,12 @@ static void reload(const struct watch *self) {
     mem_free(config);
 }
 
-// Sets the threshold of slow calls at the start. A pipe cannot be read a second time.
-static void load_slow_ms(const struct watch *self) {
-    struct stat info;
-    if (self->config_path == NULL || stat(self->config_path, &info) != 0 ||
-        !S_ISREG(info.st_mode)) {
-        return;
-    }
-    struct node_config *config = mem_alloc(sizeof(*config));
-    struct err err = {0};
-    if (node_config_load(self->config_path, config, &err) == STATUS_OK) {
-        daemon_set_slow_ms(self->daemon, config->log_slow_ms);
-    }
-    mem_free(config);
-}
-
 void watch_until_stopped(const struct daemon *daemon, const char *config_path) {
     struct watch self = {
         .daemon = daemon, .config_path = config_path, .files_max = process_raise_files()};
     const struct timespec interval = {.tv_nsec = WATCH_INTERVAL_NS};
     sigset_t signals;
     signals_taken(&signals);
-    load_slow_ms(&self);
     for (uint64_t round = 1;; round++) {
         const int number = sigtimedwait(&signals, NULL, &interval);
         if (number == SIGTERM || number == SIGINT) {
