@@ -85,7 +85,7 @@ class Root:
 
     def install(self, *packages: str | pathlib.Path) -> str:
         names = [self.bring(each) if isinstance(each, pathlib.Path) else each for each in packages]
-        return self.online("apt-get", "install", "--yes", "--option=Dpkg::Options::=--force-confold", *names)
+        return self.online("apt-get", "install", "--yes", *names)
 
     def close(self) -> None:
         atexit.unregister(self.close)

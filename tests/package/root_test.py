@@ -53,6 +53,8 @@ class Files(unittest.TestCase):
     def test_the_packages_have_the_version_of_the_release(self):
         for name in ("lightcone", "liblightcone0", "liblightcone-dev"):
             self.assertEqual(run("dpkg-deb", "--field", made(f"{name}_*.deb"), "Version").strip(), VERSION)
+        for pattern in ("*.whl", "*.tgz"):
+            self.assertIn(f"db-{VERSION}.", made(pattern).name)
 
     def test_the_tarball_works_from_any_folder(self):
         top = OUT / "anywhere"
@@ -89,13 +91,17 @@ class Install(InRoot):
         self.assertEqual(self.root.run("stat", "--format=%U %a", "/var/lib/lightcone"), "lightcone 700\n")
         self.root.run("systemd-analyze", "security", "--offline=true", "--threshold=20", "/lib/systemd/system/lightcone.service")
 
-    def test_2_a_node_that_cannot_start_is_never_ready(self):
+    def test_2_a_node_is_ready_in_another_folder_only_when_the_unit_allows_it(self):
         config = self.root.path / "etc/lightcone/node.yaml"
-        text = config.read_text()
-        self.addCleanup(config.write_text, text)
-        config.write_text(text.replace("data_dir: /var/lib/lightcone", "data_dir: /etc/lightcone/data"))
+        self.addCleanup(config.write_text, config.read_text())
+        config.write_text(config.read_text().replace("data_dir: /var/lib/lightcone", "data_dir: /srv/lightcone"))
+        self.root.run("install", "-d", "-o", "lightcone", "/srv/lightcone")
         self.root.run("systemctl", "restart", "lightcone", code=1)
-        self.root.run("systemctl", "stop", "lightcone")
+        self.root.run("sh", "-c", "systemctl stop lightcone; systemctl reset-failed; mkdir /run/systemd/system/lightcone.service.d")
+        self.root.run("tee", "/run/systemd/system/lightcone.service.d/override.conf", input=documented("override.conf"))
+        self.root.run("sh", "-c", "systemctl daemon-reload && systemctl start lightcone")
+        self.root.run("sh", "-e", "-c", documented("a cluster of this one node"))
+        self.assertEqual(self.root.run("lightcone", "kv", "get", "users", "42").strip(), "Ada")
 
     def test_3_three_nodes_import_and_read_back(self):
         Install.trio = Trio(self.root, http=False)
@@ -193,7 +199,7 @@ class Upgrade(InRoot):
     def test_5_the_tarball_opens_what_the_purge_left(self):
         self.root.run("dpkg-query", "--status", "librocksdb7.8", code=1)
         self.root.bring(made("lightcone-*.tar.gz"))
-        self.root.online("sh", "-e", "-c", documented("tarball"))
+        self.root.online("sh", "-e", "-c", documented("as root"))
         self.assertEqual(self.root.run("readlink", f"/proc/{self.unit('MainPID')}/exe"), "/usr/local/bin/lightconed\n")
         # One more node makes a majority only with the data of the first.
         self.root.run("sed", "-i", "s|/usr/bin/|/usr/local/bin/|", "/etc/systemd/system/lightcone2.service")
