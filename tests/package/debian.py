@@ -15,7 +15,7 @@ SUITES = ("bookworm", "bookworm-updates", "bookworm-security")
 def mirrors() -> dict[str, str]:
     """Returns for each suite the first mirror that this machine's apt names."""
     rows = run("apt-get", "indextargets", "--no-release-info", "--format", "$(RELEASE) $(COMPONENT) $(REPO_URI)", "Created-By: Packages")
-    found = re.findall(rf"(?m)^({'|'.join(SUITES)}) main (\S+)$", rows)
+    found = re.findall(rf"(?m)^({'|'.join(SUITES)}) main (https?:\S+)$", rows)
     return dict(reversed(found))
 
 

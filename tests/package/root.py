@@ -31,7 +31,7 @@ def obstacle() -> str | None:
     cgroup = own_cgroup()
     if cgroup is None or not os.access(cgroup, os.W_OK):
         return "systemd needs a control group of version 2, and this machine gives none"
-    return None if "bookworm" in debian.mirrors() else "this machine's apt names no mirror of Debian 12"
+    return None if "bookworm" in debian.mirrors() else "this machine's apt names no HTTP mirror of Debian 12"
 
 
 class Root:

@@ -11,7 +11,8 @@ import unittest
 import debian
 from programs import CHECKOUT, documented, run, until
 from root import Root, obstacle
-from trio import ADDRESSES, UNITS, Trio
+from scraper import Scraper
+from trio import ADDRESSES, HTTP_ADDRESSES, UNITS, Trio
 
 OBSTACLE = obstacle()
 VERSION = re.search(r'RELEASE_VERSION "(.*)"', (CHECKOUT / "dataplane/base/release.h").read_text())[1]
@@ -104,7 +105,7 @@ class Install(InRoot):
         self.assertEqual(self.root.run("lightcone", "kv", "get", "users", "42").strip(), "Ada")
 
     def test_3_three_nodes_import_and_read_back(self):
-        Install.trio = Trio(self.root, http=False)
+        Install.trio = Trio(self.root, http=True)
         self.trio.import_rows()
         self.trio.check_rows(ADDRESSES[2])
 
@@ -153,6 +154,21 @@ class Install(InRoot):
         run("npm", "install", "--prefix", self.root.path / "srv", "--prefer-offline", "--ignore-scripts", "--no-audit", made("*.tgz"))
         self.root.run("cp", f"{EXAMPLES}/shop.mjs", ".")
         self.assertEqual(self.shop("javascript", "node", "shop.mjs"), ["yours\nseat/12: ann\n", "taken\nseat/12: ann\n"])
+
+    def test_9_prometheus_scrapes_the_nodes_and_an_alert_fires_for_one_that_is_killed(self):
+        prometheus = Scraper(self.root, HTTP_ADDRESSES)
+        until("a scrape of each node", lambda: len(prometheus.query("lightcone_build_info and on (instance) up == 1")) == 3)
+        commit = re.search(r"commit (\S+)\.", self.root.run("zcat", "/usr/share/doc/lightcone/changelog.gz"))[1]
+        self.assertRegex(commit, "^[0-9a-f]{7}")
+        self.assertEqual({(row["version"], row["commit"]) for row in prometheus.query("lightcone_build_info")}, {(VERSION, commit)})
+
+        def down():
+            return [row["instance"] for row in prometheus.query('ALERTS{alertname="NodeDown", alertstate="firing"}')]
+        until("no alert", lambda: not down())
+        self.root.run("systemctl", "kill", "--signal=KILL", UNITS[2])
+        until("the alert", lambda: down() == [HTTP_ADDRESSES[2]])
+        self.root.run("systemctl", "start", UNITS[2])
+        until("the end of the alert", lambda: not down())
 
 
 class Upgrade(InRoot):
