@@ -7,6 +7,9 @@
 #include "dataplane/obs/metrics.h"
 
 #define PASS_NS UINT64_C(1000000000)
+// A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
+// a percent of a core, however many shards there are.
+#define PASS_NS_A_SHARD UINT64_C(400000)
 
 static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
@@ -83,13 +86,13 @@ static void publish(const struct node_survey *self) {
 }
 
 void node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
+    const uint32_t count = catalog_shard_count(core->catalog);
     if (self->position == 0) {
         if (now_ns < self->due_ns) { return; }
-        self->due_ns = now_ns + PASS_NS;
+        self->due_ns = now_ns + larger(PASS_NS, count * PASS_NS_A_SHARD);
     }
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
-    const uint32_t count = catalog_shard_count(core->catalog);
     for (uint32_t i = 0; i < NODE_SURVEY_STEP && self->position < count; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
         struct node_trouble trouble;

@@ -31,5 +31,6 @@ struct node_survey {
     struct node_trouble worst;
 };
 
-// Goes on with the pass, of which one begins each second, and sets the gauges at its end.
+// Goes on with the pass, and sets the gauges at its end. One begins each second, or less often
+// beyond 2500 shards.
 void node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
