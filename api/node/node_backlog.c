@@ -10,6 +10,8 @@
 
 enum { STEP_SIZE = 1000, REST_TIMES = 100 };  // a shard costs a step as much as a record
 #define PASS_NS UINT64_C(1000000000)
+// A step in which the process was paused must not silence the gauges for a hundred times as long.
+#define REST_NS_MAX UINT64_C(5000000000)
 
 static bool is_counted(const struct node_core *core, const struct shard_descriptor *shard) {
     const struct replica *replica = replica_table_find(core->table, shard->id);
@@ -58,7 +60,8 @@ void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64
         self->position++;
         self->at = (struct command_effect){0};
     }
-    self->due_ns = now_ns + REST_TIMES * (env_now(core->config.env) - began_ns);
+    const uint64_t rest_ns = REST_TIMES * (env_now(core->config.env) - began_ns);
+    self->due_ns = now_ns + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
     if (self->position < count) { return; }
     publish(self, core);
     self->due_ns += PASS_NS;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_backlog.h - counts the effects that wait in the shards led here, for the outbox's gauges.
-// Invariants: it takes a hundredth of the loop's time, or less; so a large backlog is counted late.
+// Invariants: it takes about a hundredth of the loop's time, so a large backlog is counted late.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop, between turns of the core.
 // See:        docs/MONITORING.md "Metrics"; tests/clients/metrics_test.py
