@@ -216,7 +216,10 @@ class SendTest(TopicCase):
         def strike(turn):
             kafka.bounce(turn % 3 + 1)
             kafka.fail_next((19, 7, 45)[turn % 3])  # too few replicas, a time-out, and a sequence number that ends the producer
-        self.send_while_killing(["--kafka", kafka.target, "--kafka-config", self.saved(b"message.max.bytes=9000")], kafka.read, strike)
+        # The mock checks no sequence numbers outside transactions: it would take the batch behind one that it has
+        # refused, and the producer would count both as written. One request at a time leaves no such batch.
+        settings = self.saved(b"message.max.bytes=9000\nmax.in.flight=1")
+        self.send_while_killing(["--kafka", kafka.target, "--kafka-config", settings], kafka.read, strike)
         self.alter(refusals_max=1)
         self.commit(emit(b"a", bytes(10000)))
         self.drained()
