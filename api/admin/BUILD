@@ -45,8 +45,8 @@ lightcone_cc_library(
         "//txn/gateway",
         "//txn/heat",
         "//txn/lock",
-        "//txn/participant",
         "//txn/session",
         "//txn/trace",
+        "//txn/waitroom",
     ],
 )

@@ -123,7 +123,7 @@ static void add_part(struct locks *self, struct slice part, bool writes) {
 // --- Waiters ---
 
 Lightcone__V1__TxnWaiter *admin__txn_waiter(struct admin_call *call,
-                                            const struct participant_waiter *waiter) {
+                                            const struct waitroom_waiter *waiter) {
     Lightcone__V1__TxnWaiter *out = admin__alloc(call, sizeof(*out));
     lightcone__v1__txn_waiter__init(out);
     if (!txn_id_is_zero(waiter->txn)) { out->txn_id = admin__txn_id(call, waiter->txn); }
@@ -140,7 +140,7 @@ struct waiters {
     Lightcone__V1__TxnHolder *out;
 };
 
-static bool add_waiter(void *ctx, const struct participant_waiter *waiter) {
+static bool add_waiter(void *ctx, const struct waitroom_waiter *waiter) {
     struct waiters *self = ctx;
     if (self->out->n_waiters == self->max) { return false; }
     self->out->waiters[self->out->n_waiters++] = admin__txn_waiter(self->call, waiter);
@@ -172,8 +172,8 @@ Lightcone__V1__TxnHolder *admin__txn_holder(struct admin_call *call, struct shar
         shown.waiter_count < shown.waiters_max ? shown.waiter_count : shown.waiters_max;
     struct waiters waiters = {call, some, out};
     out->waiters = admin__alloc(call, some * sizeof(*out->waiters));
-    participant_each_waiter(session_participant(node_core_session(admin__core(call))), shard,
-                            holder->txn, add_waiter, &waiters);
+    waitroom_each_waiter(session_waitroom(node_core_session(admin__core(call))), shard, holder->txn,
+                         add_waiter, &waiters);
     struct command_prepare_view prepare;
     if (command_prepare_decode(holder->prepare, &prepare) != STATUS_OK) { return out; }
     out->participant_count = prepare.participant_count;
@@ -221,7 +221,7 @@ static void add_holders(struct admin_call *call, uint32_t limit,
     struct session *session = node_core_session(admin__core(call));
     struct listing listing = {.max = limit};
     listing.items = admin__alloc(call, (limit + 1) * sizeof(listing.items[0]));
-    participant_each_holder(session_participant(session), list_holder, &listing);
+    waitroom_each_holder(session_waitroom(session), list_holder, &listing);
     const struct admin_txn_shown shown = {.locks_max = LIST_LOCKS, .waiters_max = LIST_WAITERS};
     out->holders = admin__alloc(call, listing.count * sizeof(*out->holders));
     for (uint32_t i = 0; i < listing.count; i++) {

@@ -59,7 +59,7 @@ static void add_participants(struct why *self, const struct lock_holder *holder,
 
 // --- Locks and waits ---
 
-static bool note_wait(void *ctx, const struct participant_waiter *waiter) {
+static bool note_wait(void *ctx, const struct waitroom_waiter *waiter) {
     struct why *self = ctx;
     Lightcone__V1__TxnWhyResponse *out = &self->response;
     if (!txn_id_equal(waiter->txn, self->txn)) { return true; }
@@ -73,7 +73,7 @@ static bool count_holder(void *ctx, struct shard_id shard, const struct lock_hol
     struct why *self = ctx;
     struct session *session = node_core_session(admin__core(self->call));
     if (waiters > 0) {
-        participant_each_waiter(session_participant(session), shard, holder->txn, note_wait, self);
+        waitroom_each_waiter(session_waitroom(session), shard, holder->txn, note_wait, self);
     }
     self->response.n_holders += txn_id_equal(holder->txn, self->txn) ? 1 : 0;
     return true;
@@ -93,12 +93,12 @@ static bool add_holder(void *ctx, struct shard_id shard, const struct lock_holde
 
 static void add_holders(struct why *self) {
     Lightcone__V1__TxnWhyResponse *out = &self->response;
-    struct participant *room = session_participant(node_core_session(admin__core(self->call)));
+    struct waitroom *room = session_waitroom(node_core_session(admin__core(self->call)));
     out->waits = admin__alloc(self->call, WHY_WAITS * sizeof(*out->waits));
-    participant_each_holder(room, count_holder, self);
+    waitroom_each_holder(room, count_holder, self);
     out->holders = admin__alloc(self->call, out->n_holders * sizeof(*out->holders));
     out->n_holders = 0;
-    participant_each_holder(room, add_holder, self);
+    waitroom_each_holder(room, add_holder, self);
 }
 
 // --- Its gateway ---

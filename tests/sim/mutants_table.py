@@ -99,7 +99,7 @@ MUTANTS = (
     Mutant("CLOSED_ABOVE_IN_FLIGHT", 27, 300, (1,), REPLICA + "replica_test"),
     Mutant("LEAD_UNCHECKED", 29, 300, (20, 36), HLC + "hlc_test"),
     Mutant("DECIDED_EARLY", 36, 300, (6,), TXN + "coordinator/coordinator_test"),
-    Mutant("NO_RECOVERY", 39, 300, (26,), TXN + "participant/participant_test"),
+    Mutant("NO_RECOVERY", 39, 300, (26,), TXN + "participant/waitroom_test"),
     Mutant("UNKNOWN_TOLD_ABORTED", 41, 300, (10,), TXN + "gateway/gateway_test"),
     Mutant("SETTLES_PREPARED", 41, 300, (), APPLY + "apply_txn_test",
            open="no client settles what is prepared"),

@@ -20,12 +20,12 @@ void sim_waits_init(struct sim_waits *self, struct sim_world *world) {
 
 struct look {
     struct sim_waits *waits;
-    struct participant *room;
+    struct waitroom *room;
     struct sim_waits_who holds;
     uint64_t shard;
 };
 
-static bool look_at_waiter(void *ctx, const struct participant_waiter *waiter) {
+static bool look_at_waiter(void *ctx, const struct waitroom_waiter *waiter) {
     const struct look *look = ctx;
     struct sim_waits *self = look->waits;
     if (txn_id_is_zero(waiter->txn)) { return true; }  // a read holds nothing
@@ -43,7 +43,7 @@ static bool look_at_holder(void *ctx, struct shard_id shard, const struct lock_h
     if (waiters == 0) { return true; }
     look->holds = (struct sim_waits_who){holder->txn, holder->attempt, holder->begin};
     look->shard = shard.v;
-    participant_each_waiter(look->room, shard, holder->txn, look_at_waiter, look);
+    waitroom_each_waiter(look->room, shard, holder->txn, look_at_waiter, look);
     return true;
 }
 
@@ -53,9 +53,8 @@ static void gather(struct sim_waits *self) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         if (!node->up) { continue; }
-        struct look look = {.waits = self,
-                            .room = session_participant(node_core_session(node->core))};
-        participant_each_holder(look.room, look_at_holder, &look);
+        struct look look = {.waits = self, .room = session_waitroom(node_core_session(node->core))};
+        waitroom_each_holder(look.room, look_at_holder, &look);
     }
 }
 
@@ -90,8 +89,8 @@ static bool is_circle(struct sim_waits *self) {
 }
 
 void sim_waits_turn(struct sim_waits *self, struct sim_node *node) {
-    const struct participant_stats stats =
-        participant_stats(session_participant(node_core_session(node->core)));
+    const struct waitroom_stats stats =
+        waitroom_stats(session_waitroom(node_core_session(node->core)));
     const bool more = stats.waits != self->begun[node->position];
     self->begun[node->position] = stats.waits;
     if (!more && self->circle_ns == 0) { return; }

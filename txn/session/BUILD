@@ -52,7 +52,7 @@ lightcone_cc_library(
         "//txn/dispatch",
         "//txn/heat",
         "//txn/lock",
-        "//txn/participant",
         "//txn/trace",
+        "//txn/waitroom",
     ],
 )

@@ -147,14 +147,14 @@ enum status session_on_message(struct session *self, struct node_id from,
 
 uint64_t session_deadline_ns(const struct session *self) {
     const struct heap_node *first = heap_peek(&self->timers);
-    const uint64_t room = participant_deadline_ns(self->room);
+    const uint64_t room = waitroom_deadline_ns(self->room);
     return first != NULL && first->key < room ? first->key : room;
 }
 
 void session_on_time(struct session *self) {
     // Ends: whatever fires is put at a later time, or its call ends. Callbacks may start calls.
     const uint64_t now = session__now(self);
-    participant_on_time(self->room, now, hlc_from_wall(session__wall(self)));
+    waitroom_on_time(self->room, now, hlc_from_wall(session__wall(self)));
     struct heap_node *first = heap_peek(&self->timers);
     while (first != NULL && first->key <= now) {
         struct session_slot *slot =
@@ -178,9 +178,9 @@ void session_on_leader(struct session *self, struct shard_id shard, struct node_
     if (self->closing) { return; }
     dispatch_forget(self->config.dispatch, shard);
     if (node_id_equal(leader, self->config.self)) {
-        if (!shard_id_equal(shard, SHARD_CATALOG)) { participant_note(self->room, shard); }
+        if (!shard_id_equal(shard, SHARD_CATALOG)) { waitroom_note(self->room, shard); }
     } else {
-        participant_wake_shard(self->room, shard);
+        waitroom_wake_shard(self->room, shard);
     }
     if (leader.v == 0) { return; }
     shard_map_note_leader(self->config.map, shard, leader, term);
@@ -207,11 +207,11 @@ void session_on_leader(struct session *self, struct shard_id shard, struct node_
 
 struct session_stats session_stats(const struct session *self) {
     struct session_stats stats = self->stats;
-    stats.locks = participant_stats(self->room);
+    stats.locks = waitroom_stats(self->room);
     return stats;
 }
 
-struct participant *session_participant(struct session *self) {
+struct waitroom *session_waitroom(struct session *self) {
     return self->room;
 }
 
@@ -245,7 +245,7 @@ void session_check(const struct session *self) {
         kept += exec->kept.size;
         ASSERT_IF(exec->waiter.room != NULL, !exec->pending && exec->kept.data != NULL);
     }
-    participant_check(self->room);
+    waitroom_check(self->room);
     ASSERT(kept == self->kept_bytes);
     ASSERT(in_flight == self->stats.in_flight);
     ASSERT(pending == self->pending);

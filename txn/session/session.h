@@ -19,9 +19,9 @@
 #include "txn/dispatch/dispatch.h"
 #include "txn/heat/heat.h"
 #include "txn/lock/lock_table.h"
-#include "txn/participant/participant.h"
 #include "txn/session/session_story.h"
 #include "txn/trace/trace.h"
+#include "txn/waitroom/waitroom.h"
 
 struct session;
 
@@ -135,11 +135,11 @@ struct session_stats {
     uint64_t clock_ahead;   // messages whose clock was not adopted
     uint64_t in_flight;     // calls now
     uint64_t served;        // requests of other gateways now
-    struct participant_stats locks;
+    struct waitroom_stats locks;
 };
 struct session_stats session_stats(const struct session *self);
 // Prepared transactions of the shards led here, and who waits for them, to be listed.
-struct participant *session_participant(struct session *self);
+struct waitroom *session_waitroom(struct session *self);
 // A key that an interactive transaction asked to be left alone. The view lives during the visit.
 struct session_held {
     struct txn_id txn;

@@ -45,7 +45,7 @@ struct session_exec {
     uint64_t patient_ns;   // it waits until then
     uint64_t deadline_ns;  // of the call, as far as is known here
     bool hasty;            // it waited long enough: the answer is what is known now
-    struct participant_waiter waiter;
+    struct waitroom_waiter waiter;
     bool pending;  // the table of replicas holds proposal or read
     struct replica_proposal proposal;
     struct command_snapshot snapshot;  // of a read
@@ -127,7 +127,7 @@ struct session {
     struct buf spares[SESSION_SPARES_MAX];
     uint32_t spare_count;
     uint32_t pending;  // executions that the table of replicas holds
-    struct participant *room;
+    struct waitroom *room;
     struct session_holds holds;
     struct session_latches latches;
     size_t kept_bytes;  // payloads of requests that wait
@@ -217,11 +217,11 @@ NODISCARD bool session__park(struct session_exec *self, struct txn_id holder,
 NODISCARD bool session__park_for(struct session_exec *self, uint64_t after_ns, uint64_t until_ns);
 // The request waits in line under a name, until again_ns at the latest. False when it does not
 // wait.
-NODISCARD bool session__park_in_line(struct session_exec *self, enum participant_line line,
+NODISCARD bool session__park_in_line(struct session_exec *self, enum waitroom_line line,
                                      struct txn_id name, uint64_t again_ns);
 // Nothing happened, and this node still leads: the gateway comes again. `line` tells what was in
 // the way.
-void session__answer_later(const struct session_exec *self, enum participant_line line,
+void session__answer_later(const struct session_exec *self, enum waitroom_line line,
                            struct command_response *out);
 // Ends a wait and gives back what it held.
 void session__park_end(struct session_exec *self);

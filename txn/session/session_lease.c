@@ -67,8 +67,7 @@ static bool take(struct session_exec *self, const struct command_hold *hold,
     session_story_holder(self->story, other->txn);
     self->waiter.txn = hold->txn;
     self->begin = hold->begin;
-    const enum participant_line line =
-        hold->holds_others ? PARTICIPANT_TAKES_OR_DIES : PARTICIPANT_TAKES;
+    const enum waitroom_line line = hold->holds_others ? WAITROOM_TAKES_OR_DIES : WAITROOM_TAKES;
     if (session__park_in_line(self, line, name_of(hold->key), again_ns(self, other))) {
         MARK("session.hold_waits");
         return false;
@@ -87,7 +86,7 @@ bool session__exec_hold(struct session_exec *self, struct replica *replica,
     }
     if (hold.kind != COMMAND_HOLD_RELEASE) { return take(self, &hold, out); }
     session_holds_release(&self->session->holds, hold.key, hold.txn);
-    participant_pass(self->session->room, self->shard, name_of(hold.key));
+    waitroom_pass(self->session->room, self->shard, name_of(hold.key));
     return true;
 }
 
@@ -132,12 +131,12 @@ bool session__waits_for_hold(struct session_exec *self, struct txn_id txn, struc
     session_story_holder(self->story, hold->txn);
     const uint64_t again = again_ns(self, hold);
     const struct txn_id name = name_of(slice_make(hold->key, hold->key_size));
-    if (session__park_in_line(self, PARTICIPANT_PASSES_BY, name, again < until ? again : until)) {
+    if (session__park_in_line(self, WAITROOM_PASSES_BY, name, again < until ? again : until)) {
         MARK("session.write_waits_for_hold");
         return true;
     }
     if (self->kind == COMMAND_PREPARE) { return false; }
-    session__answer_later(self, PARTICIPANT_PASSES_BY, out);
+    session__answer_later(self, WAITROOM_PASSES_BY, out);
     *out_ended = true;
     return true;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests that wait on this node: for a prepared transaction that is in their way, or for the
-// replica to get so far. The waiting itself is txn/participant's; here are payloads, time limits
+// replica to get so far. The waiting itself is txn/waitroom's; here are payloads, time limits
 // and the way back.
 //
 // A call of this gateway waits until its deadline. A request of another gateway waits for half of
@@ -12,7 +12,7 @@
 
 #include <stddef.h>
 
-static struct session_exec *exec_of_waiter(struct participant_waiter *waiter) {
+static struct session_exec *exec_of_waiter(struct waitroom_waiter *waiter) {
     return (struct session_exec *)(void *)((char *)waiter - offsetof(struct session_exec, waiter));
 }
 
@@ -43,7 +43,7 @@ static void recover(void *ctx, struct shard_id shard, const struct lock_holder *
 
 static void on_resolved(void *ctx, struct shard_id shard, struct txn_id txn) {
     struct session *self = ctx;
-    participant_on_resolved(self->room, shard, txn);
+    waitroom_on_resolved(self->room, shard, txn);
 }
 
 static uint64_t farthest_us(void *ctx, struct shard_id shard) {
@@ -53,7 +53,7 @@ static uint64_t farthest_us(void *ctx, struct shard_id shard) {
 void session__park_create(struct session *self) {
     const uint32_t waits = self->config.waits_max == 0 ? SESSION_WAITS_MAX : self->config.waits_max;
     const uint64_t after = self->config.recovery_after_us;
-    const struct participant_config config = {
+    const struct waitroom_config config = {
         .waiters_max = waits,
         .holders_max = waits,
         .recovery_after_us = after == 0 ? SESSION_RECOVERY_AFTER_US : after,
@@ -64,7 +64,7 @@ void session__park_create(struct session *self) {
         .recover = recover,
         .ctx = self,
     };
-    self->room = participant_create(&config);
+    self->room = waitroom_create(&config);
     apply_on_resolved(self->config.apply, on_resolved, self);
 }
 
@@ -74,7 +74,7 @@ void session__park_destroy(struct session *self) {
         session__park_end(&self->served[i].exec);
     }
     ASSERT(self->kept_bytes == 0 || self->pending > 0);
-    participant_destroy(self->room);
+    waitroom_destroy(self->room);
     self->room = NULL;
 }
 
@@ -90,7 +90,7 @@ void session__unkeep(struct session_exec *self) {
 }
 
 void session__park_end(struct session_exec *self) {
-    participant_leave(&self->waiter);
+    waitroom_leave(&self->waiter);
     if (!self->pending) { session__unkeep(self); }
 }
 
@@ -110,36 +110,36 @@ static bool keep(struct session_exec *self) {
     return true;
 }
 
-void session__answer_later(const struct session_exec *self, enum participant_line line,
+void session__answer_later(const struct session_exec *self, enum waitroom_line line,
                            struct command_response *out) {
     session__refuse(out, STATUS_UNAVAILABLE,
-                    line == PARTICIPANT_NOT_IN_LINE ? "a prepared transaction is in the way"
-                                                    : "another transaction has locked the key");
+                    line == WAITROOM_NOT_IN_LINE ? "a prepared transaction is in the way"
+                                                 : "another transaction has locked the key");
     out->leader = self->session->config.self;
 }
 
-static void answer_waited(const struct session_exec *self, enum participant_line line,
+static void answer_waited(const struct session_exec *self, enum waitroom_line line,
                           struct command_response *out) {
     MARK("session.waited_in_vain");
     session__answer_later(self, line, out);
 }
 
-static void on_wake(struct participant_waiter *waiter, enum participant_wake why) {
+static void on_wake(struct waitroom_waiter *waiter, enum waitroom_wake why) {
     struct session_exec *self = exec_of_waiter(waiter);
     ASSERT(!self->pending && !self->session->closing);
     session_story_turn(self->story, session__now(self->session), COMMAND_WAIT_NODE);
     struct command_response response = {0};
     bool ended = true;
-    if (why == PARTICIPANT_EXPIRED && self->kind != COMMAND_TXN_STATUS) {
+    if (why == WAITROOM_EXPIRED && self->kind != COMMAND_TXN_STATUS) {
         answer_waited(self, waiter->line, &response);
     } else {
-        self->hasty = why == PARTICIPANT_EXPIRED;
+        self->hasty = why == WAITROOM_EXPIRED;
         ended = session__exec_again(self, &response);
     }
     if (ended) { session__exec_answer(self, &response); }
 }
 
-static enum status wait_until(struct session_exec *self, enum participant_line line,
+static enum status wait_until(struct session_exec *self, enum waitroom_line line,
                               struct txn_id holder, uint64_t again_ns) {
     if (!keep(self)) { return STATUS_OVERLOADED; }
     self->waiter.shard = self->shard;
@@ -153,7 +153,7 @@ static enum status wait_until(struct session_exec *self, enum participant_line l
     // A wait for time alone is one for entries: the leader's first, those in flight, or a ceiling.
     session_story_turn(self->story, now,
                        txn_id_is_zero(holder) ? COMMAND_WAIT_REPLICATION : COMMAND_WAIT_LOCK);
-    return participant_wait(self->session->room, &self->waiter, now);
+    return waitroom_wait(self->session->room, &self->waiter, now);
 }
 
 static void trace_wait(const struct session_exec *self, struct txn_id holder) {
@@ -174,10 +174,10 @@ bool session__park(struct session_exec *self, struct txn_id holder, struct comma
     ASSERT(!txn_id_is_zero(holder) && !self->pending);
     session_story_holder(self->story, holder);
     if (session__now(self->session) >= self->patient_ns) {
-        answer_waited(self, PARTICIPANT_NOT_IN_LINE, out);
+        answer_waited(self, WAITROOM_NOT_IN_LINE, out);
         return true;
     }
-    if (wait_until(self, PARTICIPANT_NOT_IN_LINE, holder, UINT64_MAX) != STATUS_OK) {
+    if (wait_until(self, WAITROOM_NOT_IN_LINE, holder, UINT64_MAX) != STATUS_OK) {
         session__refuse(out, STATUS_OVERLOADED,
                         "too many requests wait for prepared transactions on this node");
         return true;
@@ -191,11 +191,11 @@ bool session__park_for(struct session_exec *self, uint64_t after_ns, uint64_t un
     const uint64_t now = session__now(self->session);
     if (now + after_ns > until_ns || now + after_ns >= self->patient_ns) { return false; }
     const struct txn_id nobody = {{0}};
-    return wait_until(self, PARTICIPANT_NOT_IN_LINE, nobody, now + after_ns) == STATUS_OK;
+    return wait_until(self, WAITROOM_NOT_IN_LINE, nobody, now + after_ns) == STATUS_OK;
 }
 
-bool session__park_in_line(struct session_exec *self, enum participant_line line,
-                           struct txn_id name, uint64_t again_ns) {
+bool session__park_in_line(struct session_exec *self, enum waitroom_line line, struct txn_id name,
+                           uint64_t again_ns) {
     return session__now(self->session) < self->patient_ns &&
            wait_until(self, line, name, again_ns) == STATUS_OK;
 }

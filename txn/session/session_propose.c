@@ -100,10 +100,10 @@ static bool waits_after_all(struct session_exec *self,
 static void note_prepare(struct session_exec *self, const struct replica_proposal_result *result) {
     struct command_txn_answer answer;
     if (self->kind != COMMAND_PREPARE || !txn_answer(result, &answer)) { return; }
-    struct participant *room = self->session->room;
-    if (answer.state == COMMAND_TXN_PREPARED) { participant_note(room, self->shard); }
+    struct waitroom *room = self->session->room;
+    if (answer.state == COMMAND_TXN_PREPARED) { waitroom_note(room, self->shard); }
     // An attempt before this one was left behind: its recovery need not wait to notice.
-    if (answer.state == COMMAND_TXN_BUSY) { participant_hurry(room, self->shard, answer.holder); }
+    if (answer.state == COMMAND_TXN_BUSY) { waitroom_hurry(room, self->shard, answer.holder); }
 }
 
 // The log has decided. Waiters for what is now prepared go on waiting.
@@ -117,7 +117,7 @@ static void unlatch(struct session_exec *self, const struct replica_proposal_res
         answer.state == COMMAND_TXN_PREPARED) {
         return;
     }
-    participant_on_resolved(session->room, self->shard, self->waiter.txn);
+    waitroom_on_resolved(session->room, self->shard, self->waiter.txn);
 }
 
 static void on_proposed(struct replica_proposal *proposal,

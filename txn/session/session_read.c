@@ -210,7 +210,7 @@ static bool asks_for_holder(struct session_exec *self, struct txn_id *out_holder
     if (self->kind != COMMAND_TXN_STATUS || self->hasty || locks == NULL) { return false; }
     memcpy(out_holder->v, self->payload.data, sizeof(out_holder->v));
     if (lock_table_find(locks, *out_holder) == NULL) { return false; }
-    participant_hurry(self->session->room, self->shard, *out_holder);
+    waitroom_hurry(self->session->room, self->shard, *out_holder);
     return true;
 }
 

@@ -4,14 +4,14 @@
 // that the sweep goes over. Neither exists for shards without prepared transactions, so an idle
 // node with ten thousand shards pays nothing here.
 //
-// Nothing is woken from participant_on_resolved: applying is in the middle of a turn, and who is
+// Nothing is woken from waitroom_on_resolved: applying is in the middle of a turn, and who is
 // woken proposes. Ready waiters stand in a list, and the deadline is at once.
 //
 // How old a holder is tells the difference of two walls that need not agree: its entry's and ours.
 // That only moves the moment of a probe, which is right at any time. But a wall that was set back
 // would move it for hours: a holder is also as old as the time since it was first looked at, and
 // one from the future of our wall is looked at at once.
-#include "txn/participant/participant.h"
+#include "txn/waitroom/waitroom.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -29,40 +29,40 @@ enum { BUCKETS = 1024, REPORT_DOUBLINGS_MAX = 3 };
 #define SWEEP_NS    UINT64_C(100000000)
 #define LOOK_NS_MIN UINT64_C(1000000)
 
-struct participant_holder {
+struct waitroom_holder {
     struct heap_node timer;  // next look
     struct shard_id shard;
     struct txn_id txn;
-    struct participant_waiter *first;  // by (begin, txn)
-    struct participant_waiter *last;
+    struct waitroom_waiter *first;  // by (begin, txn)
+    struct waitroom_waiter *last;
     uint32_t count;
     uint32_t reports;
     uint64_t reported_ns;
     uint64_t seen_ns;  // when it was first looked at; 0 = not yet
     bool hurry;
-    struct participant_holder *next;  // of its bucket
+    struct waitroom_holder *next;  // of its bucket
 };
 
-struct participant {
-    struct participant_config config;
-    struct participant_holder *buckets[BUCKETS];
+struct waitroom {
+    struct waitroom_config config;
+    struct waitroom_holder *buckets[BUCKETS];
     uint32_t holder_count;
     struct heap looks;    // of holders
     struct heap waiting;  // every waiter that is not ready
-    struct participant_waiter *ready_first;
-    struct participant_waiter *ready_last;
+    struct waitroom_waiter *ready_first;
+    struct waitroom_waiter *ready_last;
     struct shard_id *shards;  // that may have holders, in order
     uint32_t shard_count;
     uint32_t shard_capacity;
     uint64_t sweep_ns;  // UINT64_MAX while there are none
     uint64_t now_ns;    // of the latest call that told
-    struct participant_stats stats;
+    struct waitroom_stats stats;
 };
 
 // --- Holders ---
 
-static struct participant_holder **bucket(struct participant *self, struct shard_id shard,
-                                          struct txn_id txn) {
+static struct waitroom_holder **bucket(struct waitroom *self, struct shard_id shard,
+                                       struct txn_id txn) {
     uint64_t parts[2];
     memcpy(parts, txn.v, sizeof(parts));
     uint64_t h = (parts[0] ^ shard.v) * UINT64_C(0x9E3779B97F4A7C15);
@@ -70,9 +70,9 @@ static struct participant_holder **bucket(struct participant *self, struct shard
     return &self->buckets[(h >> 32) % BUCKETS];
 }
 
-static struct participant_holder *find(struct participant *self, struct shard_id shard,
-                                       struct txn_id txn) {
-    struct participant_holder *holder = *bucket(self, shard, txn);
+static struct waitroom_holder *find(struct waitroom *self, struct shard_id shard,
+                                    struct txn_id txn) {
+    struct waitroom_holder *holder = *bucket(self, shard, txn);
     while (holder != NULL &&
            !(shard_id_equal(holder->shard, shard) && txn_id_equal(holder->txn, txn))) {
         holder = holder->next;
@@ -80,21 +80,21 @@ static struct participant_holder *find(struct participant *self, struct shard_id
     return holder;
 }
 
-static struct participant_holder *holder_of_look(struct heap_node *look) {
-    return (struct participant_holder *)(void *)((char *)look -
-                                                 offsetof(struct participant_holder, timer));
+static struct waitroom_holder *holder_of_look(struct heap_node *look) {
+    return (struct waitroom_holder *)(void *)((char *)look -
+                                              offsetof(struct waitroom_holder, timer));
 }
 
 // NULL when as many are watched as may be.
-static struct participant_holder *find_or_add(struct participant *self, struct shard_id shard,
-                                              struct txn_id txn, uint64_t look_ns) {
-    struct participant_holder *holder = find(self, shard, txn);
+static struct waitroom_holder *find_or_add(struct waitroom *self, struct shard_id shard,
+                                           struct txn_id txn, uint64_t look_ns) {
+    struct waitroom_holder *holder = find(self, shard, txn);
     if (holder != NULL) { return holder; }
     if (self->holder_count == self->config.holders_max) { return NULL; }
     holder = mem_alloc(sizeof(*holder));
     holder->shard = shard;
     holder->txn = txn;
-    struct participant_holder **head = bucket(self, shard, txn);
+    struct waitroom_holder **head = bucket(self, shard, txn);
     holder->next = *head;
     *head = holder;
     self->holder_count++;
@@ -102,9 +102,9 @@ static struct participant_holder *find_or_add(struct participant *self, struct s
     return holder;
 }
 
-static void drop(struct participant *self, struct participant_holder *holder) {
+static void drop(struct waitroom *self, struct waitroom_holder *holder) {
     ASSERT(holder->count == 0 && self->holder_count > 0);
-    struct participant_holder **link = bucket(self, holder->shard, holder->txn);
+    struct waitroom_holder **link = bucket(self, holder->shard, holder->txn);
     while (*link != holder) {
         link = &(*link)->next;
     }
@@ -114,27 +114,26 @@ static void drop(struct participant *self, struct participant_holder *holder) {
     mem_free(holder);
 }
 
-static const struct lock_holder *held(struct participant *self,
-                                      const struct participant_holder *holder) {
+static const struct lock_holder *held(struct waitroom *self, const struct waitroom_holder *holder) {
     bool quiet = false;
     const struct lock_table *locks = self->config.locks(self->config.ctx, holder->shard, &quiet);
     return locks == NULL ? NULL : lock_table_find(locks, holder->txn);
 }
 
-static bool is_deciding(const struct participant *self, const struct participant_holder *holder) {
+static bool is_deciding(const struct waitroom *self, const struct waitroom_holder *holder) {
     return self->config.is_deciding != NULL &&
            self->config.is_deciding(self->config.ctx, holder->shard, holder->txn);
 }
 
 // --- Waiters ---
 
-static bool goes_before(const struct participant_waiter *a, const struct participant_waiter *b) {
+static bool goes_before(const struct waitroom_waiter *a, const struct waitroom_waiter *b) {
     return txn_is_older(a->begin, a->txn, b->begin, b->txn);
 }
 
 // Most come in the order of their age: the walk from the end is short.
-static void enter(struct participant_holder *holder, struct participant_waiter *waiter) {
-    struct participant_waiter *after = holder->last;
+static void enter(struct waitroom_holder *holder, struct waitroom_waiter *waiter) {
+    struct waitroom_waiter *after = holder->last;
     while (after != NULL && goes_before(waiter, after)) {
         after = after->previous;
     }
@@ -146,16 +145,16 @@ static void enter(struct participant_holder *holder, struct participant_waiter *
     holder->count++;
 }
 
-static void unlink_from(struct participant_waiter *waiter, struct participant_waiter **first,
-                        struct participant_waiter **last) {
+static void unlink_from(struct waitroom_waiter *waiter, struct waitroom_waiter **first,
+                        struct waitroom_waiter **last) {
     *(waiter->previous == NULL ? first : &waiter->previous->next) = waiter->next;
     *(waiter->next == NULL ? last : &waiter->next->previous) = waiter->previous;
     waiter->next = NULL;
     waiter->previous = NULL;
 }
 
-static void leave_holder(struct participant_waiter *waiter) {
-    struct participant_holder *holder = waiter->at;
+static void leave_holder(struct waitroom_waiter *waiter) {
+    struct waitroom_holder *holder = waiter->at;
     if (holder == NULL) { return; }
     unlink_from(waiter, &holder->first, &holder->last);
     waiter->at = NULL;
@@ -163,7 +162,7 @@ static void leave_holder(struct participant_waiter *waiter) {
     holder->count--;
 }
 
-static void make_ready(struct participant *self, struct participant_waiter *waiter) {
+static void make_ready(struct waitroom *self, struct waitroom_waiter *waiter) {
     ASSERT(!waiter->ready && waiter->room == self);
     leave_holder(waiter);
     heap_remove(&self->waiting, &waiter->timer);
@@ -177,22 +176,21 @@ static uint64_t smaller(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-enum status participant_wait(struct participant *self, struct participant_waiter *waiter,
-                             uint64_t now_ns) {
+enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter, uint64_t now_ns) {
     ASSERT(waiter->room == NULL && waiter->wake != NULL);
     if (self->stats.waiting == self->config.waiters_max) {
-        MARK("participant.overloaded");
+        MARK("waitroom.overloaded");
         self->stats.overloaded++;
         return STATUS_OVERLOADED;
     }
-    struct participant_holder *holder = NULL;
+    struct waitroom_holder *holder = NULL;
     if (!txn_id_is_zero(waiter->holder)) {
         holder = find_or_add(self, waiter->shard, waiter->holder, now_ns + PATIENCE_NS);
         if (holder == NULL) {
             self->stats.overloaded++;
             return STATUS_OVERLOADED;
         }
-        participant_note(self, waiter->shard);
+        waitroom_note(self, waiter->shard);
         if (holder->count == 0 && holder->reports == 0) {
             heap_put(&self->looks, &holder->timer,
                      smaller(holder->timer.key, now_ns + PATIENCE_NS));
@@ -209,15 +207,15 @@ enum status participant_wait(struct participant *self, struct participant_waiter
     if (holder != NULL) { enter(holder, waiter); }
     heap_put(&self->waiting, &waiter->timer, smaller(waiter->again_ns, waiter->deadline_ns));
     // What it wants to wait for may have ended between its look and now.
-    if (holder != NULL && waiter->line == PARTICIPANT_NOT_IN_LINE && held(self, holder) == NULL &&
+    if (holder != NULL && waiter->line == WAITROOM_NOT_IN_LINE && held(self, holder) == NULL &&
         !is_deciding(self, holder)) {
         heap_put(&self->looks, &holder->timer, now_ns + LOOK_NS_MIN);
     }
     return STATUS_OK;
 }
 
-static void take_out(struct participant_waiter *waiter) {
-    struct participant *self = waiter->room;
+static void take_out(struct waitroom_waiter *waiter) {
+    struct waitroom *self = waiter->room;
     if (waiter->ready) {
         unlink_from(waiter, &self->ready_first, &self->ready_last);
         waiter->ready = false;
@@ -230,59 +228,58 @@ static void take_out(struct participant_waiter *waiter) {
     self->stats.waiting--;
 }
 
-void participant_leave(struct participant_waiter *waiter) {
-    struct participant *self = waiter->room;
+void waitroom_leave(struct waitroom_waiter *waiter) {
+    struct waitroom *self = waiter->room;
     if (self == NULL) { return; }
-    const bool goes_on = waiter->ready && waiter->line != PARTICIPANT_NOT_IN_LINE;
+    const bool goes_on = waiter->ready && waiter->line != WAITROOM_NOT_IN_LINE;
     take_out(waiter);
     // It was passed to somebody who is gone.
-    if (goes_on) { participant_pass(self, waiter->shard, waiter->holder); }
+    if (goes_on) { waitroom_pass(self, waiter->shard, waiter->holder); }
 }
 
-static void wake(struct participant *self, struct participant_waiter *waiter,
-                 enum participant_wake why) {
+static void wake(struct waitroom *self, struct waitroom_waiter *waiter, enum waitroom_wake why) {
     take_out(waiter);
     if (!txn_id_is_zero(waiter->holder) && self->now_ns > waiter->since_ns) {
         metrics_observe(METRIC_lock_wait_duration_seconds, NULL, self->now_ns - waiter->since_ns);
     }
-    self->stats.expired += why == PARTICIPANT_EXPIRED ? 1 : 0;
+    self->stats.expired += why == WAITROOM_EXPIRED ? 1 : 0;
     waiter->wake(waiter, why);
 }
 
 // --- What happens at shards ---
 
 // All that wait for the holder, which goes.
-static void release(struct participant *self, struct participant_holder *holder) {
+static void release(struct waitroom *self, struct waitroom_holder *holder) {
     while (holder->first != NULL) {
         make_ready(self, holder->first);
     }
     drop(self, holder);
 }
 
-void participant_on_resolved(struct participant *self, struct shard_id shard, struct txn_id txn) {
-    struct participant_holder *holder = find(self, shard, txn);
+void waitroom_on_resolved(struct waitroom *self, struct shard_id shard, struct txn_id txn) {
+    struct waitroom_holder *holder = find(self, shard, txn);
     if (holder != NULL) { release(self, holder); }
 }
 
-void participant_pass(struct participant *self, struct shard_id shard, struct txn_id name) {
-    struct participant_holder *holder = find(self, shard, name);
+void waitroom_pass(struct waitroom *self, struct shard_id shard, struct txn_id name) {
+    struct waitroom_holder *holder = find(self, shard, name);
     if (holder == NULL) { return; }
     bool taken = false;
-    struct participant_waiter *next = NULL;
-    for (struct participant_waiter *w = holder->first; w != NULL; w = next) {
+    struct waitroom_waiter *next = NULL;
+    for (struct waitroom_waiter *w = holder->first; w != NULL; w = next) {
         next = w->next;
-        ASSERT(w->line != PARTICIPANT_NOT_IN_LINE);
-        const bool wakes = !taken || w->line == PARTICIPANT_TAKES_OR_DIES;
-        taken = taken || w->line != PARTICIPANT_PASSES_BY;
+        ASSERT(w->line != WAITROOM_NOT_IN_LINE);
+        const bool wakes = !taken || w->line == WAITROOM_TAKES_OR_DIES;
+        taken = taken || w->line != WAITROOM_PASSES_BY;
         if (wakes) { make_ready(self, w); }
     }
     if (holder->count == 0) { drop(self, holder); }
 }
 
-void participant_wake_shard(struct participant *self, struct shard_id shard) {
+void waitroom_wake_shard(struct waitroom *self, struct shard_id shard) {
     for (uint32_t i = 0; i < BUCKETS && self->holder_count > 0; i++) {
-        struct participant_holder *next = NULL;
-        for (struct participant_holder *holder = self->buckets[i]; holder != NULL; holder = next) {
+        struct waitroom_holder *next = NULL;
+        for (struct waitroom_holder *holder = self->buckets[i]; holder != NULL; holder = next) {
             next = holder->next;
             if (shard_id_equal(holder->shard, shard)) { release(self, holder); }
         }
@@ -290,15 +287,15 @@ void participant_wake_shard(struct participant *self, struct shard_id shard) {
     // Those that wait for time alone look again soon anyway.
 }
 
-void participant_hurry(struct participant *self, struct shard_id shard, struct txn_id txn) {
-    struct participant_holder *holder = find_or_add(self, shard, txn, 0);
+void waitroom_hurry(struct waitroom *self, struct shard_id shard, struct txn_id txn) {
+    struct waitroom_holder *holder = find_or_add(self, shard, txn, 0);
     if (holder == NULL || holder->reports > 0) { return; }
     holder->hurry = true;
     heap_put(&self->looks, &holder->timer, 0);
 }
 
 // Place of the shard in the list, or where it belongs.
-static uint32_t place_of(const struct participant *self, struct shard_id shard) {
+static uint32_t place_of(const struct waitroom *self, struct shard_id shard) {
     uint32_t low = 0;
     uint32_t high = self->shard_count;
     while (low < high) {
@@ -312,7 +309,7 @@ static uint32_t place_of(const struct participant *self, struct shard_id shard) 
     return low;
 }
 
-void participant_note(struct participant *self, struct shard_id shard) {
+void waitroom_note(struct waitroom *self, struct shard_id shard) {
     const uint32_t place = place_of(self, shard);
     if (place < self->shard_count && shard_id_equal(self->shards[place], shard)) { return; }
     if (self->shard_count == self->shard_capacity) {
@@ -336,16 +333,15 @@ static uint64_t age_us(const struct lock_holder *holder, struct hlc_ts wall) {
 
 // At what age a holder counts as left by its coordinator, who may have to prepare elsewhere, decide
 // and tell, each a round trip away.
-static uint64_t left_after_us(const struct participant *self, struct shard_id shard) {
-    const struct participant_config *config = &self->config;
+static uint64_t left_after_us(const struct waitroom *self, struct shard_id shard) {
+    const struct waitroom_config *config = &self->config;
     const uint64_t far_us =
         config->farthest_us == NULL ? 0 : config->farthest_us(config->ctx, shard);
     return config->recovery_after_us + 3 * far_us;
 }
 
 // When the holder is to be reported, in ns from now; 0 = now.
-static uint64_t report_in_ns(const struct participant *self,
-                             const struct participant_holder *holder,
+static uint64_t report_in_ns(const struct waitroom *self, const struct waitroom_holder *holder,
                              const struct lock_holder *lock, uint64_t now_ns, struct hlc_ts wall) {
     if (holder->hurry) { return 0; }
     if (holder->reports > 0) {
@@ -361,7 +357,7 @@ static uint64_t report_in_ns(const struct participant *self,
     const uint64_t until_old = age < old ? (old - age) * 1000 : 0;
     if (holder->first == NULL) { return until_old; }
     uint64_t since = holder->first->since_ns;
-    for (const struct participant_waiter *w = holder->first; w != NULL; w = w->next) {
+    for (const struct waitroom_waiter *w = holder->first; w != NULL; w = w->next) {
         since = smaller(since, w->since_ns);
     }
     const uint64_t patient = since + PATIENCE_NS > now_ns ? since + PATIENCE_NS - now_ns : 0;
@@ -369,10 +365,10 @@ static uint64_t report_in_ns(const struct participant *self,
     return smaller(until_old, patient > until_ripe ? patient : until_ripe);
 }
 
-static void look(struct participant *self, struct participant_holder *holder, uint64_t now_ns,
+static void look(struct waitroom *self, struct waitroom_holder *holder, uint64_t now_ns,
                  struct hlc_ts wall) {
     const struct lock_holder *lock = held(self, holder);
-    const bool in_line = holder->first != NULL && holder->first->line != PARTICIPANT_NOT_IN_LINE;
+    const bool in_line = holder->first != NULL && holder->first->line != WAITROOM_NOT_IN_LINE;
     if (in_line || (lock == NULL && holder->count > 0 && is_deciding(self, holder))) {
         heap_put(&self->looks, &holder->timer, now_ns + PATIENCE_NS);
         return;
@@ -389,7 +385,7 @@ static void look(struct participant *self, struct participant_holder *holder, ui
         holder->reported_ns = now_ns;
         self->stats.reported++;
         in_ns = report_in_ns(self, holder, lock, now_ns, wall);
-        MARK("participant.reported");
+        MARK("waitroom.reported");
         heap_put(&self->looks, &holder->timer, now_ns + in_ns);
         if (self->config.recover != NULL && !MUTANT(NO_RECOVERY)) {
             self->config.recover(self->config.ctx, holder->shard, lock);
@@ -400,7 +396,7 @@ static void look(struct participant *self, struct participant_holder *holder, ui
 }
 
 struct sweep {
-    struct participant *room;
+    struct waitroom *room;
     struct shard_id shard;
     uint64_t now_ns;
     struct hlc_ts wall;
@@ -409,7 +405,7 @@ struct sweep {
 // Holders come oldest first: the first young one ends the walk.
 static bool sweep_holder(void *ctx, const struct lock_holder *lock) {
     struct sweep *sweep = ctx;
-    struct participant *self = sweep->room;
+    struct waitroom *self = sweep->room;
     const uint64_t age = age_us(lock, sweep->wall);
     if (age > self->stats.oldest_age_us) { self->stats.oldest_age_us = age; }
     const bool ahead = hlc_wall_us(lock->prepared) > hlc_wall_us(sweep->wall);
@@ -417,7 +413,7 @@ static bool sweep_holder(void *ctx, const struct lock_holder *lock) {
     return find_or_add(self, sweep->shard, lock->txn, sweep->now_ns) != NULL;
 }
 
-static void sweep_shards(struct participant *self, uint64_t now_ns, struct hlc_ts wall) {
+static void sweep_shards(struct waitroom *self, uint64_t now_ns, struct hlc_ts wall) {
     uint32_t kept = 0;
     self->stats.holders = 0;
     self->stats.oldest_age_us = 0;
@@ -435,7 +431,7 @@ static void sweep_shards(struct participant *self, uint64_t now_ns, struct hlc_t
     self->sweep_ns = kept > 0 ? now_ns + SWEEP_NS : UINT64_MAX;
 }
 
-uint64_t participant_deadline_ns(const struct participant *self) {
+uint64_t waitroom_deadline_ns(const struct waitroom *self) {
     if (self->ready_first != NULL) { return 0; }
     uint64_t at = self->sweep_ns;
     const struct heap_node *first = heap_peek(&self->waiting);
@@ -444,7 +440,7 @@ uint64_t participant_deadline_ns(const struct participant *self) {
     return first != NULL ? smaller(at, first->key) : at;
 }
 
-static void looks_due(struct participant *self, uint64_t now_ns, struct hlc_ts wall) {
+static void looks_due(struct waitroom *self, uint64_t now_ns, struct hlc_ts wall) {
     struct heap_node *first = heap_peek(&self->looks);
     while (first != NULL && first->key <= now_ns) {
         look(self, holder_of_look(first), now_ns, wall);
@@ -452,33 +448,33 @@ static void looks_due(struct participant *self, uint64_t now_ns, struct hlc_ts w
     }
 }
 
-void participant_on_time(struct participant *self, uint64_t now_ns, struct hlc_ts wall) {
+void waitroom_on_time(struct waitroom *self, uint64_t now_ns, struct hlc_ts wall) {
     self->now_ns = now_ns;
     if (now_ns >= self->sweep_ns) { sweep_shards(self, now_ns, wall); }
     looks_due(self, now_ns, wall);
     struct heap_node *first = heap_peek(&self->waiting);
     while (first != NULL && first->key <= now_ns) {
-        struct participant_waiter *waiter =
-            (struct participant_waiter *)(void *)((char *)first -
-                                                  offsetof(struct participant_waiter, timer));
+        struct waitroom_waiter *waiter =
+            (struct waitroom_waiter *)(void *)((char *)first -
+                                               offsetof(struct waitroom_waiter, timer));
         const bool expired = now_ns >= waiter->deadline_ns;
-        wake(self, waiter, expired ? PARTICIPANT_EXPIRED : PARTICIPANT_AGAIN);
+        wake(self, waiter, expired ? WAITROOM_EXPIRED : WAITROOM_AGAIN);
         first = heap_peek(&self->waiting);
     }
     // Whoever waits again meanwhile is not among them: it waits for a holder or for later.
     while (self->ready_first != NULL) {
-        struct participant_waiter *waiter = self->ready_first;
+        struct waitroom_waiter *waiter = self->ready_first;
         const bool expired = now_ns >= waiter->deadline_ns;
-        wake(self, waiter, expired ? PARTICIPANT_EXPIRED : PARTICIPANT_AGAIN);
+        wake(self, waiter, expired ? WAITROOM_EXPIRED : WAITROOM_AGAIN);
     }
 }
 
 // --- Life ---
 
-struct participant *participant_create(const struct participant_config *config) {
+struct waitroom *waitroom_create(const struct waitroom_config *config) {
     ASSERT(config->waiters_max > 0 && config->holders_max > 0 && config->recovery_after_us > 0);
     ASSERT(config->locks != NULL);
-    struct participant *self = mem_alloc(sizeof(*self));
+    struct waitroom *self = mem_alloc(sizeof(*self));
     self->config = *config;
     self->now_ns = config->now_ns;
     self->sweep_ns = UINT64_MAX;
@@ -487,7 +483,7 @@ struct participant *participant_create(const struct participant_config *config) 
     return self;
 }
 
-void participant_destroy(struct participant *self) {
+void waitroom_destroy(struct waitroom *self) {
     if (self == NULL) { return; }
     ASSERT(self->stats.waiting == 0);
     for (uint32_t i = 0; i < BUCKETS; i++) {
@@ -504,7 +500,7 @@ void participant_destroy(struct participant *self) {
 // --- Who waits for whom ---
 
 struct listing {
-    struct participant *room;
+    struct waitroom *room;
     struct shard_id shard;
     bool (*visit)(void *ctx, struct shard_id shard, const struct lock_holder *holder,
                   uint32_t waiters);
@@ -514,16 +510,16 @@ struct listing {
 
 static bool list_holder(void *ctx, const struct lock_holder *lock) {
     struct listing *self = ctx;
-    const struct participant_holder *holder = find(self->room, self->shard, lock->txn);
+    const struct waitroom_holder *holder = find(self->room, self->shard, lock->txn);
     const uint32_t waiters = holder == NULL ? 0 : holder->count;
     self->ended = !self->visit(self->ctx, self->shard, lock, waiters);
     return !self->ended;
 }
 
-void participant_each_holder(struct participant *self,
-                             bool (*visit)(void *ctx, struct shard_id shard,
-                                           const struct lock_holder *holder, uint32_t waiters),
-                             void *ctx) {
+void waitroom_each_holder(struct waitroom *self,
+                          bool (*visit)(void *ctx, struct shard_id shard,
+                                        const struct lock_holder *holder, uint32_t waiters),
+                          void *ctx) {
     for (uint32_t i = 0; i < self->shard_count; i++) {
         struct listing listing = {self, self->shards[i], visit, ctx, false};
         bool quiet = false;
@@ -534,24 +530,24 @@ void participant_each_holder(struct participant *self,
     }
 }
 
-void participant_each_waiter(struct participant *self, struct shard_id shard, struct txn_id holder,
-                             bool (*visit)(void *ctx, const struct participant_waiter *waiter),
-                             void *ctx) {
-    const struct participant_holder *found = find(self, shard, holder);
-    const struct participant_waiter *waiter = found == NULL ? NULL : found->first;
+void waitroom_each_waiter(struct waitroom *self, struct shard_id shard, struct txn_id holder,
+                          bool (*visit)(void *ctx, const struct waitroom_waiter *waiter),
+                          void *ctx) {
+    const struct waitroom_holder *found = find(self, shard, holder);
+    const struct waitroom_waiter *waiter = found == NULL ? NULL : found->first;
     while (waiter != NULL && visit(ctx, waiter)) {
         waiter = waiter->next;
     }
 }
 
-struct participant_stats participant_stats(const struct participant *self) {
+struct waitroom_stats waitroom_stats(const struct waitroom *self) {
     return self->stats;
 }
 
-static void check_holder(const struct participant *self, const struct participant_holder *holder) {
+static void check_holder(const struct waitroom *self, const struct waitroom_holder *holder) {
     uint32_t count = 0;
     ASSERT(heap_has(&holder->timer));
-    for (const struct participant_waiter *w = holder->first; w != NULL; w = w->next) {
+    for (const struct waitroom_waiter *w = holder->first; w != NULL; w = w->next) {
         ASSERT(w->at == holder && w->room == self && !w->ready && heap_has(&w->timer));
         ASSERT(shard_id_equal(w->shard, holder->shard) && txn_id_equal(w->holder, holder->txn));
         ASSERT_IF(w->next != NULL, !goes_before(w->next, w) && w->next->previous == w);
@@ -561,13 +557,13 @@ static void check_holder(const struct participant *self, const struct participan
     ASSERT(count == holder->count);
 }
 
-void participant_check(const struct participant *self) {
+void waitroom_check(const struct waitroom *self) {
     uint64_t ready = 0;
     // Every holder has its next look: the buckets, most of them empty, need no walk.
     for (uint32_t i = 0; i < self->looks.count; i++) {
         check_holder(self, holder_of_look(self->looks.items[i]));
     }
-    for (const struct participant_waiter *w = self->ready_first; w != NULL; w = w->next) {
+    for (const struct waitroom_waiter *w = self->ready_first; w != NULL; w = w->next) {
         ASSERT(w->ready && w->at == NULL && w->room == self && !heap_has(&w->timer));
         ready++;
     }

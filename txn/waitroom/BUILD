@@ -2,9 +2,9 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
-    name = "participant",
-    srcs = ["participant.c"],
-    hdrs = ["participant.h"],
+    name = "waitroom",
+    srcs = ["waitroom.c"],
+    hdrs = ["waitroom.h"],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -2,13 +2,13 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
 lightcone_cc_test(
-    name = "participant_test",
+    name = "waitroom_test",
     size = "small",
-    srcs = ["participant_test.c"],
+    srcs = ["waitroom_test.c"],
     deps = [
         "//dataplane/base",
         "//txn/command",
         "//txn/lock",
-        "//txn/participant",
+        "//txn/waitroom",
     ],
 )
