@@ -290,7 +290,7 @@ static bool add_driven(void *ctx, const struct gateway_view *view) {
 // --- Keys held for update ---
 
 Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
-                                           const struct session_held *held) {
+                                           const struct session_claim_view *held) {
     Lightcone__V1__TxnHeldKey *out = admin__alloc(call, sizeof(*out));
     lightcone__v1__txn_held_key__init(out);
     out->txn_id = admin__txn_id(call, held->txn);
@@ -302,7 +302,7 @@ Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
     return out;
 }
 
-static bool add_held(void *ctx, const struct session_held *held) {
+static bool add_held(void *ctx, const struct session_claim_view *held) {
     struct driven *self = ctx;
     self->out->held_count++;
     if (self->out->n_held < self->max) {
@@ -334,6 +334,6 @@ void admin__txn_list(struct admin_call *call) {
     response.driven = admin__alloc(call, limit * sizeof(*response.driven));
     gateway_each(node_core_gateway(core), add_driven, &driven);
     response.held = admin__alloc(call, limit * sizeof(*response.held));
-    session_each_held(node_core_session(core), add_held, &driven);
+    session_each_claim(node_core_session(core), add_held, &driven);
     admin__reply(call, &response.base);
 }

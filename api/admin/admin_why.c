@@ -124,7 +124,7 @@ static bool add_driven(void *ctx, const struct gateway_view *view) {
 
 // --- Keys held for update ---
 
-static bool add_held(void *ctx, const struct session_held *held) {
+static bool add_held(void *ctx, const struct session_claim_view *held) {
     struct why *self = ctx;
     Lightcone__V1__TxnWhyResponse *out = &self->response;
     if (!txn_id_equal(held->txn, self->txn)) { return true; }
@@ -181,7 +181,7 @@ static void finish(struct why *self) {
     out->driven = admin__alloc(self->call, WHY_DRIVEN * sizeof(*out->driven));
     gateway_each(node_core_gateway(core), add_driven, self);
     out->held = admin__alloc(self->call, WHY_HELD * sizeof(*out->held));
-    session_each_held(node_core_session(core), add_held, self);
+    session_each_claim(node_core_session(core), add_held, self);
     admin__reply(self->call, &out->base);
 }
 

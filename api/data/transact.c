@@ -53,7 +53,7 @@ static void data_transact_finish(struct data_transact *state) {
     ASSERT(!state->finished && !state->running && !state->holding);
     state->finished = true;
     atomic_store(&state->stopped, true);
-    gateway_hold_end(&state->hold);
+    gateway_claim_end(&state->hold);
     if (state->overflow) {
         // With a home it was the answer to the commit.
         error.status = state->home.size > 0 ? STATUS_UNKNOWN_OUTCOME : STATUS_RESOURCE_EXHAUSTED;
@@ -204,7 +204,7 @@ static void data_transact_begin(struct data_transact *state) {
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));
     }
-    gateway_hold_init(&state->hold, data->config.gateway);
+    gateway_claim_init(&state->hold, data->config.gateway);
     state->hold.txn = state->txn;
     state->hold.begin = state->begin;
     state->hold.done = data__transact_held;

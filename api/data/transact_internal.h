@@ -9,7 +9,7 @@
 #pragma once
 
 #include "api/data/data_internal.h"
-#include "txn/gateway/gateway_hold.h"
+#include "txn/gateway/gateway_claim.h"
 #include "txn/interactive/interactive.h"
 
 enum {
@@ -54,7 +54,7 @@ struct data_transact {
     struct hlc_ts snapshot;  // zero = not chosen yet
     struct interactive buffer;
     uint64_t charged;  // of data->transact_bytes
-    struct gateway_hold hold;
+    struct gateway_claim hold;
     // Of the request at hand.
     struct data_scratch *scratch;
     struct data_transact_request request;
@@ -106,7 +106,7 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
 
 void data__transact_get(struct data_transact *state);
 void data__transact_get_for_update(struct data_transact *state);
-void data__transact_held(struct gateway_hold *hold, const struct session_result *result);
+void data__transact_held(struct gateway_claim *hold, const struct session_result *result);
 void data__transact_scan(struct data_transact *state);
 // What the shards said.
 void data__transact_put_rows(struct data_transact *state, struct slice payload,

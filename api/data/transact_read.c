@@ -127,7 +127,7 @@ void data__transact_get(struct data_transact *state) {
 // --- Get for update ---
 
 // The keys are held, or nobody knows: the read tells the newest, if it is the first.
-void data__transact_held(struct gateway_hold *hold, const struct session_result *result) {
+void data__transact_held(struct gateway_claim *hold, const struct session_result *result) {
     struct data_transact *state = data__transact_of(hold, offsetof(struct data_transact, hold));
     state->holding = false;
     if (result->status != STATUS_OK) {
@@ -142,13 +142,13 @@ void data__transact_held(struct gateway_hold *hold, const struct session_result 
 void data__transact_get_for_update(struct data_transact *state) {
     state->holding = true;
     const enum status st =
-        gateway_hold_take(&state->hold, state->scratch->keys, state->request.key_count,
-                          data__transact_deadline(state));
+        gateway_claim_take(&state->hold, state->scratch->keys, state->request.key_count,
+                           data__transact_deadline(state));
     if (st == STATUS_OK) { return; }
     state->holding = false;
     (void)data__refuse(&state->refusal, STATUS_INVALID_ARGUMENT, "get.for_update",
-                       GATEWAY_HOLD_KEYS_MAX, "a transaction locks at most %d keys",
-                       GATEWAY_HOLD_KEYS_MAX);
+                       GATEWAY_CLAIM_KEYS_MAX, "a transaction locks at most %d keys",
+                       GATEWAY_CLAIM_KEYS_MAX);
     data__transact_refuse(state);
 }
 

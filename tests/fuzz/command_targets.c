@@ -3,7 +3,7 @@
 // that was decoded is encoded again, and has to decode to as much.
 #include "tests/fuzz/fuzz.h"
 #include "txn/command/command.h"
-#include "txn/command/command_hold.h"
+#include "txn/command/command_claim.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_txn.h"
@@ -94,7 +94,7 @@ static void run_txn(struct slice in) {
     struct command_resolution item;
     struct command_txn_answer answer;
     struct command_outcome outcome;
-    struct command_hold hold;
+    struct command_claim hold;
     if (command_prepare_decode(in, &prepare) == STATUS_OK) {
         struct slice rest = prepare.participants;
         struct slice anchor;
@@ -114,7 +114,7 @@ static void run_txn(struct slice in) {
     (void)!command_txn_answer_decode(&r, &answer);
     r = reader(in);
     (void)!command_outcome_decode(&r, &outcome);
-    (void)!command_hold_decode(in, &hold);
+    (void)!command_claim_decode(in, &hold);
 }
 
 static void seed_txn(const struct fuzz_seeds *seeds) {
@@ -147,11 +147,11 @@ static void seed_txn(const struct fuzz_seeds *seeds) {
                                                                .holder = {{5}},
                                                                .key = KEY(key_a)});
     fuzz_seed_buf(seeds, &buf);
-    command_hold_encode(&w, &(struct command_hold){.kind = COMMAND_HOLD_TAKE,
-                                                   .txn = {{1}},
-                                                   .begin = {4},
-                                                   .lease_ms = 100,
-                                                   .key = KEY(key_a)});
+    command_claim_encode(&w, &(struct command_claim){.kind = COMMAND_CLAIM_TAKE,
+                                                     .txn = {{1}},
+                                                     .begin = {4},
+                                                     .lease_ms = 100,
+                                                     .key = KEY(key_a)});
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
     buf_deinit(&part);

@@ -4,7 +4,7 @@
 // byte of a request is its kind, the second its shard.
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/txn/session/session_world.h"
-#include "txn/command/command_hold.h"
+#include "txn/command/command_claim.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 
@@ -114,11 +114,11 @@ static void seed_request(const struct fuzz_seeds *seeds) {
                                     .value = SLICE_LITERAL("v"),
                                     .home = true};
     const struct command_scan scan = {.start = KEY("a"), .end = KEY("c"), .row_limit = 5};
-    const struct command_hold hold = {.kind = COMMAND_HOLD_TAKE,
-                                      .txn = world_txn_id(7),
-                                      .begin = {1000},
-                                      .lease_ms = 10,
-                                      .key = KEY("a")};
+    const struct command_claim hold = {.kind = COMMAND_CLAIM_TAKE,
+                                       .txn = world_txn_id(7),
+                                       .begin = {1000},
+                                       .lease_ms = 10,
+                                       .key = KEY("a")};
     world_put(node, &calls[0], 1, KEY("a"), SLICE_LITERAL("v"));
     put_request(&buf, COMMAND_COMMIT, &calls[0]);
     world_read(node, &calls[1], KEY("a"), NULL);
@@ -134,8 +134,8 @@ static void seed_request(const struct fuzz_seeds *seeds) {
     put_request(&buf, COMMAND_TXN_STATUS, &calls[5]);
     world_resolve(node, &calls[6], &part, COMMAND_DECIDE_ABORT, HLC_ZERO);
     put_request(&buf, COMMAND_RESOLVE, &calls[6]);
-    world_hold(node, &calls[7], &hold, FAR_MS);
-    put_request(&buf, COMMAND_HOLD, &calls[7]);
+    world_claim(node, &calls[7], &hold, FAR_MS);
+    put_request(&buf, COMMAND_CLAIM, &calls[7]);
     fuzz_seed_buf(seeds, &buf);
     seed_effects(node, calls + 8, &buf);
     fuzz_seed_buf(seeds, &buf);

@@ -12,7 +12,7 @@
 #include "dataplane/base/prng.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/list_append.h"
-#include "txn/gateway/gateway_hold.h"
+#include "txn/gateway/gateway_claim.h"
 #include "txn/interactive/interactive.h"
 
 enum {
@@ -85,7 +85,7 @@ struct sim_txn_talk {
     struct hlc_ts begin;
     struct hlc_ts snapshot;
     struct interactive buffer;
-    struct gateway_hold hold;
+    struct gateway_claim hold;
     bool for_update;
     bool holding;  // asks for the keys
     bool held;     // has asked

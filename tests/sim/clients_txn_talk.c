@@ -20,7 +20,7 @@ void sim_txn__talk_close(struct sim_txn_client *self) {
     struct sim_txn_talk *talk = &self->talk;
     if (!talk->on) { return; }
     talk->on = false;
-    gateway_hold_end(&talk->hold);
+    gateway_claim_end(&talk->hold);
     interactive_deinit(&talk->buffer);
     if (talk->node->up) { sim_node_touch(talk->node); }
 }
@@ -37,7 +37,7 @@ void sim_txn_lost(struct sim_txn_load *self, const struct sim_node *node, bool f
         if (!client->talk.on || client->talk.node != node) { continue; }
         // What fell is not to be spoken to.
         if (fell) { client->talk.hold.gateway = NULL; }
-        gateway_hold_end(&client->talk.hold);
+        gateway_claim_end(&client->talk.hold);
         if (!client->talk.holding) { continue; }  // a call, or an event, will find out
         client->talk.holding = false;
         abandon(client);
@@ -83,7 +83,7 @@ static void ask(struct sim_txn_client *self) {
     sim_txn__send(self, 0, talk->node);
 }
 
-static void on_held(struct gateway_hold *hold, const struct session_result *result) {
+static void on_held(struct gateway_claim *hold, const struct session_result *result) {
     struct sim_txn_talk *talk =
         (struct sim_txn_talk *)(void *)((char *)hold - offsetof(struct sim_txn_talk, hold));
     struct sim_txn_client *self = talk->client;
@@ -107,7 +107,7 @@ static void hold(struct sim_txn_client *self) {
     talk->holding = true;
     talk->held = true;
     self->phase = SIM_TXN_HOLDING;
-    const enum status st = gateway_hold_take(&talk->hold, keys, talk->asked_count, deadline);
+    const enum status st = gateway_claim_take(&talk->hold, keys, talk->asked_count, deadline);
     ASSERT(st == STATUS_OK);
     sim_node_touch(talk->node);
 }
@@ -262,7 +262,7 @@ bool sim_txn__talk_begin(struct sim_txn_client *self, struct sim_node *node) {
     talk->pause_ns_max = prng_chance(&talk->prng, 1, 2) ? 0 : prng_between(&talk->prng, 1, 60) * MS;
     talk->begin = hlc_now(node_core_hlc(node->core), node_core_wall_us(node->core));
     interactive_init(&talk->buffer, BYTES_MAX);
-    gateway_hold_init(&talk->hold, node_core_gateway(node->core));
+    gateway_claim_init(&talk->hold, node_core_gateway(node->core));
     self->wild = false;
     self->txn = sim_txn__id(self);
     talk->hold.txn = self->txn;

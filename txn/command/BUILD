@@ -5,10 +5,10 @@ lightcone_cc_library(
     name = "command",
     srcs = [
         "command_act.c",
+        "command_claim.c",
         "command_commit.c",
         "command_effect.c",
         "command_gate.c",
-        "command_hold.c",
         "command_internal.h",
         "command_key.c",
         "command_merge.c",
@@ -26,8 +26,8 @@ lightcone_cc_library(
     hdrs = [
         "command.h",
         "command_act.h",
+        "command_claim.h",
         "command_effect.h",
-        "command_hold.h",
         "command_kind.h",
         "command_merge.h",
         "command_outbox.h",

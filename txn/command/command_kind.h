@@ -19,7 +19,7 @@ enum command_kind {
     COMMAND_PREPARE,     // payload: command_prepare; answered by a command_txn_answer
     COMMAND_RESOLVE,     // payload: resolutions; answered by one command_txn_answer each
     COMMAND_VERSIONS,    // payload: command_versions; answered by rows of versions
-    COMMAND_HOLD,        // payload: command_hold; changes no shard, and is never certified
+    COMMAND_CLAIM,       // payload: command_claim; changes no shard, and is never certified
     // COMMAND_PREPARE of an attempt that is nowhere else yet: it holds nothing, so it may wait for
     // whoever is in the way.
     COMMAND_PREPARE_ALONE,
@@ -89,7 +89,7 @@ static inline struct command_traits command_traits(enum command_kind kind) {
     case COMMAND_PREPARE_ALONE:
     case COMMAND_RESOLVE:
         return (struct command_traits){.mutates = true};
-    case COMMAND_HOLD:
+    case COMMAND_CLAIM:
     case COMMAND_KIND_COUNT:
         break;
     }

@@ -5,9 +5,9 @@ lightcone_cc_library(
     name = "gateway",
     srcs = [
         "gateway.c",
+        "gateway_admit.c",
         "gateway_batch.c",
-        "gateway_held.c",
-        "gateway_hold.c",
+        "gateway_claim.c",
         "gateway_internal.h",
         "gateway_read.c",
         "gateway_read_keys.c",
@@ -20,7 +20,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "gateway.h",
-        "gateway_hold.h",
+        "gateway_claim.h",
         "gateway_split.h",
     ],
     visibility = ["//visibility:public"],

@@ -7,8 +7,8 @@
 //   gateway_batch.c  resolutions, gathered by shard
 //   gateway_read.c   reads over several shards: of keys, and of ranges, in a file each
 //   gateway_split.c  which operation lies where
-//   gateway_held.c   what waits for a verdict about the clock
-//   gateway_hold.c   keys that interactive transactions hold
+//   gateway_admit.c  what waits for a verdict about the clock
+//   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
 #include "txn/gateway/gateway.h"
 
@@ -28,12 +28,12 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     ASSERT(config->txns_max > 0 && config->recoveries_max > 0);
     struct gateway *self = mem_alloc(sizeof(*self));
     self->config = *config;
-    self->held.deadline_ns = UINT64_MAX;
+    self->admit.deadline_ns = UINT64_MAX;
     gateway_split_init(&self->split);
     heap_init(&self->txn_timers);
     heap_init(&self->read_timers);
     heap_init(&self->batch_timers);
-    heap_init(&self->hold_timers);
+    heap_init(&self->claim_timers);
     self->txns = mem_alloc_array((size_t)config->txns_max + config->recoveries_max,
                                  sizeof(struct gateway_txn *));
     self->reads = mem_alloc_array(config->txns_max, sizeof(struct gateway_read *));
@@ -48,7 +48,7 @@ void gateway_destroy(struct gateway *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
-    gateway__held_close(self);
+    gateway__admit_close(self);
     gateway__settle_close(self);
     for (uint32_t i = 0; i < self->txn_count; i++) {
         gateway__txn_close(self->txns[i]);
@@ -67,7 +67,7 @@ void gateway_destroy(struct gateway *self) {
     heap_deinit(&self->txn_timers);
     heap_deinit(&self->read_timers);
     heap_deinit(&self->batch_timers);
-    heap_deinit(&self->hold_timers);
+    heap_deinit(&self->claim_timers);
     buf_deinit(&self->scratch);
     buf_deinit(&self->told);
     mem_free(self->txns);
@@ -106,7 +106,7 @@ static bool is_kept_out(struct gateway *self, struct session_call *call) {
     if (self->config.may_coordinate == NULL || !needs_coordination(call)) { return false; }
     const enum gateway_verdict verdict = self->config.may_coordinate(self->config.ctx, text);
     if (verdict == GATEWAY_GO) { return false; }
-    if (verdict == GATEWAY_WAIT && gateway__held_add(self, call)) { return true; }
+    if (verdict == GATEWAY_WAIT && gateway__admit_add(self, call)) { return true; }
     MARK("gateway.turned_away");
     self->stats.turned_away++;
     gateway__end_call(call, STATUS_UNAVAILABLE, text);
@@ -157,8 +157,8 @@ void gateway_start(struct gateway *self, struct session_call *call) {
 void gateway_cancel(struct gateway *self, struct session_call *call) {
     struct gateway_txn *txn = gateway__txn_of_call(self, call);
     struct gateway_read *read = gateway__read_of_call(self, call);
-    if (call->id == GATEWAY_ID_HELD) {
-        const bool held = gateway__held_remove(self, call);
+    if (call->id == GATEWAY_ID_ADMIT) {
+        const bool held = gateway__admit_remove(self, call);
         ASSERT(held);
         gateway__end_call(call, STATUS_CANCELLED, "");
     } else if (call->id == GATEWAY_ID_SETTLE) {
@@ -185,7 +185,7 @@ static uint64_t first_key(const struct heap *heap) {
 
 uint64_t gateway_deadline_ns(const struct gateway *self) {
     const uint64_t timers = smaller(first_key(&self->txn_timers), first_key(&self->read_timers));
-    const uint64_t waits = smaller(self->held.deadline_ns, first_key(&self->hold_timers));
+    const uint64_t waits = smaller(self->admit.deadline_ns, first_key(&self->claim_timers));
     return smaller(smaller(gateway__batch_deadline(self), waits), timers);
 }
 
@@ -212,16 +212,16 @@ void gateway_on_time(struct gateway *self) {
     const uint64_t now = gateway__now(self);
     const bool before = self->may_start;
     self->may_start = true;
-    gateway__held_on_time(self, now);
+    gateway__admit_on_time(self, now);
     fire_txns(self, now);
     fire_reads(self, now);
     (void)gateway__batch_flush(self, now);
-    gateway__holds_on_time(self, now);
+    gateway__claims_on_time(self, now);
     self->may_start = before;
 }
 
 bool gateway_turn(struct gateway *self) {
-    const bool released = gateway__held_turn(self);
+    const bool released = gateway__admit_turn(self);
     if (gateway_deadline_ns(self) > gateway__now(self)) { return released; }
     gateway_on_time(self);
     return true;
@@ -275,7 +275,7 @@ struct gateway_stats gateway_stats(const struct gateway *self) {
     struct gateway_stats stats = self->stats;
     stats.in_flight = self->txns_used + self->reads_used;
     stats.recovering = self->recoveries_used;
-    stats.held = self->held.end - self->held.first;
+    stats.held = self->admit.end - self->admit.first;
     return stats;
 }
 

@@ -252,9 +252,9 @@ void gateway__read_close(struct gateway_read *read);
 void gateway__read_free(struct gateway_read *read);
 void gateway__read_check(const struct gateway_read *read);
 
-// --- Calls that wait for a verdict about the clock: gateway_held.c ---
+// --- Calls that wait for a verdict about the clock: gateway_admit.c ---
 
-struct gateway_held {
+struct gateway_admit {
     struct session_call **calls;  // [first, end): in order of arrival
     uint32_t first;
     uint32_t end;
@@ -263,17 +263,17 @@ struct gateway_held {
 };
 
 // False when too many wait.
-bool gateway__held_add(struct gateway *self, struct session_call *call);
+bool gateway__admit_add(struct gateway *self, struct session_call *call);
 // False when it does not wait here.
-bool gateway__held_remove(struct gateway *self, const struct session_call *call);
+bool gateway__admit_remove(struct gateway *self, const struct session_call *call);
 // Starts them all, once there is a verdict; whether there was one.
-bool gateway__held_turn(struct gateway *self);
-void gateway__held_on_time(struct gateway *self, uint64_t now_ns);
-void gateway__held_close(struct gateway *self);
+bool gateway__admit_turn(struct gateway *self);
+void gateway__admit_on_time(struct gateway *self, uint64_t now_ns);
+void gateway__admit_close(struct gateway *self);
 
-// --- Keys held for interactive transactions: gateway_hold.c ---
+// --- Keys claimed for interactive transactions: gateway_claim.c ---
 
-void gateway__holds_on_time(struct gateway *self, uint64_t now_ns);
+void gateway__claims_on_time(struct gateway *self, uint64_t now_ns);
 
 // --- Ids that are to be settled: gateway_settle.c ---
 
@@ -301,11 +301,11 @@ struct gateway {
     uint32_t reads_used;
     struct gateway_read *reads_free;
     struct heap batch_timers;
-    struct heap hold_timers;
+    struct heap claim_timers;
     struct gateway_batch *open[GATEWAY_BUCKETS];
     struct gateway_batch *batches_free;
     struct gateway_batch *batches_sent;
-    struct gateway_held held;
+    struct gateway_admit admit;
     struct gateway_settling *settling;
     struct buf scratch;  // a command being encoded
     struct buf told;     // payload of a result
@@ -317,7 +317,7 @@ struct gateway {
 // Calls that the gateway itself holds: which one, in the id that is private to whoever holds it.
 #define GATEWAY_ID_TXN    (UINT64_C(1) << 63)
 #define GATEWAY_ID_READ   (UINT64_C(1) << 62)
-#define GATEWAY_ID_HELD   (UINT64_C(1) << 61)
+#define GATEWAY_ID_ADMIT  (UINT64_C(1) << 61)
 #define GATEWAY_ID_SETTLE (UINT64_C(1) << 60)
 
 static inline uint64_t gateway__now(const struct gateway *self) {

@@ -59,7 +59,7 @@ void session__free_if_closed(struct session *self) {
         buf_deinit(&self->spares[i]);
     }
     session_windows_deinit(&self->windows);
-    session_holds_deinit(&self->holds);
+    session_claims_deinit(&self->claims);
     session_latches_deinit(&self->latches);
     heap_deinit(&self->timers);
     buf_deinit(&self->message);

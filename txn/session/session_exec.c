@@ -108,7 +108,7 @@ bool session__exec_again(struct session_exec *self, struct command_response *out
     if (self->kind == COMMAND_PREPARE) { return session__exec_prepare(self, replica, out); }
     if (self->kind == COMMAND_RESOLVE) { return session__exec_resolve(self, replica, out); }
     if (self->kind == COMMAND_ACTS) { return session__exec_acts(self, replica, out); }
-    if (self->kind == COMMAND_HOLD) { return session__exec_hold(self, replica, out); }
+    if (self->kind == COMMAND_CLAIM) { return session__exec_claim(self, replica, out); }
     if (self->kind == COMMAND_RENEW) {  // as a strong read does
         session__answer_route(self, replica_read_begin(replica, &(struct replica_read){0}), out);
         return true;

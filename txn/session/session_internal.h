@@ -14,8 +14,8 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/replica/replica_room.h"
 #include "txn/session/session.h"
+#include "txn/session/session_claims.h"
 #include "txn/session/session_clock.h"
-#include "txn/session/session_hold.h"
 #include "txn/session/session_latch.h"
 #include "txn/session/session_route.h"
 #include "txn/session/session_silence.h"
@@ -128,7 +128,7 @@ struct session {
     uint32_t spare_count;
     uint32_t pending;  // executions that the table of replicas holds
     struct waitroom *room;
-    struct session_holds holds;
+    struct session_claims claims;
     struct session_latches latches;
     size_t kept_bytes;  // payloads of requests that wait
     bool closing;
@@ -187,16 +187,16 @@ NODISCARD bool session__exec_prepare(struct session_exec *self, struct replica *
 NODISCARD bool session__exec_resolve(struct session_exec *self, struct replica *replica,
                                      struct command_response *out);
 
-// --- session_lease.c: keys held for interactive transactions ---
+// --- session_claim.c: keys claimed for interactive transactions ---
 
-NODISCARD bool session__exec_hold(struct session_exec *self, struct replica *replica,
-                                  struct command_response *out);
+NODISCARD bool session__exec_claim(struct session_exec *self, struct replica *replica,
+                                   struct command_response *out);
 // A commit (verified) that writes what another transaction holds waits a while and is then executed
 // again. False when it does not.
 // *out_ended: it was answered instead, to come again.
-NODISCARD bool session__waits_for_hold(struct session_exec *self, struct txn_id txn,
-                                       struct slice commit, struct command_response *out,
-                                       bool *out_ended);
+NODISCARD bool session__waits_for_claim(struct session_exec *self, struct txn_id txn,
+                                        struct slice commit, struct command_response *out,
+                                        bool *out_ended);
 
 // --- session_read.c ---
 

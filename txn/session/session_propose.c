@@ -314,7 +314,7 @@ bool session__exec_commit(struct session_exec *self, struct replica *replica,
         return session__park(self, conflict.holder->txn, out);
     }
     bool ended = false;
-    if (session__waits_for_hold(self, reader.txn, self->payload, out, &ended)) { return ended; }
+    if (session__waits_for_claim(self, reader.txn, self->payload, out, &ended)) { return ended; }
     struct buf entry = session__buf_take(self->session);
     name_request(self, &reader, &entry);
     ended =
@@ -353,7 +353,7 @@ bool session__exec_prepare(struct session_exec *self, struct replica *replica,
         return session__park(self, conflict.holder->txn, out);
     }
     bool ended = false;
-    if (session__waits_for_hold(self, prepare.txn, prepare.part, out, &ended)) { return ended; }
+    if (session__waits_for_claim(self, prepare.txn, prepare.part, out, &ended)) { return ended; }
     const struct slice payload = self->payload;
     ended = propose_of(self, replica, &prepare.txn,
                        (struct trace_event){.what = TRACE_PREPARE, .attempt = prepare.attempt.tag},

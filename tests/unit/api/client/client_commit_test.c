@@ -32,18 +32,18 @@ static void test_client_merges_count(void **state) {
     assert_int_equal(add(world, "n", counter), STATUS_OK);
     counter.amount = -12;
     assert_int_equal(add(world, "n", counter), STATUS_OK);
-    assert_true(world_holds(world->client, "n", "-7"));
+    assert_true(world_claims(world->client, "n", "-7"));
     counter = (struct lc_merge){.type = LC_COUNTER, .amount = INT64_MAX};
     assert_int_equal(add(world, "big", counter), STATUS_OK);
-    assert_true(world_holds(world->client, "big", "9223372036854775807"));
+    assert_true(world_claims(world->client, "big", "9223372036854775807"));
     counter = (struct lc_merge){.type = LC_COUNTER, .amount = INT64_MIN};
     assert_int_equal(add(world, "small", counter), STATUS_OK);
-    assert_true(world_holds(world->client, "small", "-9223372036854775808"));
+    assert_true(world_claims(world->client, "small", "-9223372036854775808"));
     struct lc_reply reply;
     assert_int_equal(lc_add_wait(world->client, FAKE_KEYSPACE, world_text("n"), 8, &reply),
                      STATUS_OK);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "n", "1"));
+    assert_true(world_claims(world->client, "n", "1"));
 }
 
 // Goal: bounds hold, zero ones too, and say which mutation they belong to.
@@ -62,7 +62,7 @@ static void test_client_merges_have_bounds(void **state) {
     assert_int_equal(add(world, "n", counter), STATUS_CONDITION_FAILED);
     counter = (struct lc_merge){.type = LC_COUNTER, .amount = 0, .has_min = true, .min = 4};
     assert_int_equal(add(world, "n", counter), STATUS_CONDITION_FAILED);
-    assert_true(world_holds(world->client, "n", "3"));
+    assert_true(world_claims(world->client, "n", "3"));
 }
 
 // Goal: the element and its removal arrive: a set is its elements in order behind their sizes.
@@ -76,18 +76,18 @@ static void test_client_merges_sets_and_registers(void **state) {
         assert_int_equal(merge(world, put, &reply), STATUS_OK);
         lc_reply_free(&reply);
     }
-    assert_true(world_holds(world->client, "s", "\001a\002bb"));
+    assert_true(world_claims(world->client, "s", "\001a\002bb"));
     struct lc_mutation take = {.key = world_text("s"),
                                .value = world_text("a"),
                                .merge = {.type = LC_SET, .remove = true}};
     assert_int_equal(merge(world, take, &reply), STATUS_OK);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "s", "\002bb"));
+    assert_true(world_claims(world->client, "s", "\002bb"));
     struct lc_mutation reg = {
         .key = world_text("r"), .value = world_text("x"), .merge = {.type = LC_REGISTER}};
     assert_int_equal(merge(world, reg, &reply), STATUS_OK);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "r", "x"));
+    assert_true(world_claims(world->client, "r", "x"));
     struct lc_mutation none = {.key = world_text("r"), .merge = {.type = (enum lc_merge_type)0}};
     assert_int_equal(merge(world, none, &reply), STATUS_INVALID_ARGUMENT);
     lc_reply_free(&reply);

@@ -175,7 +175,7 @@ static void test_place_a_near_node_that_fails(void **state) {
     assert_int_equal(near_served(client, put_in_two), 1);
     fake_node_destroy(near);
     put_in_two(client);
-    assert_true(world_holds(client, "z", "2"));
+    assert_true(world_claims(client, "z", "2"));
     lc_close(client);
 }
 

@@ -63,15 +63,15 @@ static void test_client_txn_step_by_step(void **state) {
     expect_get(txn, "m", NULL);
     assert_int_equal(lc_txn_add(txn, world_text("n"), 5), STATUS_OK);
     expect_get(txn, "n", "5");
-    assert_true(world_holds(world->client, "a", "1"));
-    assert_true(world_holds(world->client, "c", NULL));
+    assert_true(world_claims(world->client, "a", "1"));
+    assert_true(world_claims(world->client, "c", NULL));
     commit(txn, STATUS_OK);
     lc_txn_close(txn);
-    assert_true(world_holds(world->client, "a", "2"));
-    assert_true(world_holds(world->client, "b", NULL));
-    assert_true(world_holds(world->client, "c", "new"));
-    assert_true(world_holds(world->client, "m", NULL));
-    assert_true(world_holds(world->client, "n", "5"));
+    assert_true(world_claims(world->client, "a", "2"));
+    assert_true(world_claims(world->client, "b", NULL));
+    assert_true(world_claims(world->client, "c", "new"));
+    assert_true(world_claims(world->client, "m", NULL));
+    assert_true(world_claims(world->client, "n", "5"));
     assert_true(lc_session_token(world->client) > 0);
 }
 
@@ -128,7 +128,7 @@ static void test_client_txn_leaves_nothing_behind(void **state) {
         }
         lc_txn_close(txn);
     }
-    assert_true(world_holds(world->client, "a", NULL));
+    assert_true(world_claims(world->client, "a", NULL));
     assert_int_equal(fake_node_applied(world->node), 0);
 }
 
@@ -165,7 +165,7 @@ static void test_client_txn_is_validated(void **state) {
     assert_memory_equal(reply.result.holder, holder.v, sizeof(holder.v));
     lc_reply_free(&reply);
     lc_txn_close(txn);
-    assert_true(world_holds(world->client, "b", NULL));
+    assert_true(world_claims(world->client, "b", NULL));
     // A condition that does not hold is no reason to try again.
     txn = begin(world);
     put(txn, "b", "1");
@@ -174,7 +174,7 @@ static void test_client_txn_is_validated(void **state) {
     assert_int_equal(reply.result.outcome, LC_ABORTED);
     lc_reply_free(&reply);
     lc_txn_close(txn);
-    assert_true(world_holds(world->client, "b", NULL));
+    assert_true(world_claims(world->client, "b", NULL));
 }
 
 // Goal: writes beyond one message leave early, and all of them are committed.
@@ -193,7 +193,7 @@ static void test_client_txn_with_many_bytes(void **state) {
     lc_txn_close(txn);
     for (int i = 0; i < COUNT; i++) {
         (void)snprintf(key, sizeof(key), "k%02d", i);
-        assert_true(world_holds(world->client, key, value));
+        assert_true(world_claims(world->client, key, value));
     }
     // Beyond what the node keeps: the reason is told, not the end of the stream that it brings.
     txn = begin(world);
@@ -218,7 +218,7 @@ static void test_client_txn_finds_its_outcome(void **state) {
     fake_node_lose(world->node, 1);
     commit(txn, STATUS_OK);
     lc_txn_close(txn);
-    assert_true(world_holds(world->client, "b", "1"));
+    assert_true(world_claims(world->client, "b", "1"));
 }
 
 // Goal: what nobody knows of is settled as aborted; what is prepared is waited for, and unknown at
@@ -404,14 +404,14 @@ static void test_client_txn_run_tries_again(void **state) {
         assert_true(counting.begins[i] == counting.begins[0]);
     }
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "a", "101"));
+    assert_true(world_claims(world->client, "a", "101"));
     // A node that cannot serve for a moment.
     fake_node_fail(world->node, COMMAND_READ, STATUS_UNAVAILABLE, 2);
     counting = (struct counting){.disturbed = 0};
     assert_int_equal(run(world, &counting, &reply), STATUS_OK);
     assert_int_equal(reply.result.attempts, 3);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "a", "102"));
+    assert_true(world_claims(world->client, "a", "102"));
 }
 
 // Goal: what is final is not tried again, a status of the body's own neither.
@@ -428,7 +428,7 @@ static void test_client_txn_run_knows_when_to_stop(void **state) {
     assert_int_equal(run(world, &counting, &reply), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(counting.runs, 1);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "a", NULL));
+    assert_true(world_claims(world->client, "a", NULL));
 }
 
 // Goal: out of time, the last reason is told, and that nothing happened: also by a try that the
@@ -447,7 +447,7 @@ static void test_client_txn_run_out_of_time(void **state) {
         lc_reply_free(&reply);
         fake_node_fail(world->node, 0, STATUS_OK, 0);
     }
-    assert_true(world_holds(world->client, "a", NULL));
+    assert_true(world_claims(world->client, "a", NULL));
 }
 
 // a = 1, after reading b and a; notes how many keys were held then.
@@ -506,14 +506,14 @@ static void test_client_txn_run_counts_once(void **state) {
     assert_int_equal(run(world, &counting, &reply), STATUS_OK);
     assert_int_equal(reply.result.attempts, 1);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "a", "1"));
+    assert_true(world_claims(world->client, "a", "1"));
     counting = (struct counting){.disturbed = 0};
     fake_node_fail(world->node, COMMAND_COMMIT, STATUS_UNKNOWN_OUTCOME, 1);
     assert_int_equal(run(world, &counting, &reply), STATUS_OK);
     assert_int_equal(reply.result.attempts, 2);
     assert_memory_not_equal(counting.ids[0], counting.ids[1], LC_TXN_ID_SIZE);
     lc_reply_free(&reply);
-    assert_true(world_holds(world->client, "a", "2"));
+    assert_true(world_claims(world->client, "a", "2"));
     // An id that the caller chose is not replaced.
     uint8_t id[LC_TXN_ID_SIZE];
     lc_txn_id_make(id);
@@ -542,7 +542,7 @@ static void test_client_txn_run_goes_around_a_dead_leader(void **state) {
     lc_reply_free(&reply);
     lc_close(client);
     assert_int_equal(fake_node_applied(world->node), 1);
-    assert_true(world_holds(world->client, "a", "1"));
+    assert_true(world_claims(world->client, "a", "1"));
 }
 
 // --- Many at once ---
@@ -596,7 +596,7 @@ static void test_client_txn_run_in_many_threads(void **state) {
     }
     assert_int_equal(atomic_load(&storm.committed), THREADS * RUNS);
     (void)snprintf(expected, sizeof(expected), "%d", THREADS * RUNS);
-    assert_true(world_holds(world->client, "a", expected));
+    assert_true(world_claims(world->client, "a", expected));
 }
 
 int main(void) {

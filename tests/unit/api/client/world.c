@@ -52,7 +52,7 @@ uint64_t world_put(struct lc_client *client, const char *key, const char *value)
     return timestamp;
 }
 
-bool world_holds(struct lc_client *client, const char *key, const char *value) {
+bool world_claims(struct lc_client *client, const char *key, const char *value) {
     struct lc_reply reply;
     enum status st = lc_get_wait(client, FAKE_KEYSPACE, world_text(key), &reply);
     bool holds = value == NULL ? st == STATUS_NOT_FOUND

@@ -26,7 +26,7 @@ struct slice world_text(const char *s);
 // Acknowledged, or the test fails; returns the timestamp.
 uint64_t world_put(struct lc_client *client, const char *key, const char *value);
 // The value of a key is this text; NULL = it has none.
-bool world_holds(struct lc_client *client, const char *key, const char *value);
+bool world_claims(struct lc_client *client, const char *key, const char *value);
 
 #define WORLD_BATCH(test) \
     { #test "_batch", test, world_setup_batch, world_teardown, NULL }

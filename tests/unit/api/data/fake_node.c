@@ -8,7 +8,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/loop.h"
-#include "txn/gateway/gateway_hold.h"
+#include "txn/gateway/gateway_claim.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -492,17 +492,17 @@ void gateway_cancel(struct gateway *self, struct session_call *call) {
 }
 
 // Keys are held at once, or not at all: one transaction does not meet another here.
-void gateway_hold_init(struct gateway_hold *self, struct gateway *gateway) {
+void gateway_claim_init(struct gateway_claim *self, struct gateway *gateway) {
     self->gateway = gateway;
 }
 
-enum status gateway_hold_take(struct gateway_hold *self, const struct slice *keys, uint32_t count,
-                              uint64_t deadline_ns) {
+enum status gateway_claim_take(struct gateway_claim *self, const struct slice *keys, uint32_t count,
+                               uint64_t deadline_ns) {
     struct gateway *gateway = self->gateway;
     struct session_result result = {.status = STATUS_OK};
-    const struct session_call call = {.kind = COMMAND_HOLD};
+    const struct session_call call = {.kind = COMMAND_CLAIM};
     ASSERT(!self->taking && keys[0].size > 0 && deadline_ns > 0);
-    if (count > GATEWAY_HOLD_KEYS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
+    if (count > GATEWAY_CLAIM_KEYS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
     atomic_fetch_add(&gateway->keys_held, count - self->held);
     self->held = count;
     self->taking = atomic_load(&gateway->hold);
@@ -512,7 +512,7 @@ enum status gateway_hold_take(struct gateway_hold *self, const struct slice *key
     return STATUS_OK;
 }
 
-void gateway_hold_end(struct gateway_hold *self) {
+void gateway_claim_end(struct gateway_claim *self) {
     if (self->gateway == NULL) { return; }
     atomic_fetch_sub(&self->gateway->keys_held, self->held);
     self->gateway = NULL;

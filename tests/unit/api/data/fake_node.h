@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // fake_node.h - a node for tests of api/data and api/client: the real server, handlers and loop
 // over a session that keeps its rows in memory.
-// Invariants: gateway_start, gateway_cancel and gateway_hold_* are this fake's: a program that
+// Invariants: gateway_start, gateway_cancel and gateway_claim_* are this fake's: a program that
 //             links it must not link txn/gateway.
 // Ownership:  the test owns the node.
 // Thread:     create and destroy: the test's thread. Knobs are atomics, to be set at any time.

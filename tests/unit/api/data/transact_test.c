@@ -551,7 +551,7 @@ static void test_transact_holds_keys_for_update(void **state) {
     assert_committed(world);
     assert_int_equal(fake_node_keys_held(world->node), 0);
     begin(world, NULL, 0);
-    fake_node_fail(world->node, COMMAND_HOLD, STATUS_ABORTED_RETRY, 1);
+    fake_node_fail(world->node, COMMAND_CLAIM, STATUS_ABORTED_RETRY, 1);
     assert_error(world, get_as(world, keys, 2, true), "ABORTED_RETRY", "");
     begin(world, NULL, 0);
     response = get_as(world, many, 101, true);

@@ -276,7 +276,7 @@ static void act(struct world_node *node, const struct raft_action *action) {
         break;
     case RAFT_ACTION_SEND:
         if (action->u.send.after_sequence != 0) {
-            world__hold(node, action);
+            world__claim(node, action);
         } else {
             world__send_message(node, &action->u.send.message, action->u.send.first_index);
         }

@@ -13,7 +13,7 @@
 void world__send_message(struct world_node *node, const struct raft_message *message,
                          uint64_t first_index);
 // Keeps a message until the write it waits for is done.
-void world__hold(struct world_node *node, const struct raft_action *action);
+void world__claim(struct world_node *node, const struct raft_action *action);
 void world__release_held(struct world_node *node, uint64_t sequence);
 void world__packet_add(struct world *self, struct world_packet *packet);
 struct world_packet *world__packet_make(struct world_node *node, enum world_packet_kind kind,

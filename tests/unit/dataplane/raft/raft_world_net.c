@@ -135,7 +135,7 @@ void world__send_message(struct world_node *node, const struct raft_message *mes
     world__packet_add(node->world, packet);
 }
 
-void world__hold(struct world_node *node, const struct raft_action *action) {
+void world__claim(struct world_node *node, const struct raft_action *action) {
     ASSERT(action->u.send.message.entry_count == 0);
     struct world_held *held = mem_alloc(sizeof(*held));
     held->after_sequence = action->u.send.after_sequence;

@@ -12,8 +12,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
         "//txn/command",
     ],
 ) for name in [
+    "command_claim_test",
     "command_commit_test",
-    "command_hold_test",
     "command_merge_test",
     "command_read_test",
     "command_trace_test",

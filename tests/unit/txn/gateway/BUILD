@@ -27,7 +27,7 @@ lightcone_cc_library(
         "//txn/gateway",
     ],
 ) for name in [
-    "gateway_hold_test",
+    "gateway_claim_test",
     "gateway_range_test",
     "gateway_read_test",
     "gateway_settle_test",

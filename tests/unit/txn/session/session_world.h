@@ -12,7 +12,7 @@
 #include "tests/lib/fake_log.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "txn/changes/changes.h"
-#include "txn/command/command_hold.h"
+#include "txn/command/command_claim.h"
 #include "txn/session/session.h"
 #include "txn/subscription/subscription.h"
 #include "txn/watch/watch.h"
@@ -146,8 +146,8 @@ void world_prepare(struct world_node *node, struct world_call *call, const struc
 // Of the part's attempt, to the shard of its key.
 void world_resolve(struct world_node *node, struct world_call *call, const struct world_part *part,
                    enum command_decision decision, struct hlc_ts commit);
-void world_hold(struct world_node *node, struct world_call *call, const struct command_hold *hold,
-                uint64_t ms);
+void world_claim(struct world_node *node, struct world_call *call, const struct command_claim *hold,
+                 uint64_t ms);
 // The one answer that a prepare or a resolve ended with.
 struct command_txn_answer world_answer(const struct world_call *call);
 void world_txn_status(struct world_node *node, struct world_call *call, uint64_t id,

@@ -3,18 +3,18 @@
 // queue at the first of them. Renewals and releases are letters that nobody waits for: each owns
 // its memory and outlives its sender. None of this touches a replica, so it may be sent at any
 // time.
-#include "txn/gateway/gateway_hold.h"
+#include "txn/gateway/gateway_claim.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "txn/command/command_hold.h"
+#include "txn/command/command_claim.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>
 #include <stdlib.h>
 
-#define LEASE_NS ((uint64_t)GATEWAY_HOLD_LEASE_MS * 1000000)
+#define LEASE_NS ((uint64_t)GATEWAY_CLAIM_LEASE_MS * 1000000)
 enum { RENEWALS = 3, PAYLOAD_SIZE_MAX = SHARD_KEY_SIZE_MAX + 64 };
 
 // --- Letters ---
@@ -25,19 +25,19 @@ struct letter {
     struct bytes *key;
 };
 
-static void encode(const struct gateway_hold *self, enum command_hold_kind kind,
+static void encode(const struct gateway_claim *self, enum command_claim_kind kind,
                    const struct bytes *key, struct buf *out) {
-    const struct command_hold request = {
+    const struct command_claim request = {
         .kind = kind,
         .txn = self->txn,
         .begin = self->begin,
         .holds_others = self->held > 0,
-        .lease_ms = kind == COMMAND_HOLD_RELEASE ? 0 : GATEWAY_HOLD_LEASE_MS,
+        .lease_ms = kind == COMMAND_CLAIM_RELEASE ? 0 : GATEWAY_CLAIM_LEASE_MS,
         .key = bytes_slice(key)};
     struct codec_writer w;
     buf_reset(out);
     codec_writer_init(&w, out);
-    command_hold_encode(&w, &request);
+    command_claim_encode(&w, &request);
     ASSERT(w.status == STATUS_OK);
 }
 
@@ -49,14 +49,14 @@ static void letter_done(struct session_call *call, const struct session_result *
     mem_free(letter);
 }
 
-static void send_letter(const struct gateway_hold *self, enum command_hold_kind kind,
+static void send_letter(const struct gateway_claim *self, enum command_claim_kind kind,
                         struct bytes *key) {
     struct gateway *gateway = self->gateway;
     struct letter *letter = mem_alloc(sizeof(*letter));
     buf_init(&letter->payload, PAYLOAD_SIZE_MAX);
     letter->key = bytes_ref(key);
     encode(self, kind, key, &letter->payload);
-    letter->call = (struct session_call){.kind = COMMAND_HOLD,
+    letter->call = (struct session_call){.kind = COMMAND_CLAIM,
                                          .key = bytes_slice(key),
                                          .payload = buf_slice(&letter->payload),
                                          .deadline_ns = gateway__now(gateway) + LEASE_NS / RENEWALS,
@@ -66,17 +66,17 @@ static void send_letter(const struct gateway_hold *self, enum command_hold_kind 
 
 // --- Taking ---
 
-static void set_timer(struct gateway_hold *self) {
-    heap_put(&self->gateway->hold_timers, &self->timer,
+static void set_timer(struct gateway_claim *self) {
+    heap_put(&self->gateway->claim_timers, &self->timer,
              gateway__now(self->gateway) + LEASE_NS / RENEWALS);
 }
 
-static void take_next(struct gateway_hold *self);
+static void take_next(struct gateway_claim *self);
 
 // Takes the key out of those that are wanted. A request that was lost may have it all the same.
-static void give_up_key(struct gateway_hold *self) {
-    MARK("gateway.hold_without");
-    send_letter(self, COMMAND_HOLD_RELEASE, self->keys[self->held]);
+static void give_up_key(struct gateway_claim *self) {
+    MARK("gateway.claim_without");
+    send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[self->held]);
     bytes_unref(self->keys[self->held]);
     for (uint32_t i = self->held + 1; i < self->count; i++) {
         self->keys[i - 1] = self->keys[i];
@@ -84,15 +84,15 @@ static void give_up_key(struct gateway_hold *self) {
     self->count--;
 }
 
-static void drop_wanted(struct gateway_hold *self) {
+static void drop_wanted(struct gateway_claim *self) {
     while (self->count > self->held) {
         bytes_unref(self->keys[--self->count]);
     }
 }
 
 static void take_done(struct session_call *call, const struct session_result *result) {
-    struct gateway_hold *self =
-        (struct gateway_hold *)(void *)((char *)call - offsetof(struct gateway_hold, call));
+    struct gateway_claim *self =
+        (struct gateway_claim *)(void *)((char *)call - offsetof(struct gateway_claim, call));
     if (!self->taking) { return; }  // cancelled
     self->taking = false;
     if (result->status == STATUS_ABORTED_RETRY) {
@@ -109,7 +109,7 @@ static void take_done(struct session_call *call, const struct session_result *re
     take_next(self);
 }
 
-static void take_next(struct gateway_hold *self) {
+static void take_next(struct gateway_claim *self) {
     if (self->held == self->count) {
         const struct session_result result = {.status = STATUS_OK};
         self->done(self, &result);
@@ -117,9 +117,9 @@ static void take_next(struct gateway_hold *self) {
     }
     const struct bytes *key = self->keys[self->held];
     const uint64_t most = gateway__now(self->gateway) + LEASE_NS;
-    encode(self, COMMAND_HOLD_TAKE, key, &self->payload);
+    encode(self, COMMAND_CLAIM_TAKE, key, &self->payload);
     self->call =
-        (struct session_call){.kind = COMMAND_HOLD,
+        (struct session_call){.kind = COMMAND_CLAIM,
                               .key = bytes_slice(key),
                               .payload = buf_slice(&self->payload),
                               .deadline_ns = self->deadline_ns < most ? self->deadline_ns : most,
@@ -135,27 +135,27 @@ static int compare_keys(const void *left, const void *right) {
     return slice_compare(bytes_slice(*a), bytes_slice(*b));
 }
 
-static bool has_key(const struct gateway_hold *self, struct slice key) {
+static bool has_key(const struct gateway_claim *self, struct slice key) {
     for (uint32_t i = 0; i < self->count; i++) {
         if (slice_equal(bytes_slice(self->keys[i]), key)) { return true; }
     }
     return false;
 }
 
-void gateway_hold_init(struct gateway_hold *self, struct gateway *gateway) {
+void gateway_claim_init(struct gateway_claim *self, struct gateway *gateway) {
     self->gateway = gateway;
     buf_init(&self->payload, PAYLOAD_SIZE_MAX);
 }
 
-enum status gateway_hold_take(struct gateway_hold *self, const struct slice *keys, uint32_t count,
-                              uint64_t deadline_ns) {
+enum status gateway_claim_take(struct gateway_claim *self, const struct slice *keys, uint32_t count,
+                               uint64_t deadline_ns) {
     ASSERT(!self->taking && self->held == self->count && self->gateway != NULL);
     if (self->keys == NULL) {
-        self->keys = mem_alloc_array(GATEWAY_HOLD_KEYS_MAX, sizeof(struct bytes *));
+        self->keys = mem_alloc_array(GATEWAY_CLAIM_KEYS_MAX, sizeof(struct bytes *));
     }
     for (uint32_t i = 0; i < count; i++) {
         if (has_key(self, keys[i])) { continue; }
-        if (self->count == GATEWAY_HOLD_KEYS_MAX) {
+        if (self->count == GATEWAY_CLAIM_KEYS_MAX) {
             drop_wanted(self);
             return STATUS_RESOURCE_EXHAUSTED;
         }
@@ -168,18 +168,18 @@ enum status gateway_hold_take(struct gateway_hold *self, const struct slice *key
     return STATUS_OK;
 }
 
-void gateway_hold_end(struct gateway_hold *self) {
+void gateway_claim_end(struct gateway_claim *self) {
     if (self->gateway == NULL) { return; }
     if (self->taking) {
         self->taking = false;
         session_cancel(self->gateway->config.session, &self->call);
         // It may have been taken all the same.
-        send_letter(self, COMMAND_HOLD_RELEASE, self->keys[self->held]);
+        send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[self->held]);
     }
     for (uint32_t i = 0; i < self->held; i++) {
-        send_letter(self, COMMAND_HOLD_RELEASE, self->keys[i]);
+        send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[i]);
     }
-    heap_remove(&self->gateway->hold_timers, &self->timer);
+    heap_remove(&self->gateway->claim_timers, &self->timer);
     self->held = 0;
     drop_wanted(self);
     mem_free((void *)self->keys);
@@ -190,16 +190,16 @@ void gateway_hold_end(struct gateway_hold *self) {
 
 // --- Renewals ---
 
-void gateway__holds_on_time(struct gateway *self, uint64_t now_ns) {
-    struct heap_node *first = heap_peek(&self->hold_timers);
+void gateway__claims_on_time(struct gateway *self, uint64_t now_ns) {
+    struct heap_node *first = heap_peek(&self->claim_timers);
     while (first != NULL && first->key <= now_ns) {
-        struct gateway_hold *hold =
-            (struct gateway_hold *)(void *)((char *)first - offsetof(struct gateway_hold, timer));
-        MARK("gateway.hold_renewed");
-        for (uint32_t i = 0; i < hold->held; i++) {
-            send_letter(hold, COMMAND_HOLD_RENEW, hold->keys[i]);
+        struct gateway_claim *claim =
+            (struct gateway_claim *)(void *)((char *)first - offsetof(struct gateway_claim, timer));
+        MARK("gateway.claim_renewed");
+        for (uint32_t i = 0; i < claim->held; i++) {
+            send_letter(claim, COMMAND_CLAIM_RENEW, claim->keys[i]);
         }
-        set_timer(hold);
-        first = heap_peek(&self->hold_timers);
+        set_timer(claim);
+        first = heap_peek(&self->claim_timers);
     }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys that an interactive transaction holds, and the age that it brings along.
-#include "txn/gateway/gateway_hold.h"
+#include "txn/gateway/gateway_claim.h"
 
 #include "dataplane/base/mark.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-#include "txn/command/command_hold.h"
+#include "txn/command/command_claim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,11 +15,11 @@
 #include <cmocka.h>
 
 static struct world *world;
-static struct gateway_hold hold;
+static struct gateway_claim hold;
 static uint32_t told;
 static enum status last;
 
-static void on_done(struct gateway_hold *self, const struct session_result *result) {
+static void on_done(struct gateway_claim *self, const struct session_result *result) {
     assert_ptr_equal(self, &hold);
     told++;
     last = result->status;
@@ -29,15 +29,15 @@ static int setup(void **state) {
     (void)state;
     mark_reset_all();
     world = world_create(8, 8);
-    hold = (struct gateway_hold){.txn = {{3}}, .begin = {77}, .done = on_done};
-    gateway_hold_init(&hold, world->gateway);
+    hold = (struct gateway_claim){.txn = {{3}}, .begin = {77}, .done = on_done};
+    gateway_claim_init(&hold, world->gateway);
     told = 0;
     return 0;
 }
 
 static int teardown(void **state) {
     (void)state;
-    gateway_hold_end(&hold);
+    gateway_claim_end(&hold);
     while (world->call_count > 0) {
         world_silence(world, world->calls[0], STATUS_CANCELLED);
     }
@@ -46,108 +46,108 @@ static int teardown(void **state) {
 }
 
 // The next call of the session asks for that.
-static void asked(enum command_hold_kind kind, struct slice key, bool holds_others,
+static void asked(enum command_claim_kind kind, struct slice key, bool holds_others,
                   enum status answer) {
-    struct command_hold request;
+    struct command_claim request;
     assert_true(world->call_count > 0);
     struct session_call *call = world->calls[0];
-    assert_int_equal(call->kind, COMMAND_HOLD);
+    assert_int_equal(call->kind, COMMAND_CLAIM);
     assert_true(slice_equal(call->key, key));
-    assert_int_equal(command_hold_decode(call->payload, &request), STATUS_OK);
+    assert_int_equal(command_claim_decode(call->payload, &request), STATUS_OK);
     assert_int_equal(request.kind, kind);
     assert_true(slice_equal(request.key, key));
     assert_true(txn_id_equal(request.txn, hold.txn));
     assert_int_equal(request.begin.v, 77);
-    if (kind == COMMAND_HOLD_TAKE) { assert_int_equal(request.holds_others, holds_others); }
+    if (kind == COMMAND_CLAIM_TAKE) { assert_int_equal(request.holds_others, holds_others); }
     world_silence(world, call, answer);
 }
 
 static void take_two(void) {
     const struct slice keys[] = {KEY("z"), KEY("a"), KEY("z")};
-    assert_int_equal(gateway_hold_take(&hold, keys, 3, world->now_ns + 60000000000), STATUS_OK);
+    assert_int_equal(gateway_claim_take(&hold, keys, 3, world->now_ns + 60000000000), STATUS_OK);
 }
 
 static void test_hold_takes_keys_in_their_order(void **state) {
     (void)state;
     take_two();
     assert_int_equal(world->call_count, 1);
-    asked(COMMAND_HOLD_TAKE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("a"), false, STATUS_OK);
     assert_int_equal(told, 0);
-    asked(COMMAND_HOLD_TAKE, KEY("z"), true, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("z"), true, STATUS_OK);
     assert_int_equal(told, 1);
     assert_int_equal(last, STATUS_OK);
     take_two();  // it has them
     assert_int_equal(told, 2);
     assert_int_equal(world->call_count, 0);
-    gateway_hold_end(&hold);
-    asked(COMMAND_HOLD_RELEASE, KEY("a"), false, STATUS_OK);
-    asked(COMMAND_HOLD_RELEASE, KEY("z"), false, STATUS_OK);
-    world_advance(world, 2 * GATEWAY_HOLD_LEASE_MS);
+    gateway_claim_end(&hold);
+    asked(COMMAND_CLAIM_RELEASE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_RELEASE, KEY("z"), false, STATUS_OK);
+    world_advance(world, 2 * GATEWAY_CLAIM_LEASE_MS);
     assert_int_equal(world->call_count, 0);
 }
 
 static void test_hold_is_renewed_while_it_lasts(void **state) {
     (void)state;
     take_two();
-    asked(COMMAND_HOLD_TAKE, KEY("a"), false, STATUS_OK);
-    asked(COMMAND_HOLD_TAKE, KEY("z"), true, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("z"), true, STATUS_OK);
     for (uint32_t i = 0; i < 5; i++) {
-        world_advance(world, GATEWAY_HOLD_LEASE_MS / 3);
+        world_advance(world, GATEWAY_CLAIM_LEASE_MS / 3);
         assert_int_equal(world->call_count, 2);
-        asked(COMMAND_HOLD_RENEW, KEY("a"), true, STATUS_OK);
-        asked(COMMAND_HOLD_RENEW, KEY("z"), true, STATUS_UNAVAILABLE);  // nobody minds
+        asked(COMMAND_CLAIM_RENEW, KEY("a"), true, STATUS_OK);
+        asked(COMMAND_CLAIM_RENEW, KEY("z"), true, STATUS_UNAVAILABLE);  // nobody minds
     }
-    assert_int_equal(mark_count("gateway.hold_renewed"), 5);
+    assert_int_equal(mark_count("gateway.claim_renewed"), 5);
 }
 
 static void test_hold_does_without_what_it_cannot_have(void **state) {
     (void)state;
     take_two();
-    asked(COMMAND_HOLD_TAKE, KEY("a"), false, STATUS_DEADLINE_EXCEEDED);
-    assert_int_equal(mark_count("gateway.hold_without"), 1);
+    asked(COMMAND_CLAIM_TAKE, KEY("a"), false, STATUS_DEADLINE_EXCEEDED);
+    assert_int_equal(mark_count("gateway.claim_without"), 1);
     // A copy that was late may have it.
-    asked(COMMAND_HOLD_RELEASE, KEY("a"), false, STATUS_OK);
-    asked(COMMAND_HOLD_TAKE, KEY("z"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_RELEASE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("z"), false, STATUS_OK);
     assert_int_equal(told, 1);
     assert_int_equal(last, STATUS_OK);
     const struct slice more[] = {KEY("m"), KEY("n")};
-    assert_int_equal(gateway_hold_take(&hold, more, 2, world->now_ns + 60000000000), STATUS_OK);
-    asked(COMMAND_HOLD_TAKE, KEY("m"), true, STATUS_ABORTED_RETRY);
+    assert_int_equal(gateway_claim_take(&hold, more, 2, world->now_ns + 60000000000), STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("m"), true, STATUS_ABORTED_RETRY);
     assert_int_equal(told, 2);
     assert_int_equal(last, STATUS_ABORTED_RETRY);
-    gateway_hold_end(&hold);
-    asked(COMMAND_HOLD_RELEASE, KEY("z"), false, STATUS_OK);
+    gateway_claim_end(&hold);
+    asked(COMMAND_CLAIM_RELEASE, KEY("z"), false, STATUS_OK);
     assert_int_equal(world->call_count, 0);
 }
 
 static void test_hold_that_ends_early_is_told_nothing(void **state) {
     (void)state;
     take_two();
-    asked(COMMAND_HOLD_TAKE, KEY("a"), false, STATUS_OK);
-    gateway_hold_end(&hold);
+    asked(COMMAND_CLAIM_TAKE, KEY("a"), false, STATUS_OK);
+    gateway_claim_end(&hold);
     assert_int_equal(told, 0);
     assert_int_equal(world->cancelled, 1);
-    asked(COMMAND_HOLD_RELEASE, KEY("z"), false, STATUS_OK);
-    asked(COMMAND_HOLD_RELEASE, KEY("a"), false, STATUS_OK);
-    gateway_hold_end(&hold);
+    asked(COMMAND_CLAIM_RELEASE, KEY("z"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_RELEASE, KEY("a"), false, STATUS_OK);
+    gateway_claim_end(&hold);
 }
 
 static void test_hold_is_bounded(void **state) {
     (void)state;
-    static char names[GATEWAY_HOLD_KEYS_MAX + 1][16];
-    struct slice keys[GATEWAY_HOLD_KEYS_MAX + 1];
-    for (uint32_t i = 0; i < GATEWAY_HOLD_KEYS_MAX + 1; i++) {
+    static char names[GATEWAY_CLAIM_KEYS_MAX + 1][16];
+    struct slice keys[GATEWAY_CLAIM_KEYS_MAX + 1];
+    for (uint32_t i = 0; i < GATEWAY_CLAIM_KEYS_MAX + 1; i++) {
         const int size = snprintf(names[i], sizeof(names[i]), "0001%03u", i);
         memcpy(names[i], "\0\0\0\1", 4);
         keys[i] = slice_make(names[i], (size_t)size);
     }
-    assert_int_equal(gateway_hold_take(&hold, keys, GATEWAY_HOLD_KEYS_MAX + 1, world->now_ns + 1),
+    assert_int_equal(gateway_claim_take(&hold, keys, GATEWAY_CLAIM_KEYS_MAX + 1, world->now_ns + 1),
                      STATUS_RESOURCE_EXHAUSTED);
     assert_int_equal(world->call_count, 0);
-    assert_int_equal(gateway_hold_take(&hold, keys, GATEWAY_HOLD_KEYS_MAX, world->now_ns + 1),
+    assert_int_equal(gateway_claim_take(&hold, keys, GATEWAY_CLAIM_KEYS_MAX, world->now_ns + 1),
                      STATUS_OK);
-    for (uint32_t i = 0; i < GATEWAY_HOLD_KEYS_MAX; i++) {
-        asked(COMMAND_HOLD_TAKE, keys[i], i > 0, STATUS_OK);
+    for (uint32_t i = 0; i < GATEWAY_CLAIM_KEYS_MAX; i++) {
+        asked(COMMAND_CLAIM_TAKE, keys[i], i > 0, STATUS_OK);
     }
     assert_int_equal(told, 1);
 }
