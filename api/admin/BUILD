@@ -45,7 +45,7 @@ lightcone_cc_library(
         "//txn/gateway",
         "//txn/heat",
         "//txn/lock",
-        "//txn/session",
+        "//txn/router",
         "//txn/trace",
         "//txn/waitroom",
     ],

@@ -104,38 +104,38 @@ void admin__reply(struct admin_call *call, const ProtobufCMessage *response) {
 }
 
 void admin__propose(struct admin_call *call,
-                    void (*done)(struct session_call *, const struct session_result *)) {
+                    void (*done)(struct router_call *, const struct router_result *)) {
     uint64_t deadline = rpc_call_deadline_ns(call->call);
     uint64_t latest = loop_monotonic_ns() + ADMIN_CATALOG_NS;
-    call->session = (struct session_call){
+    call->router = (struct router_call){
         .kind = COMMAND_CATALOG,
         .payload = buf_slice(&call->payload),
         .deadline_ns = deadline < latest ? deadline : latest,
         .done = done,
     };
-    session_start(node_core_session(admin__core(call)), &call->session);
+    router_start(node_core_router(admin__core(call)), &call->router);
 }
 
 void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
-                 void (*done)(struct session_call *, const struct session_result *)) {
+                 void (*done)(struct router_call *, const struct router_result *)) {
     // A part is kept for the answer: what is waited for may last longer than the client does.
     const uint64_t now = loop_monotonic_ns();
     const uint64_t given = rpc_call_deadline_ns(call->call);
     const uint64_t deadline = given > now ? given - (given - now) / ADMIN_ANSWER_PART : now;
     const uint64_t latest = now + ADMIN_READ_NS;
-    call->session = (struct session_call){
+    call->router = (struct router_call){
         .kind = kind,
         .key = key,
         .payload = buf_slice(&call->payload),
         .deadline_ns = deadline < latest ? deadline : latest,
         .done = done,
     };
-    gateway_start(node_core_gateway(admin__core(call)), &call->session);
+    gateway_start(node_core_gateway(admin__core(call)), &call->router);
 }
 
-struct admin_call *admin__told(struct session_call *session, const struct session_result *result) {
+struct admin_call *admin__told(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
-        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
     if (result->status == STATUS_OK) { return call; }
     rpc_fail(call->call, &(struct rpc_error){.status = result->status, .message = result->detail});
     return NULL;

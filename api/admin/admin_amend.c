@@ -18,8 +18,8 @@ struct amend {
 
 static void ask(struct admin_call *call);
 
-static void told(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__told(session, result);
+static void told(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
     if (call == NULL) { return; }
     struct amend *self = call->progress;
     for (size_t i = 0; i < result->payload.size && self->next < self->count; i++, self->next++) {

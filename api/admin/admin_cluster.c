@@ -212,7 +212,7 @@ void admin__node_show(struct admin_call *call) {
     }
     struct tally tally = {0};
     replica_table_each(node_core_table(core), tally_replica, &tally);
-    struct session_stats stats = session_stats(node_core_session(core));
+    struct router_stats stats = router_stats(node_core_router(core));
     const struct support *support = node_core_support(core);
     struct node_disk_status disk;
     node_core_disk(core, &disk);

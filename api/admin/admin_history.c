@@ -87,9 +87,9 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
     return out;
 }
 
-static void told(struct session_call *session, const struct session_result *result) {
+static void told(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
-        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
     if (result->status != STATUS_OK) {
         const struct rpc_error error = {.status = result->status, .message = result->detail};
         rpc_fail(call->call, &error);

@@ -16,7 +16,7 @@ struct admin_call {
     const struct admin_method *method;
     ProtobufCMessage *request;
     // Calls that wait for something.
-    struct session_call session;
+    struct router_call router;
     struct buf payload;
     struct buf answer;  // of a call that writes it in portions
     struct node_status_call status;
@@ -53,12 +53,12 @@ void admin__reply(struct admin_call *call, const ProtobufCMessage *response);
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message);
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
-                    void (*done)(struct session_call *, const struct session_result *));
+                    void (*done)(struct router_call *, const struct router_result *));
 // Sends the request that call->payload holds to the shard of the key.
 void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
-                 void (*done)(struct session_call *, const struct session_result *));
+                 void (*done)(struct router_call *, const struct router_result *));
 // Takes the shard's answer. NULL: the call has failed.
-struct admin_call *admin__told(struct session_call *session, const struct session_result *result);
+struct admin_call *admin__told(struct router_call *router, const struct router_result *result);
 // Goes on in a turn of its own, so that other calls are served in between.
 void admin__go_on(struct admin_call *call, void (*next)(struct admin_call *call));
 // finish(call) runs at the end of the turn in which is_ready(call) is true, or after ADMIN_WAIT_NS.
@@ -101,8 +101,8 @@ bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinary
                      const char *field, struct slice *out);
 // Takes the catalogue's answer to a command about a keyspace, and sets call->keyspace_id. NULL: the
 // call has failed.
-struct admin_call *admin__keyspace_changed(struct session_call *session,
-                                           const struct session_result *result);
+struct admin_call *admin__keyspace_changed(struct router_call *router,
+                                           const struct router_result *result);
 // admin_topic.c
 void admin__topic_create(struct admin_call *call);
 void admin__topic_list(struct admin_call *call);
@@ -149,7 +149,7 @@ Lightcone__V1__TxnHolder *admin__txn_holder(struct admin_call *call, struct shar
 Lightcone__V1__TxnDriven *admin__txn_driven(struct admin_call *call,
                                             const struct gateway_view *view);
 Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
-                                           const struct session_claim_view *held);
+                                           const struct participant_claim_view *held);
 // False when the request was for another node: it has failed.
 bool admin__txn_is_asked_here(struct admin_call *call, uint32_t node);
 // The id of a request; false when it is none: the call has failed.

@@ -34,10 +34,10 @@ static void reply_created(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-struct admin_call *admin__keyspace_changed(struct session_call *session,
-                                           const struct session_result *result) {
+struct admin_call *admin__keyspace_changed(struct router_call *router,
+                                           const struct router_result *result) {
     struct admin_call *call =
-        (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
     struct catalog_result decoded = {0};
     if (result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
         decoded.detail = SLICE_EMPTY;
@@ -54,8 +54,8 @@ struct admin_call *admin__keyspace_changed(struct session_call *session,
     return call;
 }
 
-static void created(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__keyspace_changed(session, result);
+static void created(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__keyspace_changed(router, result);
     if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 

@@ -64,8 +64,8 @@ static enum status take_page(struct admin_call *call, struct slice page) {
 
 static void ask(struct admin_call *call);
 
-static void told(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__told(session, result);
+static void told(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
     if (call == NULL) { return; }
     const struct show *self = call->progress;
     if (take_page(call, result->payload) != STATUS_OK) {

@@ -170,7 +170,7 @@ static void refuse(struct admin_call *call, enum status st, struct slice text) {
 }
 
 // False when the call has been answered with the catalogue's refusal.
-static bool was_taken(struct admin_call *call, const struct session_result *result) {
+static bool was_taken(struct admin_call *call, const struct router_result *result) {
     struct catalog_result decoded = {0};
     if (result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
         decoded.detail = SLICE_EMPTY;
@@ -180,18 +180,18 @@ static bool was_taken(struct admin_call *call, const struct session_result *resu
     return false;
 }
 
-static struct admin_call *call_of(struct session_call *session) {
-    return (struct admin_call *)((char *)session - offsetof(struct admin_call, session));
+static struct admin_call *call_of(struct router_call *router) {
+    return (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
 }
 
 // A repeat of what stands there already changes nothing, so only a little while is waited for it.
-static void placed(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = call_of(session);
+static void placed(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = call_of(router);
     if (was_taken(call, result)) { admin__wait(call, is_newer, reply_placed); }
 }
 
-static void cancelled(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = call_of(session);
+static void cancelled(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = call_of(router);
     if (was_taken(call, result)) { admin__wait(call, is_newer, reply_cancelled); }
 }
 

@@ -49,8 +49,8 @@ static void reply(struct admin_call *call) {
 
 static void ask(struct admin_call *call);
 
-static void told(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__told(session, result);
+static void told(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
     if (call == NULL) { return; }
     struct tally *self = call->progress;
     struct slice *key = &self->next.from.key;

@@ -52,8 +52,8 @@ static void reply_created(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static void created(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__keyspace_changed(session, result);
+static void created(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__keyspace_changed(router, result);
     if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 
@@ -115,8 +115,8 @@ static void reply_altered(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static void altered(struct session_call *session, const struct session_result *result) {
-    struct admin_call *call = admin__keyspace_changed(session, result);
+static void altered(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__keyspace_changed(router, result);
     if (call == NULL) { return; }
     call->version = call->keyspace_id;  // what the result of this command names
     admin__wait(call, is_altered, reply_altered);

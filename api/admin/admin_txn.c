@@ -172,8 +172,8 @@ Lightcone__V1__TxnHolder *admin__txn_holder(struct admin_call *call, struct shar
         shown.waiter_count < shown.waiters_max ? shown.waiter_count : shown.waiters_max;
     struct waiters waiters = {call, some, out};
     out->waiters = admin__alloc(call, some * sizeof(*out->waiters));
-    waitroom_each_waiter(session_waitroom(node_core_session(admin__core(call))), shard, holder->txn,
-                         add_waiter, &waiters);
+    waitroom_each_waiter(participant_waitroom(node_core_participant(admin__core(call))), shard,
+                         holder->txn, add_waiter, &waiters);
     struct command_prepare_view prepare;
     if (command_prepare_decode(holder->prepare, &prepare) != STATUS_OK) { return out; }
     out->participant_count = prepare.participant_count;
@@ -218,10 +218,10 @@ static bool list_holder(void *ctx, struct shard_id shard, const struct lock_hold
 
 static void add_holders(struct admin_call *call, uint32_t limit,
                         Lightcone__V1__TxnListResponse *out) {
-    struct session *session = node_core_session(admin__core(call));
+    struct participant *participant = node_core_participant(admin__core(call));
     struct listing listing = {.max = limit};
     listing.items = admin__alloc(call, (limit + 1) * sizeof(listing.items[0]));
-    waitroom_each_holder(session_waitroom(session), list_holder, &listing);
+    waitroom_each_holder(participant_waitroom(participant), list_holder, &listing);
     const struct admin_txn_shown shown = {.locks_max = LIST_LOCKS, .waiters_max = LIST_WAITERS};
     out->holders = admin__alloc(call, listing.count * sizeof(*out->holders));
     for (uint32_t i = 0; i < listing.count; i++) {
@@ -233,7 +233,7 @@ static void add_holders(struct admin_call *call, uint32_t limit,
     out->holder_count = listing.total;
     out->more = listing.total > listing.count;
     out->locks_oldest_age_us = out->n_holders > 0 ? out->holders[0]->age_us : 0;
-    out->waiting_count = session_stats(session).locks.waiting;
+    out->waiting_count = participant_stats(participant).locks.waiting;
 }
 
 // --- What the gateway drives ---
@@ -290,7 +290,7 @@ static bool add_driven(void *ctx, const struct gateway_view *view) {
 // --- Keys held for update ---
 
 Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
-                                           const struct session_claim_view *held) {
+                                           const struct participant_claim_view *held) {
     Lightcone__V1__TxnHeldKey *out = admin__alloc(call, sizeof(*out));
     lightcone__v1__txn_held_key__init(out);
     out->txn_id = admin__txn_id(call, held->txn);
@@ -302,7 +302,7 @@ Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
     return out;
 }
 
-static bool add_held(void *ctx, const struct session_claim_view *held) {
+static bool add_held(void *ctx, const struct participant_claim_view *held) {
     struct driven *self = ctx;
     self->out->held_count++;
     if (self->out->n_held < self->max) {
@@ -334,6 +334,6 @@ void admin__txn_list(struct admin_call *call) {
     response.driven = admin__alloc(call, limit * sizeof(*response.driven));
     gateway_each(node_core_gateway(core), add_driven, &driven);
     response.held = admin__alloc(call, limit * sizeof(*response.held));
-    session_each_claim(node_core_session(core), add_held, &driven);
+    participant_each_claim(node_core_participant(core), add_held, &driven);
     admin__reply(call, &response.base);
 }

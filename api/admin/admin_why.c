@@ -71,9 +71,10 @@ static bool note_wait(void *ctx, const struct waitroom_waiter *waiter) {
 static bool count_holder(void *ctx, struct shard_id shard, const struct lock_holder *holder,
                          uint32_t waiters) {
     struct why *self = ctx;
-    struct session *session = node_core_session(admin__core(self->call));
+    struct participant *participant = node_core_participant(admin__core(self->call));
     if (waiters > 0) {
-        waitroom_each_waiter(session_waitroom(session), shard, holder->txn, note_wait, self);
+        waitroom_each_waiter(participant_waitroom(participant), shard, holder->txn, note_wait,
+                             self);
     }
     self->response.n_holders += txn_id_equal(holder->txn, self->txn) ? 1 : 0;
     return true;
@@ -93,7 +94,7 @@ static bool add_holder(void *ctx, struct shard_id shard, const struct lock_holde
 
 static void add_holders(struct why *self) {
     Lightcone__V1__TxnWhyResponse *out = &self->response;
-    struct waitroom *room = session_waitroom(node_core_session(admin__core(self->call)));
+    struct waitroom *room = participant_waitroom(node_core_participant(admin__core(self->call)));
     out->waits = admin__alloc(self->call, WHY_WAITS * sizeof(*out->waits));
     waitroom_each_holder(room, count_holder, self);
     out->holders = admin__alloc(self->call, out->n_holders * sizeof(*out->holders));
@@ -124,7 +125,7 @@ static bool add_driven(void *ctx, const struct gateway_view *view) {
 
 // --- Keys held for update ---
 
-static bool add_held(void *ctx, const struct session_claim_view *held) {
+static bool add_held(void *ctx, const struct participant_claim_view *held) {
     struct why *self = ctx;
     Lightcone__V1__TxnWhyResponse *out = &self->response;
     if (!txn_id_equal(held->txn, self->txn)) { return true; }
@@ -181,7 +182,7 @@ static void finish(struct why *self) {
     out->driven = admin__alloc(self->call, WHY_DRIVEN * sizeof(*out->driven));
     gateway_each(node_core_gateway(core), add_driven, self);
     out->held = admin__alloc(self->call, WHY_HELD * sizeof(*out->held));
-    session_each_claim(node_core_session(core), add_held, self);
+    participant_each_claim(node_core_participant(core), add_held, self);
     admin__reply(self->call, &out->base);
 }
 

@@ -42,6 +42,6 @@ lightcone_cc_library(
         "//txn/command",
         "//txn/gateway",
         "//txn/interactive",
-        "//txn/session",
+        "//txn/router",
     ],
 )

@@ -2,7 +2,7 @@
 // Data.Batch: many tagged requests a message, many tagged replies a message.
 //
 //   poller                                   loop
-//   message: decode all items  --- one task --->  start each in the session
+//   message: decode all items  --- one task --->  start each in the gateway
 //   read on, unless too much is in flight         done: append the reply to stream->out
 //                                                 end of the turn: one gather, one flush a stream
 //
@@ -68,7 +68,7 @@ struct data_stream {
     bool ended[DATA_END_COUNT];
     bool finished;
     bool overflow;     // the replies of a turn found no room
-    uint64_t started;  // requests in the session, and batches being started
+    uint64_t started;  // requests in the gateway, and batches being started
     struct data_batch *batches;
     struct buf out;
     bool flushing;
@@ -76,7 +76,7 @@ struct data_stream {
 };
 
 struct data_item {
-    struct session_call call;
+    struct router_call call;
     struct data_timer timer;
     struct data_batch *batch;
     uint64_t tag;
@@ -235,7 +235,7 @@ static void data_item_ended(struct data_item *item) {
     data_batch_unhold(item->batch);
 }
 
-static void data_item_done(struct session_call *call, const struct session_result *result) {
+static void data_item_done(struct router_call *call, const struct router_result *result) {
     struct data_item *item =
         (struct data_item *)(void *)((uint8_t *)call - offsetof(struct data_item, call));
     struct data_stream *stream = item->batch->stream;
@@ -424,7 +424,7 @@ void data__streams_flush(struct data *self) {
     }
 }
 
-// Ends the session calls of a client that went away.
+// Ends the gateway calls of a client that went away.
 static void data_stream_cancel_items(struct data_stream *stream) {
     struct data_batch *batch = stream->batches;
     while (batch != NULL) {
@@ -497,7 +497,7 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
 static void data_item_prepare(struct data_item *item, const struct data_prepared *prepared) {
     item->txn = prepared->txn;
     item->hlc = prepared->hlc;
-    item->call = (struct session_call){
+    item->call = (struct router_call){
         .kind = prepared->kind,
         .key = {(const uint8_t *)prepared->key.at, prepared->key.size},
         .key_high = {(const uint8_t *)prepared->key_high.at, prepared->key_high.size},

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// data.h - the service lightcone.v1.Data: from protobuf to commands, through the session, and back.
+// data.h - the service lightcone.v1.Data: from protobuf to commands, through the gateway, and back.
 // Invariants: I1 each request gets exactly one answer. I2 what a request asks is checked, limit by
 //             limit, before it reaches the loop; a refusal names field and limit. I3 requests in
 //             flight are bounded per node and per Batch stream; a client that does not read its
 //             answers is not read from. I4 one Batch message costs one task on the loop.
-// Ownership:  borrows server, loop, session and clock, which outlive it; owns the requests.
-// Thread:     handlers decode on poller threads; the session is touched on the loop only, and so is
+// Ownership:  borrows server, loop, gateway and clock, which outlive it; owns the requests.
+// Thread:     handlers decode on poller threads; the gateway is touched on the loop only, and so is
 //             data_turn. data_set_directory: any.
 // See:        api/data/README.md; docs/GUARANTEES.md; tests/unit/api/data
 #pragma once

@@ -179,7 +179,7 @@ enum status data__check_txn(struct slice id, struct txn_id *out, struct data_ref
 struct data_answer {
     enum command_kind kind;
     struct txn_id txn;
-    const struct session_result *result;
+    const struct router_result *result;
 };
 // Whether the result is a message rather than an error.
 bool data__is_success(const struct data_answer *answer);

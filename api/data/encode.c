@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Answers of Data, from the session's result straight to the wire. On the loop, so nothing here
+// Answers of Data, from the gateway's result straight to the wire. On the loop, so nothing here
 // allocates beyond the buffer that is kept.
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
@@ -54,7 +54,7 @@ void data__put_read_row(struct proto_writer *w, uint32_t field, const struct com
 
 enum status data__encode_read(struct data *self, struct proto_writer *w,
                               const struct data_answer *answer) {
-    const struct session_result *result = answer->result;
+    const struct router_result *result = answer->result;
     struct codec_reader r;
     struct command_row row;
     codec_reader_init(&r, result->payload);
@@ -97,7 +97,7 @@ enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
                                     const struct data_answer *answer) {
     data__put_header(self, w, &answer->result->certificate);
     if (answer->result->status == STATUS_NOT_FOUND) {
-        // One byte says that it is prepared (txn/session).
+        // One byte says that it is prepared (txn/router).
         if (answer->result->payload.size > 0) { proto_put_uint(w, 6, 1); }
         return w->status;
     }
@@ -108,7 +108,7 @@ enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
 // A commit whose condition failed was answered; so was the question for an outcome that is not kept
 // (certified: without a certificate it was the shard that was not found).
 bool data__is_success(const struct data_answer *answer) {
-    const struct session_result *result = answer->result;
+    const struct router_result *result = answer->result;
     if (result->status == STATUS_OK) { return true; }
     if (result->certificate.method == COMMAND_METHOD_NONE) { return false; }
     return (answer->kind == COMMAND_COMMIT && result->status == STATUS_CONDITION_FAILED) ||

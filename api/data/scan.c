@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Scan: page after page, each one a command of its own with its own certificate.
 //
-//   start (poller) --task--> page: session --> done: send it --> writable (poller) --task--> page
+//   start (poller) --task--> page: gateway --> done: send it --> writable (poller) --task--> page
 //                                              last page: send it and finish
 //
 // The next page is fetched when the transport has taken the last one: however slow the client and
@@ -26,7 +26,7 @@ enum { DATA_SCAN_PAYLOAD_MAX = 3 * SHARD_KEY_SIZE_MAX, DATA_SCAN_FAR_NS = 200000
 struct data_scan {
     struct loop_task task;    // the next page
     struct loop_task cancel;  // the client went away
-    struct session_call call;
+    struct router_call call;
     struct data *data;
     struct data_scan_request request;
     uint64_t deadline_ns;  // of the whole scan; UINT64_MAX = none
@@ -124,12 +124,12 @@ static void data_scan_send(struct data_scan *state) {
     }
 }
 
-static void data_scan_done(struct session_call *session_call, const struct session_result *result) {
-    struct data_scan *state = data_scan_of(session_call, offsetof(struct data_scan, call));
+static void data_scan_done(struct router_call *router_call, const struct router_result *result) {
+    struct data_scan *state = data_scan_of(router_call, offsetof(struct data_scan, call));
     struct data_answer answer = {COMMAND_SCAN, {{0}}, result};
     state->running = false;
     if (data__is_slow(state->data, &state->timer)) {
-        struct data_slow slow = data__slow_of(session_call, result->status);
+        struct data_slow slow = data__slow_of(router_call, result->status);
         slow.trace = data__trace(rpc_call_of(state));
         data__tell_slow(state->data, &state->timer, &slow);
     }
@@ -168,7 +168,7 @@ static void data_scan_page(struct data_scan *state) {
     codec_writer_init(&w, &state->payload);
     command_scan_encode(&w, &scan);
     ASSERT(w.status == STATUS_OK);
-    state->call = (struct session_call){
+    state->call = (struct router_call){
         .kind = state->request.pins ? COMMAND_PIN : COMMAND_SCAN,
         .key = scan.start,
         .payload = buf_slice(&state->payload),

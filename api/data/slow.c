@@ -23,11 +23,11 @@ bool data__is_slow(const struct data *self, struct data_timer *timer) {
     if (slow_ns == 0) { return false; }
     const uint64_t now_ns = data__now(self);
     if (now_ns <= timer->began_ns + slow_ns) { return false; }
-    session_story_turn(&timer->story, now_ns, COMMAND_WAIT_NODE);
+    story_turn(&timer->story, now_ns, COMMAND_WAIT_NODE);
     return true;
 }
 
-struct data_slow data__slow_of(const struct session_call *call, enum status status) {
+struct data_slow data__slow_of(const struct router_call *call, enum status status) {
     static const char *const methods[COMMAND_KIND_COUNT] = {
         [COMMAND_READ] = "Read",        [COMMAND_COUNT_ROWS] = "Count",
         [COMMAND_SCAN] = "Scan",        [COMMAND_PIN] = "Scan",
@@ -60,7 +60,7 @@ static void add_id(struct fields *self, const char *key, const struct txn_id *id
     if (!txn_id_is_zero(*id)) { add(self, LOG_HEX(key, slice_make(id->v, sizeof(id->v)))); }
 }
 
-static void add_story(struct fields *self, const struct session_story *story) {
+static void add_story(struct fields *self, const struct story *story) {
     if (story->longest.shard.v != 0) { add(self, LOG_U64("shard", story->longest.shard.v)); }
     if (story->longest.node.v != 0) { add(self, LOG_U64("asked", story->longest.node.v)); }
     add(self, LOG_U64("attempts", story->attempts));

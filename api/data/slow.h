@@ -11,7 +11,7 @@
 
 struct data_timer {
     uint64_t began_ns;
-    struct session_story story;  // for the request's session_call
+    struct story story;  // for the request's router_call
 };
 
 static inline void data__timer_begin(struct data_timer *self, uint64_t now_ns) {
@@ -31,6 +31,6 @@ struct data_slow {
     struct command_trace trace;
 };
 // Fills method and keyspace by the command.
-struct data_slow data__slow_of(const struct session_call *call, enum status status);
+struct data_slow data__slow_of(const struct router_call *call, enum status status);
 void data__tell_slow(struct data *self, const struct data_timer *timer,
                      const struct data_slow *slow);

@@ -2,8 +2,8 @@
 // Data.Transact: one interactive transaction a stream.
 //
 //   poller                                  loop
-//   message: decode; writes go into  --task-->  reads: session, buffer laid over the rows
-//   the buffer                                  commit: one commit of everything, session
+//   message: decode; writes go into  --task-->  reads: gateway, buffer laid over the rows
+//   the buffer                                  commit: one commit of everything, gateway
 //   rpc_read <---- writable ---------------  answer: gathered and flushed
 //
 // The next message is read when the transport has taken the last answer: one request is in flight,
@@ -161,7 +161,7 @@ struct command_snapshot data__transact_snapshot(const struct data_transact *stat
 }
 
 static void data_transact_take_snapshot(struct data_transact *state,
-                                        const struct session_result *result) {
+                                        const struct router_result *result) {
     if (state->snapshot.v == 0) { state->snapshot = result->certificate.timestamp; }
 }
 
@@ -229,7 +229,7 @@ static void data_transact_fail_commit(struct data_transact *state, struct rpc_er
 }
 
 static void data_transact_put_committed(struct data_transact *state,
-                                        const struct session_result *result) {
+                                        const struct router_result *result) {
     const struct data_answer answer = {COMMAND_COMMIT, state->txn, result};
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_COMMITTED, DATA_TRANSACT_HINT);
@@ -254,8 +254,8 @@ static void data_transact_commit_reads(struct data_transact *state) {
         data__transact_fail_status(state, w.status, "no memory");
         return;
     }
-    const struct session_result result = {.status = STATUS_OK,
-                                          .payload = buf_slice(&state->scratch->encoded)};
+    const struct router_result result = {.status = STATUS_OK,
+                                         .payload = buf_slice(&state->scratch->encoded)};
     data_transact_put_committed(state, &result);
 }
 
@@ -310,12 +310,12 @@ static void data_transact_commit(struct data_transact *state) {
 // --- One request, on the loop ---
 
 static void data_transact_answer_error(struct data_transact *state, enum command_kind kind,
-                                       const struct session_result *result) {
+                                       const struct router_result *result) {
     const struct data_answer answer = {kind, state->txn, result};
     data_transact_fail_commit(state, data__result_error(&answer));
 }
 
-static void data_transact_done(struct session_call *call, const struct session_result *result) {
+static void data_transact_done(struct router_call *call, const struct router_result *result) {
     struct data_transact *state = data__transact_of(call, offsetof(struct data_transact, call));
     const struct data_answer answer = {call->kind, state->txn, result};
     state->running = false;

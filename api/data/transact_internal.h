@@ -43,7 +43,7 @@ struct data_transact {
     struct data *data;
     struct loop_task task;  // the request at hand
     struct data_transact_end_task ends[DATA_TRANSACT_END_COUNT];
-    struct session_call call;
+    struct router_call call;
     atomic_bool stopped;  // nothing is read any more
     uint64_t deadline_ns;
     struct command_trace trace;
@@ -68,7 +68,7 @@ struct data_transact {
     struct buf out;
     struct buf fold;
     // The loop's.
-    bool running;  // the session has the request
+    bool running;  // the gateway has the request
     bool holding;  // keys are being taken for it
     bool ended[DATA_TRANSACT_END_COUNT];
     bool overflow;  // an answer found no room
@@ -106,9 +106,9 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
 
 void data__transact_get(struct data_transact *state);
 void data__transact_get_for_update(struct data_transact *state);
-void data__transact_held(struct gateway_claim *hold, const struct session_result *result);
+void data__transact_held(struct gateway_claim *hold, const struct router_result *result);
 void data__transact_scan(struct data_transact *state);
 // What the shards said.
 void data__transact_put_rows(struct data_transact *state, struct slice payload,
                              const struct command_certificate *certificate);
-void data__transact_scanned(struct data_transact *state, const struct session_result *result);
+void data__transact_scanned(struct data_transact *state, const struct router_result *result);

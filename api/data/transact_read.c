@@ -127,7 +127,7 @@ void data__transact_get(struct data_transact *state) {
 // --- Get for update ---
 
 // The keys are held, or nobody knows: the read tells the newest, if it is the first.
-void data__transact_held(struct gateway_claim *hold, const struct session_result *result) {
+void data__transact_held(struct gateway_claim *hold, const struct router_result *result) {
     struct data_transact *state = data__transact_of(hold, offsetof(struct data_transact, hold));
     state->holding = false;
     if (result->status != STATUS_OK) {
@@ -214,7 +214,7 @@ static void data_transact_scan_end(struct data_transact *state,
     data_transact_send_rows(state, certificate);
 }
 
-void data__transact_scanned(struct data_transact *state, const struct session_result *result) {
+void data__transact_scanned(struct data_transact *state, const struct router_result *result) {
     struct interactive_scan *scan = &state->scan;
     const enum status st = interactive_scan_page(&state->buffer, scan, result->payload);
     if (st != STATUS_OK) {

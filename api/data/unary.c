@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests of DATA_METHODS as calls of their own: decode on the poller, one task to the loop,
-// the session, one reply, sent by the poller when the turn has ended. The request's bytes and the
+// the gateway, one reply, sent by the poller when the turn has ended. The request's bytes and the
 // encoded command stay in the call until it is released. A client that goes away is not noticed
 // before the reply (that would cost each call a second trip through the core); its deadline bounds
 // what it leaves behind.
@@ -16,7 +16,7 @@
 // State of a call.
 struct data_unary {
     struct loop_task task;
-    struct session_call call;
+    struct router_call call;
     struct data_timer timer;
     struct data *data;
     struct txn_id txn;
@@ -35,7 +35,7 @@ static void data_unary_refuse(struct data *data, struct rpc_call *call,
 // --- On the loop ---
 
 static void data_unary_answer(struct data_unary *state, enum command_kind kind,
-                              const struct session_result *result) {
+                              const struct router_result *result) {
     struct data *data = state->data;
     struct rpc_call *call = rpc_call_of(state);
     struct data_answer answer = {kind, state->txn, result};
@@ -86,10 +86,10 @@ static void data_unary_ask_again(struct data_unary *state) {
 }
 
 // The shard's answer to a resolution, as if its outcome had been asked for.
-static void data_unary_settled(struct data_unary *state, const struct session_result *result) {
+static void data_unary_settled(struct data_unary *state, const struct router_result *result) {
     struct codec_reader r;
     struct command_txn_answer told = {0};
-    struct session_result known = *result;
+    struct router_result known = *result;
     codec_reader_init(&r, result->payload);
     if (result->status == STATUS_OK && command_txn_answer_decode(&r, &told) != STATUS_OK) {
         known.status = STATUS_CORRUPT;
@@ -109,19 +109,18 @@ static void data_unary_settled(struct data_unary *state, const struct session_re
     buf_deinit(&state->text);
 }
 
-static void data_unary_done(struct session_call *session_call,
-                            const struct session_result *result) {
+static void data_unary_done(struct router_call *router_call, const struct router_result *result) {
     struct data_unary *state =
-        (struct data_unary *)(void *)((uint8_t *)session_call - offsetof(struct data_unary, call));
-    const bool unknown = session_call->kind == COMMAND_TXN_STATUS &&
+        (struct data_unary *)(void *)((uint8_t *)router_call - offsetof(struct data_unary, call));
+    const bool unknown = router_call->kind == COMMAND_TXN_STATUS &&
                          result->status == STATUS_NOT_FOUND && result->payload.size == 0 &&
                          result->certificate.method != COMMAND_METHOD_NONE;
     if (state->settle && unknown) {
         data_unary_settle(state);
-    } else if (session_call->kind == COMMAND_RESOLVE) {
+    } else if (router_call->kind == COMMAND_RESOLVE) {
         data_unary_settled(state, result);
     } else {
-        data_unary_answer(state, session_call->kind, result);
+        data_unary_answer(state, router_call->kind, result);
     }
 }
 
@@ -152,7 +151,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     state->txn = prepared->txn;
     state->hlc = prepared->hlc;
     state->settle = prepared->settle;
-    state->call = (struct session_call){
+    state->call = (struct router_call){
         .kind = prepared->kind,
         .key = slice_make(base + prepared->key.at, prepared->key.size),
         .key_high = slice_make(base + prepared->key_high.at, prepared->key_high.size),

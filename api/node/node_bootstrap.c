@@ -125,7 +125,7 @@ static struct node_joiner *joiner_of(struct node *self, uint64_t incarnation) {
     return NULL;
 }
 
-static void registered(struct session_call *call, const struct session_result *result) {
+static void registered(struct router_call *call, const struct router_result *result) {
     struct node_joiner *joiner =
         (struct node_joiner *)((char *)call - offsetof(struct node_joiner, call));
     joiner->asking = false;
@@ -150,13 +150,13 @@ static void register_joiner(struct node *self, struct node_joiner *joiner) {
     ASSERT(w.status == STATUS_OK);
     joiner->asking = true;
     joiner->node = self;
-    joiner->call = (struct session_call){
+    joiner->call = (struct router_call){
         .kind = COMMAND_CATALOG,
         .payload = buf_slice(&joiner->payload),
         .deadline_ns = loop_monotonic_ns() + JOIN_REGISTER_NS,
         .done = registered,
     };
-    session_start(node_core_session(self->core), &joiner->call);
+    router_start(node_core_router(self->core), &joiner->call);
 }
 
 static struct node_joiner *remember_joiner(struct node *self, const struct catalog_node *asker) {

@@ -146,7 +146,7 @@ struct hlc_ts node_core_clock_mark(const struct node_core *self) {
 bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
     // A clock that is wrong must not be remembered.
     if (self->skew.state == HLC_SKEW_QUARANTINED) { return false; }
-    const uint64_t calls = session_stats(self->session).calls;
+    const uint64_t calls = router_stats(self->router).calls;
     struct hlc_ts used = self->hlc.last;
     if (calls != self->clock_calls) {
         used = hlc_peek(&self->hlc, env_wall_us(&self->env));

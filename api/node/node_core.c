@@ -19,6 +19,7 @@ enum {
     NODE_SCRATCH_SIZE_MAX = 64 << 20,
     NODE_COLLECT_MAX = 200,  // kept outcomes looked at in one round of gossip
     CATALOG_NEWS_NS = 10000000,
+    ATTEMPT_NS = 500000000,
 };
 
 void node_core_config_defaults(struct node_core_config *config) {
@@ -70,7 +71,10 @@ static void on_leader_changed(void *ctx, struct shard_id shard, struct node_id l
                               uint64_t term) {
     struct node_core *self = ctx;
     shard_map_note_leader(catalog_shard_map(self->catalog), shard, leader, term);
-    if (self->session != NULL) { session_on_leader(self->session, shard, leader, term); }
+    if (self->router != NULL) {
+        participant_on_leader(self->participant, shard, leader);
+        router_on_leader(self->router, shard, leader, term);
+    }
     if (node_id_equal(leader, self->config.self.id)) { node_core__watch(self, shard); }
 }
 
@@ -152,8 +156,8 @@ static uint64_t distance(void *ctx, struct node_id node) {
     return support_distance_ns(&self->support, node);
 }
 
-static void create_session(struct node_core *self) {
-    struct session_config session = {
+static void create_gateway(struct node_core *self) {
+    struct participant_config participant = {
         .self = self->config.self.id,
         .env = self->config.env,
         .hlc = &self->hlc,
@@ -161,24 +165,36 @@ static void create_session(struct node_core *self) {
         .apply = self->apply,
         .dispatch = self->dispatch,
         .map = catalog_shard_map(self->catalog),
-        .calls_max = self->config.calls_max,
         .served_max = self->config.served_max,
-        .attempt_ns = 500000000,
-        .catalog_nodes = catalog_nodes,
-        .ctx = self,
-        .distance = distance,
-        .wall_of = node_core__wall_of,
+        .attempt_ns = ATTEMPT_NS,
         .recover = on_recover,
+        .ctx = self,
         .tells_waits = self->config.tells_waits,
         .heat = self->heat,
         .trace = self->trace,
     };
-    self->session = session_create(&session);
+    self->participant = participant_create(&participant);
+    struct router_config router = {
+        .self = self->config.self.id,
+        .env = self->config.env,
+        .hlc = &self->hlc,
+        .table = self->table,
+        .participant = self->participant,
+        .map = catalog_shard_map(self->catalog),
+        .calls_max = self->config.calls_max,
+        .attempt_ns = ATTEMPT_NS,
+        .catalog_nodes = catalog_nodes,
+        .ctx = self,
+        .distance = distance,
+        .wall_of = node_core__wall_of,
+        .trace = self->trace,
+    };
+    self->router = router_create(&router);
     struct gateway_config gateway = {
         .self = self->config.self.id,
         .env = self->config.env,
         .hlc = &self->hlc,
-        .session = self->session,
+        .router = self->router,
         .map = catalog_shard_map(self->catalog),
         .txns_max = self->config.txns_max,
         .recoveries_max = self->config.recoveries_max,
@@ -251,7 +267,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
         replica_table_add_peer(self->table, config->members[i]);
     }
     node_core__sources_create(self);
-    create_session(self);
+    create_gateway(self);
     node_core__streams_init(self);
     if (self->catalog_machine != NULL) {
         const struct shard_descriptor *descriptor =
@@ -276,7 +292,9 @@ void node_core_destroy(struct node_core *self) {
     node_core__streams_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
-    if (self->session != NULL) { session_destroy(self->session); }
+    router_destroy(self->router);
+    self->router = NULL;
+    participant_destroy(self->participant);
     node_core__version_end(self);
     node_core__sources_destroy(self);
     if (self->table != NULL) { replica_table_destroy(self->table); }
@@ -336,8 +354,9 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
     case PEER_DIGEST:
         return replica_table_on_message(self->table, from, type, owner, body);
     case PEER_REQUEST:
+        return participant_on_request(self->participant, from, body);
     case PEER_RESPONSE:
-        return session_on_message(self->session, from, type, body);
+        return router_on_response(self->router, from, body);
     case PEER_CATALOG:
         return node_core__on_catalog(self, from, body);
     case PEER_STATUS:
@@ -365,9 +384,12 @@ void node_core_on_durable(struct node_core *self, const struct log_completion *i
     replica_table_on_durable(self->table, items, count);
 }
 
+static uint64_t requests_deadline_ns(const struct node_core *self) {
+    return smaller(participant_deadline_ns(self->participant), router_deadline_ns(self->router));
+}
+
 uint64_t node_core_deadline_ns(const struct node_core *self) {
-    uint64_t at =
-        smaller(replica_table_deadline_ns(self->table), session_deadline_ns(self->session));
+    uint64_t at = smaller(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
     at = smaller(at, gateway_deadline_ns(self->gateway));
     at = smaller(at, timers_deadline_ns(&self->timers));
     at = smaller(at, smaller(self->gossip_due_ns, node_core__status_deadline(self)));
@@ -380,7 +402,8 @@ uint64_t node_core_deadline_ns(const struct node_core *self) {
 void node_core_on_time(struct node_core *self) {
     uint64_t now = env_now(self->config.env);
     replica_table_on_time(self->table);
-    session_on_time(self->session);
+    participant_on_time(self->participant);
+    router_on_time(self->router);
     gateway_on_time(self->gateway);
     node_core__skew_turn(self, now >= self->gossip_due_ns);
     if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
@@ -393,9 +416,10 @@ void node_core_on_time(struct node_core *self) {
 
 // What waits for entries to be applied, or for locks that went with them, has just been served
 // them. Once a turn: what waits on is due again within the time of a turn.
-static bool wake_sessions(struct node_core *self) {
-    if (session_deadline_ns(self->session) > env_now(self->config.env)) { return false; }
-    session_on_time(self->session);
+static bool wake_requests(struct node_core *self) {
+    if (requests_deadline_ns(self) > env_now(self->config.env)) { return false; }
+    participant_on_time(self->participant);
+    router_on_time(self->router);
     return true;
 }
 
@@ -406,7 +430,7 @@ void node_core_turn(struct node_core *self) {
     for (uint32_t pass = 0; again; pass++) {
         take_catalog(self);
         replica_table_turn(self->table);
-        const bool woke = pass == 0 && wake_sessions(self);
+        const bool woke = pass == 0 && wake_requests(self);
         const bool fired =
             self->timers.count > 0 &&
             timers_fire(&self->timers, pass == 0 ? env_now(self->config.env) : TIMER_AT_ONCE);
@@ -434,8 +458,11 @@ bool node_core_flush_wanted(const struct node_core *self) {
     return replica_table_flush_wanted(self->table);
 }
 
-struct session *node_core_session(struct node_core *self) {
-    return self->session;
+struct router *node_core_router(struct node_core *self) {
+    return self->router;
+}
+struct participant *node_core_participant(struct node_core *self) {
+    return self->participant;
 }
 struct gateway *node_core_gateway(struct node_core *self) {
     return self->gateway;

@@ -5,7 +5,7 @@
 //             and the engine given at creation;
 //             a member of the catalogue group learns the catalogue from its log alone, every other
 //             node from deltas alone.
-// Ownership:  the core owns support, clock, table, session, gateway, catalogue and machines;
+// Ownership:  the core owns support, clock, table, router, gateway, catalogue and machines;
 //             engine, log and env are borrowed and outlive it.
 // Thread:     confined to the shard loop.
 // See:        api/node/README.md; docs/ARCHITECTURE.md; tests/sim
@@ -19,7 +19,7 @@
 #include "txn/apply/apply.h"
 #include "txn/changes/changes.h"
 #include "txn/gateway/gateway.h"
-#include "txn/session/session.h"
+#include "txn/router/router.h"
 #include "txn/subscription/subscription.h"
 #include "txn/trace/trace.h"
 #include "txn/watch/watch.h"
@@ -52,7 +52,7 @@ struct node_core_config {
     uint32_t txns_max;           // transactions over several shards, coordinated here at once
     uint32_t recoveries_max;     // transactions of others that are brought to an end here at once
     uint32_t trace_events;       // how many the trace keeps, a power of two; 0 = no trace
-    bool tells_waits;            // see session_config
+    bool tells_waits;            // see participant_config
     bool samples_heat;           // for `shard hot`
     uint32_t shard_pending_max;  // proposals in flight per shard
     uint64_t shard_pending_size_max;
@@ -141,7 +141,8 @@ void node_core_flush_done(struct node_core *self, bool flushed);
 // A snapshot that was taken in waits for a flush: better soon than in time.
 bool node_core_flush_wanted(const struct node_core *self);
 
-struct session *node_core_session(struct node_core *self);
+struct router *node_core_router(struct node_core *self);
+struct participant *node_core_participant(struct node_core *self);
 // Where clients' requests go.
 struct gateway *node_core_gateway(struct node_core *self);
 // From cluster version 4 on.

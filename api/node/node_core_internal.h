@@ -46,7 +46,7 @@ struct node_core {
     struct node_versions versions_kept;
     struct node_versions versions_wanted;
     struct node_upgrade_call *upgrade;  // under way here, or NULL
-    struct session_call upgrade_session;
+    struct router_call upgrade_call;
     struct buf upgrade_payload;
     uint64_t upgrade_due_ns;
     struct node_clock clock;
@@ -60,7 +60,8 @@ struct node_core {
     struct trace *trace;  // NULL = nothing is noted
     struct heat *heat;    // likewise
     struct replica_table *table;
-    struct session *session;
+    struct participant *participant;
+    struct router *router;
     struct gateway *gateway;
     struct buf scratch;
 
@@ -92,7 +93,7 @@ struct node_core {
     bool current;  // the catalogue is as new as others say
 
     // Registration.
-    struct session_call register_call;
+    struct router_call register_call;
     struct buf register_payload;
     bool registering;
     bool registered;
@@ -103,7 +104,7 @@ struct node_core {
     uint32_t watch_count;
     uint32_t watch_capacity;
     uint64_t watch_due_ns;
-    struct session_call report_call;
+    struct router_call report_call;
     struct buf report_payload;
     bool reporting;
     uint32_t report_position;  // watches are reported in turn
@@ -118,7 +119,7 @@ struct node_core {
 bool node_core__is_member(const struct node_core *self, struct node_id node);
 
 // node_streams.c
-// The replicas' side lives longer than the session, the gateway's side shorter.
+// The replicas' side lives longer than the router, the gateway's side shorter.
 void node_core__sources_create(struct node_core *self);
 void node_core__sources_destroy(struct node_core *self);
 void node_core__streams_init(struct node_core *self);
@@ -138,7 +139,7 @@ void node_core__skew_init(struct node_core *self);
 // The catalogue or the peers changed: who counts, and where they are.
 void node_core__skew_peers(struct node_core *self);
 // As the latest exchanges show it.
-enum session_wall node_core__wall_of(void *ctx, struct node_id node);
+enum router_wall node_core__wall_of(void *ctx, struct node_id node);
 // Judges when an answer came or `due`, and acts on it.
 void node_core__skew_turn(struct node_core *self, bool due);
 
@@ -171,7 +172,7 @@ void node_core__version_learn(struct node_core *self);
 enum status node_core__on_version(struct node_core *self, struct node_id from, struct slice body);
 void node_core__version_on_time(struct node_core *self, uint64_t now_ns);
 uint64_t node_core__version_deadline(const struct node_core *self);
-// Ends an upgrade under way; after the session's end.
+// Ends an upgrade under way; after the router's end.
 void node_core__version_end(struct node_core *self);
 
 // node_status.c

@@ -24,7 +24,7 @@ struct node_joiner {
     uint32_t version;  // the newest of the cluster's that it speaks
     struct transport_connection_id connection;
     struct node *node;
-    struct session_call call;
+    struct router_call call;
     struct buf payload;
     bool asking;
     struct node_id given;  // 0 = not yet

@@ -190,7 +190,7 @@ static bool wants_report(const struct node_core *self, struct shard_id shard) {
 
 static void report_next(struct node_core *self, uint64_t now_ns);
 
-static void report_done(struct session_call *call, const struct session_result *result) {
+static void report_done(struct router_call *call, const struct router_result *result) {
     struct node_core *self =
         (struct node_core *)((char *)call - offsetof(struct node_core, report_call));
     self->reporting = false;
@@ -210,7 +210,7 @@ static void send_report(struct node_core *self, struct node_watch *watch, uint64
     codec_writer_init(&w, &self->report_payload);
     catalog_report_shard_encode(&w, &report);
     ASSERT(w.status == STATUS_OK);
-    self->report_call = (struct session_call){
+    self->report_call = (struct router_call){
         .kind = COMMAND_CATALOG,
         .payload = buf_slice(&self->report_payload),
         .deadline_ns = now_ns + REPORT_DEADLINE_NS,
@@ -218,7 +218,7 @@ static void send_report(struct node_core *self, struct node_watch *watch, uint64
     };
     self->reporting = true;
     watch->report_due_ns = now_ns + REPORT_RETRY_NS;
-    session_start(self->session, &self->report_call);
+    router_start(self->router, &self->report_call);
 }
 
 // One report at a time, the shards in turn.

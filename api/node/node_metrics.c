@@ -62,13 +62,14 @@ static void set_clock(const struct node *node, uint64_t now_ns) {
 }
 
 static void set_core(const struct node *node) {
-    const struct session_stats session = session_stats(node_core_session(node->core));
+    const struct router_stats router = router_stats(node_core_router(node->core));
+    const struct waitroom_stats locks = participant_stats(node_core_participant(node->core)).locks;
     const struct gateway_stats gateway = gateway_stats(node_core_gateway(node->core));
     struct node_disk_status disk;
     node_core_disk(node->core, &disk);
-    set(METRIC_lock_waiters, NULL, session.locks.waiting);
-    set(METRIC_lock_oldest_seconds, NULL, session.locks.oldest_age_us * 1000);
-    set(METRIC_clock_refused_total, NULL, session.clock_ahead + gateway.turned_away);
+    set(METRIC_lock_waiters, NULL, locks.waiting);
+    set(METRIC_lock_oldest_seconds, NULL, locks.oldest_age_us * 1000);
+    set(METRIC_clock_refused_total, NULL, router.clock_ahead + gateway.turned_away);
     set(METRIC_log_sync_pending_seconds, NULL, disk.pending_ns);
     set(METRIC_disk_healthy, NULL, disk.state == NODE_DISK_OK);
     set(METRIC_cluster_version, NULL, node_core_cluster_version(node->core));

@@ -8,7 +8,7 @@
 enum { REGISTER_RETRY_NS = 200000000 };
 #define REGISTER_DEADLINE_NS UINT64_C(3000000000)
 
-static void register_done(struct session_call *call, const struct session_result *result) {
+static void register_done(struct router_call *call, const struct router_result *result) {
     struct node_core *self =
         (struct node_core *)((char *)call - offsetof(struct node_core, register_call));
     (void)
@@ -28,12 +28,12 @@ void node_core__register_on_time(struct node_core *self, uint64_t now_ns) {
     codec_writer_init(&w, &self->register_payload);
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
-    self->register_call = (struct session_call){
+    self->register_call = (struct router_call){
         .kind = COMMAND_CATALOG,
         .payload = buf_slice(&self->register_payload),
         .deadline_ns = now_ns + REGISTER_DEADLINE_NS,
         .done = register_done,
     };
     self->registering = true;
-    session_start(self->session, &self->register_call);
+    router_start(self->router, &self->register_call);
 }

@@ -74,17 +74,17 @@ void node_core__skew_init(struct node_core *self) {
     self->support.reluctant = self->skew_state == HLC_SKEW_QUARANTINED;
 }
 
-enum session_wall node_core__wall_of(void *ctx, struct node_id node) {
+enum router_wall node_core__wall_of(void *ctx, struct node_id node) {
     const struct node_core *self = ctx;
     const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
     struct hlc_skew_sample sample;
     if (peer == NULL || !hlc_skew_best(&self->skew, peer, env_now(self->config.env), &sample)) {
-        return SESSION_WALL_UNKNOWN;
+        return ROUTER_WALL_UNKNOWN;
     }
     const uint64_t apart_us =
         (uint64_t)(sample.offset_us < 0 ? -sample.offset_us : sample.offset_us);
     const bool off = apart_us > self->skew.config.outside_us_max + sample.error_us;
-    return off ? SESSION_WALL_OFF : SESSION_WALL_NEAR;
+    return off ? ROUTER_WALL_OFF : ROUTER_WALL_NEAR;
 }
 
 static void tell(const struct node_core *self, enum hlc_skew_state before) {

@@ -96,13 +96,13 @@ void node_core__streams_init(struct node_core *self) {
         .env = &self->streams_env,
         .timers = &self->timers,
         .hlc = &self->hlc,
-        .session = self->session,
+        .router = self->router,
         .map = catalog_shard_map(self->catalog),
     };
     self->subscriptions = (struct subscriptions){
         .env = &self->streams_env,
         .timers = &self->timers,
-        .session = self->session,
+        .router = self->router,
         .map = catalog_shard_map(self->catalog),
     };
 }

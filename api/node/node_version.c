@@ -156,9 +156,9 @@ enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *
     return STATUS_OK;
 }
 
-static void raised(struct session_call *session, const struct session_result *result) {
+static void raised(struct router_call *router, const struct router_result *result) {
     struct node_core *self =
-        (struct node_core *)((char *)session - offsetof(struct node_core, upgrade_session));
+        (struct node_core *)((char *)router - offsetof(struct node_core, upgrade_call));
     struct catalog_result decoded = {0};
     const bool told =
         result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) == STATUS_OK;
@@ -177,13 +177,13 @@ static void raise_version(struct node_core *self, uint64_t now_ns) {
     catalog_raise_version_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     call->step = NODE_UPGRADE_RAISE;
-    self->upgrade_session = (struct session_call){
+    self->upgrade_call = (struct router_call){
         .kind = COMMAND_CATALOG,
         .payload = buf_slice(&self->upgrade_payload),
         .deadline_ns = now_ns + RAISE_NS,
         .done = raised,
     };
-    session_start(self->session, &self->upgrade_session);
+    router_start(self->router, &self->upgrade_call);
 }
 
 // Asks again who is not there yet; true when all are.
@@ -228,7 +228,7 @@ void node_core__version_on_time(struct node_core *self, uint64_t now_ns) {
 
 void node_core__version_end(struct node_core *self) {
     if (self->upgrade == NULL) { return; }
-    ASSERT(self->upgrade->step != NODE_UPGRADE_RAISE);  // the session's end has ended it
+    ASSERT(self->upgrade->step != NODE_UPGRADE_RAISE);  // the router's end has ended it
     finish(self, STATUS_CANCELLED, SLICE_EMPTY);
 }
 

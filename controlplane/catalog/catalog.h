@@ -84,7 +84,7 @@ uint64_t catalog_version(const struct catalog *self);
 // Which forms of entries, records and messages the cluster uses (cluster_version.h); not to be
 // confused with the version of the catalogue's contents. It only grows.
 uint32_t catalog_cluster_version(const struct catalog *self);
-// The shard map for routing. It follows the catalogue, and carries leader hints besides: session
+// The shard map for routing. It follows the catalogue, and carries leader hints besides: router
 // and routing may note leaders in it without changing what is replicated.
 struct shard_map *catalog_shard_map(struct catalog *self);
 const struct catalog_node *catalog_node(const struct catalog *self, struct node_id id);

@@ -8,7 +8,7 @@ lightcone_cc_library(
         "command_targets.c",
         "fuzz.c",
         "request_targets.c",
-        "session_targets.c",
+        "router_targets.c",
         "state_targets.c",
         "text_targets.c",
         "wire_targets.c",
@@ -36,9 +36,9 @@ lightcone_cc_library(
         "//storage/raftlog",
         "//tests/unit/controlplane/catalog:catalog_kit",
         "//tests/unit/txn/apply:apply_fixture",
-        "//tests/unit/txn/session:session_world",
+        "//tests/unit/txn/router:router_world",
         "//txn/command",
-        "//txn/session",
+        "//txn/router",
     ],
 )
 

@@ -177,7 +177,7 @@ lightcone_cc_library(
         "//txn/interactive",
         "//txn/lock",
         "//txn/outbox",
-        "//txn/session",
+        "//txn/router",
         "//txn/waitroom",
     ],
 )

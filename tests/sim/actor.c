@@ -88,7 +88,7 @@ struct txn_id sim_actor_id(struct sim_actor *self) {
 }
 
 // Half of the calls follow the last answer at once, while other nodes know nothing of it yet.
-static void on_done(struct sim_call *call, const struct session_result *result) {
+static void on_done(struct sim_call *call, const struct router_result *result) {
     struct sim_actor *self = (struct sim_actor *)call;
     struct sim_world *world = call->world;
     self->told(self, result);

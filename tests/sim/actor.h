@@ -17,7 +17,7 @@ struct sim_actor {
     // Fills in the next call. False ends the actor.
     bool (*ask)(struct sim_actor *self);
     // Takes the answer: NULL when the gateway has crashed.
-    void (*told)(struct sim_actor *self, const struct session_result *result);
+    void (*told)(struct sim_actor *self, const struct router_result *result);
 };
 
 // Keeps `ask` and `told`, which the caller has set.

@@ -17,13 +17,13 @@ static void leave(struct sim_call *self) {
     sim_world_cancel(self->world, &self->start);
 }
 
-static void finish(struct sim_call *self, const struct session_result *result) {
+static void finish(struct sim_call *self, const struct router_result *result) {
     leave(self);
     self->done(self, result);
 }
 
-// A session that is being destroyed may still end its calls: nobody listens any more.
-static void on_done(struct session_call *call, const struct session_result *result) {
+// A router that is being destroyed may still end its calls: nobody listens any more.
+static void on_done(struct router_call *call, const struct router_result *result) {
     struct sim_call *self = (struct sim_call *)call;
     if (self->active && self->started) { finish(self, result); }
 }
@@ -63,7 +63,7 @@ void sim_call_deinit(struct sim_call *self) {
 void sim_call_begin(struct sim_call *self, struct sim_node *gateway, uint64_t delay_ns) {
     ASSERT(!self->active);
     enum command_kind kind = self->call.kind;
-    self->call = (struct session_call){.kind = kind};
+    self->call = (struct router_call){.kind = kind};
     self->node = gateway;
     self->node_boot = gateway->boot;
     self->active = true;

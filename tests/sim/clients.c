@@ -218,7 +218,7 @@ static void take_rows_of_scan(struct sim_client *self, struct codec_reader *r) {
     }
 }
 
-static void take_read(struct sim_client *self, const struct session_result *result) {
+static void take_read(struct sim_client *self, const struct router_result *result) {
     struct sim_op *op = op_of(self);
     if (result == NULL || result->status != STATUS_OK) { return; }
     struct codec_reader r;
@@ -242,7 +242,7 @@ static void take_read(struct sim_client *self, const struct session_result *resu
     }
 }
 
-static enum sim_outcome judge(const struct sim_client *self, const struct session_result *result) {
+static enum sim_outcome judge(const struct sim_client *self, const struct router_result *result) {
     bool naive = self->world->plan.mutant == SIM_MUTANT_UNKNOWN_FAILED;
     if (result == NULL || result->status == STATUS_UNKNOWN_OUTCOME) {
         return naive ? SIM_REFUSED : SIM_UNKNOWN;
@@ -253,7 +253,7 @@ static enum sim_outcome judge(const struct sim_client *self, const struct sessio
 
 // The first definite word counts.
 static void settle(struct sim_client *self, enum sim_outcome outcome, struct hlc_ts ts,
-                   const struct session_result *result) {
+                   const struct router_result *result) {
     struct sim_op *op = op_of(self);
     if (self->known) { return; }
     self->known = true;
@@ -265,7 +265,7 @@ static void settle(struct sim_client *self, enum sim_outcome outcome, struct hlc
 }
 
 static void take_definite(struct sim_client *self, enum sim_outcome outcome,
-                          const struct session_result *result) {
+                          const struct router_result *result) {
     struct sim_op *op = op_of(self);
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
@@ -288,7 +288,7 @@ static void take_definite(struct sim_client *self, enum sim_outcome outcome,
     settle(self, outcome, told.timestamp, result);
 }
 
-static void take_commit(struct sim_client *self, const struct session_result *result) {
+static void take_commit(struct sim_client *self, const struct router_result *result) {
     enum sim_outcome outcome = judge(self, result);
     if (outcome == SIM_UNKNOWN) { self->maybe = true; }
     if (outcome == SIM_OK || outcome == SIM_CONDITION_FAILED) {
@@ -380,7 +380,7 @@ static bool begin_asking(struct sim_client *self) {
     return true;
 }
 
-static void take_told(struct sim_client *self, const struct session_result *result) {
+static void take_told(struct sim_client *self, const struct router_result *result) {
     bool none = result == NULL || result->certificate.method == COMMAND_METHOD_NONE;
     if (none) { return; }
     const struct sim_op *op = op_of(self);
@@ -409,7 +409,7 @@ static void take_told(struct sim_client *self, const struct session_result *resu
     settle(self, outcome, told.timestamp, result);
 }
 
-static void call_done(struct sim_call *call, const struct session_result *result) {
+static void call_done(struct sim_call *call, const struct router_result *result) {
     struct sim_client *self = NULL;
     for (uint32_t i = 0; self == NULL; i++) {
         ASSERT(i <= call->world->plan.client_count);

@@ -13,7 +13,7 @@
 
 // A call through a gateway. When the gateway crashes, done is told NULL.
 struct sim_call {
-    struct session_call call;  // first
+    struct router_call call;  // first
     struct sim_world *world;
     struct sim_event start;
     struct sim_node *node;
@@ -24,7 +24,7 @@ struct sim_call {
     struct buf payload;
     struct buf key;
     struct buf key_high;  // empty = key
-    void (*done)(struct sim_call *self, const struct session_result *result);
+    void (*done)(struct sim_call *self, const struct router_result *result);
     struct sim_call *next;  // of the world's active calls
 };
 
@@ -36,7 +36,7 @@ void sim_call_begin(struct sim_call *self, struct sim_node *gateway, uint64_t de
 void sim_calls_lost(struct sim_world *world, const struct sim_node *node);
 
 // Two attempts at an operation, and one slot to ask for its outcome: an attempt that a crash cuts
-// off still belongs to the session that dies.
+// off still belongs to the router that dies.
 enum { SIM_CLIENT_ATTEMPTS = 2, SIM_CLIENT_CALLS = 3 };
 
 struct sim_client {

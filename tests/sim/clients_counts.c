@@ -47,7 +47,7 @@ static bool ask(struct sim_actor *actor) {
     return true;
 }
 
-static void told(struct sim_actor *actor, const struct session_result *result) {
+static void told(struct sim_actor *actor, const struct router_result *result) {
     struct sim_counts *self = (struct sim_counts *)actor;
     if (result == NULL || result->status != STATUS_OK) { return; }
     const struct hlc_ts at = result->certificate.timestamp;

@@ -108,7 +108,7 @@ static void judge_dead(struct sim_world *world, struct shard_id shard,
     }
 }
 
-static void told(struct sim_actor *actor, const struct session_result *result) {
+static void told(struct sim_actor *actor, const struct router_result *result) {
     struct sim_deliveries *load = &actor->call.world->deliveries;
     if (result == NULL ||
         (result->status != STATUS_OK && result->status != STATUS_ALREADY_EXISTS)) {

@@ -186,7 +186,7 @@ static void take_page(struct sim_effects_actor *self, struct slice page,
     }
 }
 
-static void told(struct sim_actor *actor, const struct session_result *result) {
+static void told(struct sim_actor *actor, const struct router_result *result) {
     struct sim_effects_actor *self = (struct sim_effects_actor *)actor;
     const enum status st = result == NULL ? STATUS_UNKNOWN_OUTCOME : result->status;
     const struct sim_effect *wanted = self->effect;

@@ -99,7 +99,7 @@ static void settle(struct sim_ids *self, struct sim_node *gateway) {
 
 // --- Answers ---
 
-static void note_settled(struct sim_ids_pair *pair, const struct session_result *result) {
+static void note_settled(struct sim_ids_pair *pair, const struct router_result *result) {
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, result->payload);
@@ -111,7 +111,7 @@ static void note_settled(struct sim_ids_pair *pair, const struct session_result 
     pair->settled = committed ? SIM_IDS_COMMITTED : SIM_IDS_REFUSED;
 }
 
-static void call_done(struct sim_call *call, const struct session_result *result) {
+static void call_done(struct sim_call *call, const struct router_result *result) {
     struct sim_ids_call *which = (struct sim_ids_call *)call;
     struct sim_ids *self = which->ids;
     struct sim_ids_pair *pair = &self->pairs[self->count - 1];

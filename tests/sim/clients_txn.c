@@ -183,7 +183,7 @@ struct txn_id sim_txn__id(struct sim_txn_client *self) {
 }
 
 // Two words about one id are the same word.
-static void take_outcome(struct sim_txn_client *self, const struct session_result *result) {
+static void take_outcome(struct sim_txn_client *self, const struct router_result *result) {
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
     struct command_outcome told = {0};
@@ -231,7 +231,7 @@ static void ask_or_finish(struct sim_txn_client *self) {
 
 // An answer that is no outcome ends an attempt; another attempt, through another gateway, may have
 // gone further.
-static void commit_done(struct sim_txn_client *self, const struct session_result *result) {
+static void commit_done(struct sim_txn_client *self, const struct router_result *result) {
     if (result == NULL || result->status == STATUS_UNKNOWN_OUTCOME) {
         self->maybe = true;
     } else if (result->status == STATUS_OK || result->status == STATUS_CONDITION_FAILED) {
@@ -242,7 +242,7 @@ static void commit_done(struct sim_txn_client *self, const struct session_result
 }
 
 // "Not found" settles nothing: it may still be under way.
-static void status_done(struct sim_txn_client *self, const struct session_result *result) {
+static void status_done(struct sim_txn_client *self, const struct router_result *result) {
     bool told = result != NULL && result->status == STATUS_OK;
     if (told) {
         bool refused = !self->known && !self->maybe;
@@ -345,7 +345,7 @@ bool sim_txn__keeps_promise(struct sim_txn_client *self, struct hlc_ts ts) {
 // A node whose clock was hours ahead is refused as a gateway until the others have caught up, and
 // one whose disk hung leads nothing for a while: then another one must do. One that is full of
 // calls whose clients are gone says so, and is asked again (clients.c).
-static void read_failed(struct sim_txn_client *self, const struct session_result *result) {
+static void read_failed(struct sim_txn_client *self, const struct router_result *result) {
     load_of(self)->stats.unread++;
     if (!self->final) {
         sim_txn__think(self);
@@ -376,7 +376,7 @@ static void read_next_range(struct sim_txn_client *self) {
     send(self, 0, gateway, 0);
 }
 
-static void read_done(struct sim_txn_client *self, const struct session_result *result) {
+static void read_done(struct sim_txn_client *self, const struct router_result *result) {
     if (self->talk.on) {
         sim_txn__talk_read_done(self, result);
         return;
@@ -406,7 +406,7 @@ static void read_done(struct sim_txn_client *self, const struct session_result *
     begin_commit(self);
 }
 
-static void call_done(struct sim_call *call, const struct session_result *result) {
+static void call_done(struct sim_call *call, const struct router_result *result) {
     struct sim_txn_client *self = ((struct sim_txn_call *)call)->client;
     SIM_NOTE(self->world, call->node, SIM_TRACE_RETURN,
              result == NULL ? "lost" : status_name(result->status), CLIENT_OFFSET + self->index,

@@ -27,7 +27,7 @@ enum {
     SIM_TXN_MEMBERS = 12,  // of a range
     SIM_TXN_RANGES_MAX = 2,
     SIM_TXN_ATTEMPTS = 2,
-    // One more to ask for an outcome: an attempt that a crash cuts off still belongs to the session
+    // One more to ask for an outcome: an attempt that a crash cuts off still belongs to the router
     // that dies.
     SIM_TXN_CALLS = 3,
 };

@@ -73,6 +73,6 @@ void sim_txn__draw_token(struct sim_txn_client *self);
 // The transaction that was drawn is interactive; else false, and nothing was done.
 bool sim_txn__talk_begin(struct sim_txn_client *self, struct sim_node *node);
 void sim_txn__talk_step(struct sim_txn_client *self);
-void sim_txn__talk_read_done(struct sim_txn_client *self, const struct session_result *result);
+void sim_txn__talk_read_done(struct sim_txn_client *self, const struct router_result *result);
 // Its end, however it ended; nothing when there is none.
 void sim_txn__talk_close(struct sim_txn_client *self);

@@ -83,7 +83,7 @@ static void ask(struct sim_txn_client *self) {
     sim_txn__send(self, 0, talk->node);
 }
 
-static void on_held(struct gateway_claim *hold, const struct session_result *result) {
+static void on_held(struct gateway_claim *hold, const struct router_result *result) {
     struct sim_txn_talk *talk =
         (struct sim_txn_talk *)(void *)((char *)hold - offsetof(struct sim_txn_talk, hold));
     struct sim_txn_client *self = talk->client;
@@ -163,7 +163,7 @@ static bool take_rows(struct sim_txn_client *self, struct slice payload) {
     return true;
 }
 
-void sim_txn__talk_read_done(struct sim_txn_client *self, const struct session_result *result) {
+void sim_txn__talk_read_done(struct sim_txn_client *self, const struct router_result *result) {
     struct sim_txn_talk *talk = &self->talk;
     if (result == NULL || result->status != STATUS_OK) {
         abandon(self);

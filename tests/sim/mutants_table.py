@@ -24,7 +24,7 @@ RAFT = "tests/unit/dataplane/raft/"
 REPLICA = "tests/unit/dataplane/replica/"
 APPLY = "tests/unit/txn/apply/"
 STORAGE = "tests/unit/storage/"
-SESSION = "tests/unit/txn/session/"
+PARTICIPANT = "tests/unit/txn/participant/"
 TXN = "tests/unit/txn/"
 SUPPORT = "tests/unit/dataplane/support/"
 HLC = "tests/unit/dataplane/hlc/"
@@ -77,22 +77,22 @@ MUTANTS = (
     Mutant("UNKNOWN_ENTRY_IGNORED", 63, 300, (3,), APPLY + "apply_test"),
     Mutant("RAISED_UNPREPARED", 63, 300, (), "tests/unit/api/node/node_version_test",
            open="a node goes back to its old program between its answer and the command"),
-    Mutant("READ_IGNORES_LOCKS", 42, 300, (6,), SESSION + "session_locks_test"),
-    Mutant("UNCERTAIN_BY_COMMIT", 30, 300, (20,), SESSION + "session_locks_test"),
-    Mutant("FOLLOWER_READS_EARLY", 26, 300, (14,), SESSION + "session_follower_test"),
+    Mutant("READ_IGNORES_LOCKS", 42, 300, (6,), PARTICIPANT + "participant_locks_test"),
+    Mutant("UNCERTAIN_BY_COMMIT", 30, 300, (20,), PARTICIPANT + "participant_locks_test"),
+    Mutant("FOLLOWER_READS_EARLY", 26, 300, (14,), PARTICIPANT + "participant_follower_test"),
     Mutant("CLOSED_OUTLIVES_STATE", 26, 300, (8000130,), REPLICA + "replica_state_test",
            open="a move, a crash before the flush, and a read before the next snapshot"),
     Mutant("CLOSED_OF_LOST_STATE", 26, 300, (), REPLICA + "replica_state_test",
            open="a state is lost while its replica runs, and the snapshot is of before it"),
     Mutant("TRIM_PAST_SNAPSHOT", 59, 300, (), REPLICA + "replica_state_test",
            open="snapshots of worlds are in before as much is written as the log keeps"),
-    Mutant("DECIDED_NOT_ADOPTED", 32, 300, (148,), SESSION + "session_locks_test"),
+    Mutant("DECIDED_NOT_ADOPTED", 32, 300, (148,), PARTICIPANT + "participant_locks_test"),
     Mutant("TOMBSTONE_SKIPPED", 37, 300, (31, 38), APPLY + "apply_txn_test"),
     Mutant("LOWER_ATTEMPT_ADMITTED", 38, 1000, (36,), APPLY + "apply_txn_test"),
     Mutant("LOCK_IGNORED", 42, 300, (6,), APPLY + "apply_txn_test"),
     Mutant("READ_NOT_VALIDATED", 31, 300, (6,), APPLY + "apply_txn_test"),
     Mutant("READ_LOCK_SKIPPED", 34, 300, (73,), APPLY + "apply_txn_test"),
-    Mutant("CLOSED_ABOVE_PREPARED", 26, 300, (6,), SESSION + "session_locks_test"),
+    Mutant("CLOSED_ABOVE_PREPARED", 26, 300, (6,), PARTICIPANT + "participant_locks_test"),
     Mutant("COMMIT_TS_LOCAL", 32, 300, (39,), APPLY + "apply_txn_test"),
     Mutant("PREPARED_TS_LOST", 30, 300, (20,), APPLY + "apply_txn_test"),
     Mutant("FORGOTTEN_EARLY", 40, 1000, (128,), APPLY + "apply_txn_test"),
@@ -104,7 +104,7 @@ MUTANTS = (
     Mutant("SETTLES_PREPARED", 41, 300, (), APPLY + "apply_txn_test",
            open="no client settles what is prepared"),
     Mutant("LOCKS_NOT_LOADED", 43, 300, (10,), APPLY + "apply_txn_test"),
-    Mutant("WAITS_FOR_OLDER", 44, 1000, (20,), SESSION + "session_locks_test"),
+    Mutant("WAITS_FOR_OLDER", 44, 1000, (20,), PARTICIPANT + "participant_locks_test"),
     Mutant("HOLDS_OWN_DURATION", 15, 300, (126,), SUPPORT + "support_duration_test"),
     Mutant("SHORTER_GRANT_CUTS", 15, 20000, (15511,), SUPPORT + "support_duration_test"),
     Mutant("OVERTAKEN_GRANTS", 15, 300, (), SUPPORT + "support_duration_test",

@@ -167,7 +167,7 @@ static void join(struct sim_operator *self, struct sim_node *gateway, struct sim
 }
 
 static void joined(struct sim_operator *self, struct sim_node *node,
-                   const struct session_result *result) {
+                   const struct router_result *result) {
     struct catalog_result told = {0};
     if (catalog_result_decode(result->payload, &told) != STATUS_OK || told.id == 0) {
         sim_fail(self->world, "a node joined and was told no id");
@@ -178,7 +178,7 @@ static void joined(struct sim_operator *self, struct sim_node *node,
     sim_node_start(node);
 }
 
-static void call_done(struct sim_call *call, const struct session_result *result) {
+static void call_done(struct sim_call *call, const struct router_result *result) {
     struct sim_operator *self =
         (struct sim_operator *)((char *)call - offsetof(struct sim_operator, call));
     struct sim_world *world = self->world;

@@ -292,12 +292,12 @@ static bool check_write(const struct txn_judge_step *step, struct session *sessi
 
 bool txn_judge_sessions(const struct txn_judge_sessions *sessions, struct txn_judge_text text) {
     size_t keys = sessions->key_count;
-    struct past *pasts = mem_alloc_array(sessions->session_count * keys + 1, sizeof(*pasts));
-    struct session *all = mem_alloc_array((size_t)sessions->session_count + 1, sizeof(*all));
+    struct past *pasts = mem_alloc_array(sessions->router_count * keys + 1, sizeof(*pasts));
+    struct session *all = mem_alloc_array((size_t)sessions->router_count + 1, sizeof(*all));
     bool right = good(text);
     for (uint32_t i = 0; right && i < sessions->count; i++) {
         const struct txn_judge_step *step = &sessions->steps[i];
-        ASSERT(step->session < sessions->session_count && step->key < sessions->key_count);
+        ASSERT(step->session < sessions->router_count && step->key < sessions->key_count);
         struct past *past = &pasts[step->session * keys + step->key];
         right = step->is_write ? check_write(step, &all[step->session], past, text)
                                : check_read(step, &all[step->session], past, text);

@@ -109,7 +109,7 @@ struct txn_judge_step {
     uint64_t txn;      // steps of one transaction bind each other only if it reads what it wrote
 };
 struct txn_judge_sessions {
-    uint32_t session_count;
+    uint32_t router_count;
     uint32_t key_count;
     const struct txn_judge_step *steps;  // acknowledged ones, in the order of each session
     uint32_t count;

@@ -53,7 +53,8 @@ static void gather(struct sim_waits *self) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         if (!node->up) { continue; }
-        struct look look = {.waits = self, .room = session_waitroom(node_core_session(node->core))};
+        struct look look = {.waits = self,
+                            .room = participant_waitroom(node_core_participant(node->core))};
         waitroom_each_holder(look.room, look_at_holder, &look);
     }
 }
@@ -90,7 +91,7 @@ static bool is_circle(struct sim_waits *self) {
 
 void sim_waits_turn(struct sim_waits *self, struct sim_node *node) {
     const struct waitroom_stats stats =
-        waitroom_stats(session_waitroom(node_core_session(node->core)));
+        waitroom_stats(participant_waitroom(node_core_participant(node->core)));
     const bool more = stats.waits != self->begun[node->position];
     self->begun[node->position] = stats.waits;
     if (!more && self->circle_ns == 0) { return; }

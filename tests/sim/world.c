@@ -271,7 +271,7 @@ static bool converged(struct sim_world *self) {
     return sim_checks_converged(&self->checks);
 }
 
-static void join_done(struct sim_call *call, const struct session_result *result) {
+static void join_done(struct sim_call *call, const struct router_result *result) {
     struct catalog_result joined = {0};
     enum status st = result == NULL ? STATUS_CANCELLED : result->status;
     if (st == STATUS_OK) { st = catalog_result_decode(result->payload, &joined); }
@@ -303,7 +303,7 @@ static void join(struct sim_world *self, struct sim_node *node, struct sim_call 
     sim_call_begin(call, &self->nodes[0], 0);
 }
 
-static void create_done(struct sim_call *call, const struct session_result *result) {
+static void create_done(struct sim_call *call, const struct router_result *result) {
     // It exists already when the gateway asked twice, and the first answer was lost.
     bool made =
         result != NULL && (result->status == STATUS_OK || result->status == STATUS_ALREADY_EXISTS);

@@ -4,7 +4,7 @@
 // Invariants: decoding checks every limit.
 // Ownership:  views into the input.
 // Thread:     pure.
-// See:        txn/session/session_claims.h; tests/unit/txn/command/command_claim_test.c
+// See:        txn/participant/participant_claims.h; tests/unit/txn/command/command_claim_test.c
 #pragma once
 
 #include "txn/command/command.h"

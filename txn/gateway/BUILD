@@ -34,7 +34,7 @@ lightcone_cc_library(
         "//txn/command",
         "//txn/coordinator",
         "//txn/lock",
-        "//txn/session",
+        "//txn/router",
         "//txn/trace",
     ],
 )

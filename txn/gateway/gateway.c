@@ -16,7 +16,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "txn/gateway/gateway_internal.h"
-#include "txn/session/session_route.h"
+#include "txn/router/router_route.h"
 
 #include <stddef.h>
 
@@ -24,7 +24,7 @@ enum { TOLD_KEPT_SIZE = 4096 };
 
 struct gateway *gateway_create(const struct gateway_config *config) {
     ASSERT(config->self.v != 0 && config->env != NULL && config->hlc != NULL);
-    ASSERT(config->session != NULL && config->map != NULL);
+    ASSERT(config->router != NULL && config->map != NULL);
     ASSERT(config->txns_max > 0 && config->recoveries_max > 0);
     struct gateway *self = mem_alloc(sizeof(*self));
     self->config = *config;
@@ -77,14 +77,14 @@ void gateway_destroy(struct gateway *self) {
 
 // --- Calls ---
 
-void gateway__end_call(struct session_call *call, enum status st, const char *text) {
-    const struct session_result result = {.status = st, .detail = slice_from_string(text)};
+void gateway__end_call(struct router_call *call, enum status st, const char *text) {
+    const struct router_result result = {.status = st, .detail = slice_from_string(text)};
     call->id = 0;
     call->done(call, &result);
 }
 
 // False for certain when all keys lie on one shard that the map knows.
-static bool may_be_many(const struct gateway *self, const struct session_call *call) {
+static bool may_be_many(const struct gateway *self, const struct router_call *call) {
     const enum command_reach reach = command_traits(call->kind).reach;
     if (reach != COMMAND_KEY_SHARDS) { return reach == COMMAND_RANGE_SHARDS; }
     if (call->key_high.size == 0) { return false; }
@@ -92,7 +92,7 @@ static bool may_be_many(const struct gateway *self, const struct session_call *c
     return descriptor == NULL || !shard_descriptor_contains(descriptor, call->key_high);
 }
 
-static bool needs_coordination(const struct session_call *call) {
+static bool needs_coordination(const struct router_call *call) {
     if (call->kind == COMMAND_COMMIT) { return true; }
     if (!command_has_snapshot(call->kind)) { return false; }
     struct command_snapshot snapshot;
@@ -101,7 +101,7 @@ static bool needs_coordination(const struct session_call *call) {
 }
 
 // A node whose clock is wrong takes no part in what clocks order, nor does one that does not know.
-static bool is_kept_out(struct gateway *self, struct session_call *call) {
+static bool is_kept_out(struct gateway *self, struct router_call *call) {
     char text[GATEWAY_TEXT_SIZE];
     if (self->config.may_coordinate == NULL || !needs_coordination(call)) { return false; }
     const enum gateway_verdict verdict = self->config.may_coordinate(self->config.ctx, text);
@@ -115,14 +115,14 @@ static bool is_kept_out(struct gateway *self, struct session_call *call) {
 
 // A commit goes on without its trace where older replicas would not decode it, and where the trace
 // would make it too large.
-static void fit_trace(const struct gateway *self, struct session_call *call) {
+static void fit_trace(const struct gateway *self, struct router_call *call) {
     if (call->kind == COMMAND_COMMIT && (call->payload.size > SHARD_COMMIT_SIZE_MAX ||
                                          !env_has_version(self->config.env, CLUSTER_VERSION_5))) {
         call->payload = command_trace_skip(call->payload);
     }
 }
 
-void gateway_start(struct gateway *self, struct session_call *call) {
+void gateway_start(struct gateway *self, struct router_call *call) {
     ASSERT(call->done != NULL);
     ASSERT(call->kind >= COMMAND_COMMIT && call->kind < COMMAND_KIND_COUNT);
     const bool before = self->may_start;
@@ -145,7 +145,7 @@ void gateway_start(struct gateway *self, struct session_call *call) {
         gateway__settle_start(self, call);
     } else if (!may_be_many(self, call)) {
         self->stats.one_phase += call->kind == COMMAND_COMMIT ? 1 : 0;
-        session_start(self->config.session, call);
+        router_start(self->config.router, call);
     } else if (command_only_reads(call->kind)) {
         gateway__read_start(self, call);
     } else {
@@ -154,7 +154,7 @@ void gateway_start(struct gateway *self, struct session_call *call) {
     self->may_start = before;
 }
 
-void gateway_cancel(struct gateway *self, struct session_call *call) {
+void gateway_cancel(struct gateway *self, struct router_call *call) {
     struct gateway_txn *txn = gateway__txn_of_call(self, call);
     struct gateway_read *read = gateway__read_of_call(self, call);
     if (call->id == GATEWAY_ID_ADMIT) {
@@ -168,7 +168,7 @@ void gateway_cancel(struct gateway *self, struct session_call *call) {
     } else if (read != NULL) {
         gateway__read_cancel(read, STATUS_CANCELLED);
     } else {
-        session_cancel(self->config.session, call);
+        router_cancel(self->config.router, call);
     }
 }
 
@@ -228,7 +228,7 @@ bool gateway_turn(struct gateway *self) {
 }
 
 uint64_t gateway__backoff_ns(struct gateway *self, uint32_t waits) {
-    return session_route_backoff_ns(waits, env_random(self->config.env));
+    return router_route_backoff_ns(waits, env_random(self->config.env));
 }
 
 void gateway__buf_trim(struct buf *buf) {

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// gateway.h - what a client asks of any number of shards: one shard goes to the session as it is;
+// gateway.h - what a client asks of any number of shards: one shard goes to the router as it is;
 // several become a transaction or a read at one snapshot. Also resolves what others left behind.
 // Invariants: each call ends exactly once, at its deadline at the latest; a commit is told
 //             committed, aborted, or UNKNOWN_OUTCOME, and the first two never wrongly; a decision
 //             that was found reaches every participant, with retries, also after the client was
 //             told; bounded numbers of transactions and recoveries.
-// Ownership:  as session.h: the caller owns its session_call until done.
+// Ownership:  as router.h: the caller owns its router_call until done.
 // Thread:     the shard loop.
 // See:        docs/protocols/transactions.md; txn/gateway/README.md; tests/unit/txn/gateway
 #pragma once
 
 #include "txn/coordinator/coordinator.h"
 #include "txn/lock/lock_table.h"
-#include "txn/session/session.h"
+#include "txn/router/router.h"
 #include "txn/trace/trace.h"
 
 struct gateway;
@@ -31,7 +31,7 @@ struct gateway_config {
     struct node_id self;
     const struct env *env;
     struct hlc_clock *hlc;
-    struct session *session;
+    struct router *router;
     struct shard_map *map;
     uint32_t txns_max;        // coordinated at once, and as many reads; beyond: OVERLOADED
     uint32_t recoveries_max;  // at once; beyond: asked again later
@@ -43,16 +43,16 @@ struct gateway_config {
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);
-// Ends every call as gateway_cancel does. Before session_destroy.
+// Ends every call as gateway_cancel does. Before router_destroy.
 void gateway_destroy(struct gateway *self);
 
-// Takes what session_start takes: COMMIT, READ, SCAN, TXN_STATUS, CATALOG, and a RESOLVE that
+// Takes what router_start takes: COMMIT, READ, SCAN, TXN_STATUS, CATALOG, and a RESOLVE that
 // settles one id: the other shards of the keyspace are asked before. A commit's key and
 // key_high span its keys; so do a read's. Results of commits over several shards: payload is the
 // command_outcome, the certificate is that of the home (method LOG) with timestamp = c.
-void gateway_start(struct gateway *self, struct session_call *call);
-// As session_cancel. A transaction that may have been prepared is still brought to an end.
-void gateway_cancel(struct gateway *self, struct session_call *call);
+void gateway_start(struct gateway *self, struct router_call *call);
+// As router_cancel. A transaction that may have been prepared is still brought to an end.
+void gateway_cancel(struct gateway *self, struct router_call *call);
 
 // A participant on this node found a prepared transaction that is silent or in somebody's way.
 // Takes what it needs of the holder; repeated calls for one attempt are one recovery.
@@ -60,7 +60,7 @@ void gateway_recover(struct gateway *self, struct shard_id shard, const struct l
 
 uint64_t gateway_deadline_ns(const struct gateway *self);
 void gateway_on_time(struct gateway *self);
-// Hands the session what gathered since: resolutions, one entry per shard. Called in each turn, so
+// Hands the router what gathered since: resolutions, one entry per shard. Called in each turn, so
 // that what a turn's answers decide goes out with it. False when nothing had gathered.
 bool gateway_turn(struct gateway *self);
 

@@ -11,7 +11,7 @@
 
 enum { ADMIT_MIN = 64 };
 
-bool gateway__admit_add(struct gateway *self, struct session_call *call) {
+bool gateway__admit_add(struct gateway *self, struct router_call *call) {
     struct gateway_admit *admit = &self->admit;
     if (admit->end - admit->first == self->config.txns_max) { return false; }
     if (admit->end == admit->capacity) {
@@ -26,14 +26,14 @@ bool gateway__admit_add(struct gateway *self, struct session_call *call) {
         admit->end = waiting;
     }
     MARK("gateway.held");
-    session_story_turn(call->story, gateway__now(self), COMMAND_WAIT_CLOCK);
+    story_turn(call->story, gateway__now(self), COMMAND_WAIT_CLOCK);
     call->id = GATEWAY_ID_ADMIT;
     admit->calls[admit->end++] = call;
     if (call->deadline_ns < admit->deadline_ns) { admit->deadline_ns = call->deadline_ns; }
     return true;
 }
 
-bool gateway__admit_remove(struct gateway *self, const struct session_call *call) {
+bool gateway__admit_remove(struct gateway *self, const struct router_call *call) {
     struct gateway_admit *admit = &self->admit;
     for (uint32_t i = admit->first; i < admit->end; i++) {
         if (admit->calls[i] != call) { continue; }
@@ -44,8 +44,8 @@ bool gateway__admit_remove(struct gateway *self, const struct session_call *call
     return false;
 }
 
-static struct session_call *take_first(struct gateway_admit *admit) {
-    struct session_call *call = admit->calls[admit->first++];
+static struct router_call *take_first(struct gateway_admit *admit) {
+    struct router_call *call = admit->calls[admit->first++];
     if (admit->first == admit->end) {
         admit->first = 0;
         admit->end = 0;
@@ -76,7 +76,7 @@ void gateway__admit_on_time(struct gateway *self, uint64_t now_ns) {
     // In order of arrival, so most of those before the one that is late are late as well.
     uint32_t i = admit->first;
     while (i < admit->end) {
-        struct session_call *call = admit->calls[i];
+        struct router_call *call = admit->calls[i];
         if (call->deadline_ns > now_ns) {
             i++;
             continue;

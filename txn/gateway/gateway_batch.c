@@ -15,7 +15,7 @@
 
 enum { BATCH_ITEMS_SIZE_MAX = 1 << 20, REFS_MIN = 16 };
 
-static struct gateway_batch *batch_of_call(struct session_call *call) {
+static struct gateway_batch *batch_of_call(struct router_call *call) {
     return (struct gateway_batch *)(void *)((char *)call - offsetof(struct gateway_batch, call));
 }
 
@@ -225,7 +225,7 @@ static void answer_ref(struct gateway *self, const struct gateway_ref *ref,
     gateway__txn_on_resolved(txn, ref->member, ref->sent, answer, certificate);
 }
 
-static void batch_done(struct session_call *call, const struct session_result *result) {
+static void batch_done(struct router_call *call, const struct router_result *result) {
     struct gateway_batch *batch = batch_of_call(call);
     struct gateway *self = batch->gateway;
     unlink_sent(batch);
@@ -249,7 +249,7 @@ static void send_batch(struct gateway_batch *batch, uint64_t now_ns) {
     codec_writer_init(&w, &batch->payload);
     command_resolve_begin(&w, batch->count);
     codec_put_raw(&w, buf_slice(&batch->items));
-    batch->call = (struct session_call){
+    batch->call = (struct router_call){
         .kind = COMMAND_RESOLVE,
         .key = buf_slice(&batch->key),
         .payload = buf_slice(&batch->payload),
@@ -260,11 +260,11 @@ static void send_batch(struct gateway_batch *batch, uint64_t now_ns) {
     self->stats.batches++;
     self->stats.resolutions += batch->count;
     if (w.status != STATUS_OK) {
-        const struct session_result silence = {.status = w.status};
+        const struct router_result silence = {.status = w.status};
         batch_done(&batch->call, &silence);
         return;
     }
-    session_start(self->config.session, &batch->call);
+    router_start(self->config.router, &batch->call);
 }
 
 bool gateway__batch_flush(struct gateway *self, uint64_t now_ns) {
@@ -292,7 +292,7 @@ void gateway__batch_close_all(struct gateway *self) {
         give_batch(batch);
     }
     while (self->batches_sent != NULL) {
-        session_cancel(self->config.session, &self->batches_sent->call);
+        router_cancel(self->config.router, &self->batches_sent->call);
     }
     while (self->batches_free != NULL) {
         struct gateway_batch *batch = self->batches_free;

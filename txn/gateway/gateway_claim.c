@@ -20,7 +20,7 @@ enum { RENEWALS = 3, PAYLOAD_SIZE_MAX = SHARD_KEY_SIZE_MAX + 64 };
 // --- Letters ---
 
 struct letter {
-    struct session_call call;
+    struct router_call call;
     struct buf payload;
     struct bytes *key;
 };
@@ -41,7 +41,7 @@ static void encode(const struct gateway_claim *self, enum command_claim_kind kin
     ASSERT(w.status == STATUS_OK);
 }
 
-static void letter_done(struct session_call *call, const struct session_result *result) {
+static void letter_done(struct router_call *call, const struct router_result *result) {
     struct letter *letter = (struct letter *)(void *)((char *)call - offsetof(struct letter, call));
     (void)result;
     buf_deinit(&letter->payload);
@@ -56,12 +56,12 @@ static void send_letter(const struct gateway_claim *self, enum command_claim_kin
     buf_init(&letter->payload, PAYLOAD_SIZE_MAX);
     letter->key = bytes_ref(key);
     encode(self, kind, key, &letter->payload);
-    letter->call = (struct session_call){.kind = COMMAND_CLAIM,
-                                         .key = bytes_slice(key),
-                                         .payload = buf_slice(&letter->payload),
-                                         .deadline_ns = gateway__now(gateway) + LEASE_NS / RENEWALS,
-                                         .done = letter_done};
-    session_start(gateway->config.session, &letter->call);
+    letter->call = (struct router_call){.kind = COMMAND_CLAIM,
+                                        .key = bytes_slice(key),
+                                        .payload = buf_slice(&letter->payload),
+                                        .deadline_ns = gateway__now(gateway) + LEASE_NS / RENEWALS,
+                                        .done = letter_done};
+    router_start(gateway->config.router, &letter->call);
 }
 
 // --- Taking ---
@@ -90,7 +90,7 @@ static void drop_wanted(struct gateway_claim *self) {
     }
 }
 
-static void take_done(struct session_call *call, const struct session_result *result) {
+static void take_done(struct router_call *call, const struct router_result *result) {
     struct gateway_claim *self =
         (struct gateway_claim *)(void *)((char *)call - offsetof(struct gateway_claim, call));
     if (!self->taking) { return; }  // cancelled
@@ -111,7 +111,7 @@ static void take_done(struct session_call *call, const struct session_result *re
 
 static void take_next(struct gateway_claim *self) {
     if (self->held == self->count) {
-        const struct session_result result = {.status = STATUS_OK};
+        const struct router_result result = {.status = STATUS_OK};
         self->done(self, &result);
         return;
     }
@@ -119,14 +119,14 @@ static void take_next(struct gateway_claim *self) {
     const uint64_t most = gateway__now(self->gateway) + LEASE_NS;
     encode(self, COMMAND_CLAIM_TAKE, key, &self->payload);
     self->call =
-        (struct session_call){.kind = COMMAND_CLAIM,
-                              .key = bytes_slice(key),
-                              .payload = buf_slice(&self->payload),
-                              .deadline_ns = self->deadline_ns < most ? self->deadline_ns : most,
-                              .done = take_done,
-                              .story = self->story};
+        (struct router_call){.kind = COMMAND_CLAIM,
+                             .key = bytes_slice(key),
+                             .payload = buf_slice(&self->payload),
+                             .deadline_ns = self->deadline_ns < most ? self->deadline_ns : most,
+                             .done = take_done,
+                             .story = self->story};
     self->taking = true;
-    session_start(self->gateway->config.session, &self->call);
+    router_start(self->gateway->config.router, &self->call);
 }
 
 static int compare_keys(const void *left, const void *right) {
@@ -172,7 +172,7 @@ void gateway_claim_end(struct gateway_claim *self) {
     if (self->gateway == NULL) { return; }
     if (self->taking) {
         self->taking = false;
-        session_cancel(self->gateway->config.session, &self->call);
+        router_cancel(self->gateway->config.router, &self->call);
         // It may have been taken all the same.
         send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[self->held]);
     }

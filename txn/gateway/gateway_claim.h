@@ -7,7 +7,7 @@
 // Ownership:  the caller owns the struct, from gateway_claim_init to gateway_claim_end; keys are
 //             copied.
 // Thread:     the shard loop.
-// See:        txn/session/session_claims.h; txn/gateway/README.md;
+// See:        txn/participant/participant_claims.h; txn/gateway/README.md;
 //             tests/unit/txn/gateway/gateway_claim_test.c
 #pragma once
 
@@ -25,11 +25,11 @@ struct gateway_claim {
     struct hlc_ts begin;
     // OK: the keys are held, or could not be had in the lease's time. ABORTED_RETRY, with a payload
     // as of a commit: an older transaction has one of them, and this one holds others.
-    void (*done)(struct gateway_claim *self, const struct session_result *result);
-    struct session_story *story;  // of the takes; may be NULL
+    void (*done)(struct gateway_claim *self, const struct router_result *result);
+    struct story *story;  // of the takes; may be NULL
     // Private.
     struct gateway *gateway;
-    struct session_call call;  // the key that is being taken
+    struct router_call call;  // the key that is being taken
     struct buf payload;
     bool taking;
     uint64_t deadline_ns;

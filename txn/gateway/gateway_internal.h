@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // gateway_internal.h - transactions, reads and batches of resolutions of a gateway.
-// Invariants: the session is called from gateway_start, gateway_on_time and gateway_turn alone, for
+// Invariants: the router is called from gateway_start, gateway_on_time and gateway_turn alone, for
 //             its answers may come in the middle of a turn of the table of replicas;
-//             an object is freed only when no call of the session points to it;
+//             an object is freed only when no call of the router points to it;
 //             what a batch answers is found by place and generation: it may be gone.
 // Ownership:  the gateway owns everything.
 // Thread:     the shard loop.
@@ -31,8 +31,8 @@ enum {
 struct gateway_txn;
 
 struct gateway_member {
-    struct session_call call;  // PREPARE
-    struct session_story story;
+    struct router_call call;  // PREPARE
+    struct story story;
     struct gateway_txn *txn;
     bool calling;
     enum coordinator_send batched;  // in a batch, or sent with one
@@ -60,11 +60,11 @@ struct gateway_txn {
     struct gateway_txn *next;       // free list
     struct gateway_txn *next_same;  // bucket
 
-    struct session_call *call;  // NULL: told, or a recovery
-    uint64_t started_ns;        // of the call
-    uint64_t deadline_ns;       // of the call
-    uint64_t linger_ns;         // end of the object once there is no call
-    uint64_t retry_at_ns;       // WAITING
+    struct router_call *call;  // NULL: told, or a recovery
+    uint64_t started_ns;       // of the call
+    uint64_t deadline_ns;      // of the call
+    uint64_t linger_ns;        // end of the object once there is no call
+    uint64_t retry_at_ns;      // WAITING
     uint32_t waits;
     uint32_t attempts;
 
@@ -91,13 +91,13 @@ struct gateway_txn {
 };
 
 // Takes over the call, which touches several shards, or of which the map knows too little.
-void gateway__txn_start(struct gateway *self, struct session_call *call);
+void gateway__txn_start(struct gateway *self, struct router_call *call);
 struct gateway_txn *gateway__txn_of_call(const struct gateway *self,
-                                         const struct session_call *call);
+                                         const struct router_call *call);
 void gateway__txn_cancel(struct gateway_txn *txn);
 // Free, with an empty coordinator; NULL when there are too many.
 struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering);
-// Forgets what it had; no call of the session may point to it.
+// Forgets what it had; no call of the router may point to it.
 void gateway__txn_release(struct gateway_txn *txn);
 struct gateway_txn *gateway__txn_find(const struct gateway *self, struct txn_id id,
                                       struct txn_attempt attempt);
@@ -148,7 +148,7 @@ struct gateway_ref {
 };
 
 struct gateway_batch {
-    struct session_call call;
+    struct router_call call;
     struct gateway *gateway;
     struct shard_id shard;
     struct heap_node timer;      // while it gathers
@@ -183,8 +183,8 @@ enum gateway_read_round {
 struct gateway_read;
 
 struct gateway_read_part {
-    struct session_call call;
-    struct session_story story;
+    struct router_call call;
+    struct story story;
     struct gateway_read *read;
     bool calling;
     bool has_rows;  // this round wants no more of it
@@ -221,7 +221,7 @@ struct gateway_read {
     uint32_t place;
     struct heap_node timer;
     struct gateway_read *next;  // free list
-    struct session_call *call;  // NULL = free
+    struct router_call *call;   // NULL = free
     uint64_t generation;        // changes when a call ends
     enum gateway_read_round round;
     struct command_snapshot snapshot;  // as asked
@@ -243,9 +243,9 @@ struct gateway_read {
 };
 
 struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, struct shard_id shard);
-void gateway__read_start(struct gateway *self, struct session_call *call);
+void gateway__read_start(struct gateway *self, struct router_call *call);
 struct gateway_read *gateway__read_of_call(const struct gateway *self,
-                                           const struct session_call *call);
+                                           const struct router_call *call);
 void gateway__read_cancel(struct gateway_read *read, enum status st);
 void gateway__read_on_timer(struct gateway_read *read);
 void gateway__read_close(struct gateway_read *read);
@@ -255,7 +255,7 @@ void gateway__read_check(const struct gateway_read *read);
 // --- Calls that wait for a verdict about the clock: gateway_admit.c ---
 
 struct gateway_admit {
-    struct session_call **calls;  // [first, end): in order of arrival
+    struct router_call **calls;  // [first, end): in order of arrival
     uint32_t first;
     uint32_t end;
     uint32_t capacity;
@@ -263,9 +263,9 @@ struct gateway_admit {
 };
 
 // False when too many wait.
-bool gateway__admit_add(struct gateway *self, struct session_call *call);
+bool gateway__admit_add(struct gateway *self, struct router_call *call);
 // False when it does not wait here.
-bool gateway__admit_remove(struct gateway *self, const struct session_call *call);
+bool gateway__admit_remove(struct gateway *self, const struct router_call *call);
 // Starts them all, once there is a verdict; whether there was one.
 bool gateway__admit_turn(struct gateway *self);
 void gateway__admit_on_time(struct gateway *self, uint64_t now_ns);
@@ -279,8 +279,8 @@ void gateway__claims_on_time(struct gateway *self, uint64_t now_ns);
 
 struct gateway_settling;
 
-void gateway__settle_start(struct gateway *self, struct session_call *call);
-void gateway__settle_cancel(struct gateway *self, const struct session_call *call);
+void gateway__settle_start(struct gateway *self, struct router_call *call);
+void gateway__settle_cancel(struct gateway *self, const struct router_call *call);
 void gateway__settle_close(struct gateway *self);
 
 // --- All of it ---
@@ -309,7 +309,7 @@ struct gateway {
     struct gateway_settling *settling;
     struct buf scratch;  // a command being encoded
     struct buf told;     // payload of a result
-    bool may_start;      // the session may be called: this is no callback of it
+    bool may_start;      // the router may be called: this is no callback of it
     bool closing;
     struct gateway_stats stats;
 };
@@ -326,7 +326,7 @@ static inline uint64_t gateway__now(const struct gateway *self) {
 static inline struct hlc_ts gateway__clock(struct gateway *self) {
     return hlc_now(self->config.hlc, env_wall_us(self->config.env));
 }
-// 2 ms to 100 ms, as the session waits.
+// 2 ms to 100 ms, as the router waits.
 uint64_t gateway__backoff_ns(struct gateway *self, uint32_t waits);
-void gateway__end_call(struct session_call *call, enum status st, const char *text);
+void gateway__end_call(struct router_call *call, enum status st, const char *text);
 void gateway__buf_trim(struct buf *buf);

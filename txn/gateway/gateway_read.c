@@ -13,7 +13,7 @@
 // A range is too long to be read again, and under load always holds something uncertain. So a
 // strong read of one takes two rounds first, SETTLE and CLOCKS, and then ROWS at the largest clock.
 //
-// Rounds begin in gateway_turn, for answers may come where the session must not be called.
+// Rounds begin in gateway_turn, for answers may come where the router must not be called.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -56,18 +56,18 @@ static struct gateway_read *take_read(struct gateway *self) {
 static void cancel_parts(struct gateway_read *read) {
     for (uint32_t i = 0; i < read->part_count; i++) {
         struct gateway_read_part *part = &read->parts[i];
-        if (part->calling) { session_cancel(read->gateway->config.session, &part->call); }
+        if (part->calling) { router_cancel(read->gateway->config.router, &part->call); }
         ASSERT(!part->calling);
     }
 }
 
 // The object is free before the client hears of it: its end may be the beginning of the next.
-static void end(struct gateway_read *read, const struct session_result *result) {
+static void end(struct gateway_read *read, const struct router_result *result) {
     struct gateway *self = read->gateway;
-    struct session_call *call = read->call;
+    struct router_call *call = read->call;
     ASSERT(call != NULL);
     for (uint32_t i = 0; i < read->part_count; i++) {
-        if (read->parts[i].calling) { session_story_join(call->story, &read->parts[i].story); }
+        if (read->parts[i].calling) { story_join(call->story, &read->parts[i].story); }
     }
     read->call = NULL;
     read->generation++;
@@ -86,7 +86,7 @@ static void end(struct gateway_read *read, const struct session_result *result) 
 }
 
 static void end_text(struct gateway_read *read, enum status st, const char *text) {
-    const struct session_result result = {.status = st, .detail = slice_from_string(text)};
+    const struct router_result result = {.status = st, .detail = slice_from_string(text)};
     end(read, &result);
 }
 
@@ -117,7 +117,7 @@ void gateway__read_check(const struct gateway_read *read) {
 }
 
 struct gateway_read *gateway__read_of_call(const struct gateway *self,
-                                           const struct session_call *call) {
+                                           const struct router_call *call) {
     if ((call->id & GATEWAY_ID_READ) == 0) { return NULL; }
     const uint64_t place = call->id & ~GATEWAY_ID_READ;
     if (place >= self->read_count || self->reads[place]->call != call) { return NULL; }
@@ -179,9 +179,9 @@ static void finish(struct gateway_read *read) {
         end_text(read, STATUS_UNAVAILABLE, "a shard's rows do not decode");
         return;
     }
-    struct session_result result = {.status = STATUS_OK,
-                                    .certificate = read->parts[0].certificate,
-                                    .payload = buf_slice(&read->gateway->told)};
+    struct router_result result = {.status = STATUS_OK,
+                                   .certificate = read->parts[0].certificate,
+                                   .payload = buf_slice(&read->gateway->told)};
     result.certificate.timestamp = read->r;
     for (uint32_t i = 0; i < read->part_count; i++) {
         result.certificate.closed =
@@ -224,9 +224,9 @@ static void forget_contacts(struct gateway_read *read) {
 
 static void raise_snapshot(struct gateway_read *read) {
     if (is_given(read)) {
-        const struct session_result result = {.status = STATUS_ABORTED_RETRY,
-                                              .certificate = read->parts[0].certificate,
-                                              .uncertain = read->raise};
+        const struct router_result result = {.status = STATUS_ABORTED_RETRY,
+                                             .certificate = read->parts[0].certificate,
+                                             .uncertain = read->raise};
         end(read, &result);
         return;
     }
@@ -333,7 +333,7 @@ static void end_round(struct gateway_read *read) {
 // --- Answers of shards ---
 
 // OK, or why the rows cannot be kept.
-static enum status take_rows(struct gateway_read_part *part, const struct session_result *result) {
+static enum status take_rows(struct gateway_read_part *part, const struct router_result *result) {
     struct gateway_read *read = part->read;
     part->has_rows = true;
     if (read->round != GATEWAY_READ_VALIDATE) {
@@ -344,7 +344,7 @@ static enum status take_rows(struct gateway_read_part *part, const struct sessio
     return read->shape->take(part, result->payload);
 }
 
-static void part_done(struct session_call *call, const struct session_result *result) {
+static void part_done(struct router_call *call, const struct router_result *result) {
     struct gateway_read_part *part =
         (struct gateway_read_part *)(void *)((char *)call -
                                              offsetof(struct gateway_read_part, call));
@@ -353,7 +353,7 @@ static void part_done(struct session_call *call, const struct session_result *re
     part->calling = false;
     read->calling--;
     if (read->call == NULL) { return; }  // cancelled
-    session_story_join(read->call->story, &part->story);
+    story_join(read->call->story, &part->story);
     if (result->status != STATUS_OK && result->uncertain.v == 0) {
         end(read, result);
         return;
@@ -406,8 +406,8 @@ static void ask_part(struct gateway_read_part *part) {
     struct codec_writer w;
     buf_reset(&part->request);
     codec_writer_init(&w, &part->request);
-    part->call = (struct session_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
-    part->call.story = session_story_fork(read->call->story, &part->story);
+    part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
+    part->call.story = story_fork(read->call->story, &part->story);
     read->shape->encode(part, &snapshot, &w);
     if (w.status != STATUS_OK) {
         end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
@@ -416,7 +416,7 @@ static void ask_part(struct gateway_read_part *part) {
     part->call.payload = buf_slice(&part->request);
     part->calling = true;
     read->calling++;
-    session_start(read->gateway->config.session, &part->call);
+    router_start(read->gateway->config.router, &part->call);
 }
 
 // Asks the shards that have no rows for this round: all of a read of keys, some of a range. The
@@ -481,7 +481,7 @@ static void split_and_begin(struct gateway_read *read) {
     read->part_count = 0;
     const enum status st = read->shape->split(read);
     if (st == STATUS_UNAVAILABLE) {
-        session_story_turn(read->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
+        story_turn(read->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
         read->due_ns = gateway__now(self) + gateway__backoff_ns(self, read->waits++);
         set_timer(read);
     } else if (st != STATUS_OK) {
@@ -491,7 +491,7 @@ static void split_and_begin(struct gateway_read *read) {
     }
 }
 
-void gateway__read_start(struct gateway *self, struct session_call *call) {
+void gateway__read_start(struct gateway *self, struct router_call *call) {
     struct gateway_read *read = take_read(self);
     if (read == NULL) {
         self->stats.overloaded++;

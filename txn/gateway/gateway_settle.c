@@ -20,7 +20,7 @@
 enum { ASKED_AT_ONCE = 16 };
 
 struct asked {
-    struct session_call call;
+    struct router_call call;
     struct gateway_settling *of;
     bool running;
     uint8_t key[SHARD_KEY_SIZE_MAX];
@@ -28,7 +28,7 @@ struct asked {
 
 struct gateway_settling {
     struct gateway *gateway;
-    struct session_call *call;  // NULL: it was cancelled
+    struct router_call *call;  // NULL: it was cancelled
     struct gateway_settling *next;
     struct txn_id txn;
     uint8_t at[SHARD_KEY_SIZE_MAX];  // first key of the next shard
@@ -56,7 +56,7 @@ static void leave(struct gateway_settling *self) {
     *link = self->next;
 }
 
-static void tell(struct gateway *gateway, struct session_call *call,
+static void tell(struct gateway *gateway, struct router_call *call,
                  const struct gateway_settling *self) {
     struct command_txn_answer answer = {.state = COMMAND_TXN_BUSY, .holder = self->txn};
     if (!self->pending) {
@@ -72,15 +72,15 @@ static void tell(struct gateway *gateway, struct session_call *call,
     codec_writer_init(&w, &gateway->told);
     command_txn_answer_encode(&w, &answer);
     ASSERT(w.status == STATUS_OK);
-    const struct session_result result = {.certificate = self->certificate,
-                                          .payload = buf_slice(&gateway->told)};
+    const struct router_result result = {.certificate = self->certificate,
+                                         .payload = buf_slice(&gateway->told)};
     call->id = 0;
     call->done(call, &result);
 }
 
 static void conclude(struct gateway_settling *self) {
     struct gateway *gateway = self->gateway;
-    struct session_call *call = self->call;
+    struct router_call *call = self->call;
     leave(self);
     if (call == NULL) {
         // Nobody is told.
@@ -91,7 +91,7 @@ static void conclude(struct gateway_settling *self) {
         gateway__end_call(call, self->problem,
                           "a shard of the keyspace could not say whether it knows the transaction");
     } else {
-        session_start(gateway->config.session, call);
+        router_start(gateway->config.router, call);
     }
     mem_free(self);
 }
@@ -120,7 +120,7 @@ static bool next_key(struct gateway_settling *self, struct asked *asked) {
 
 static void drive(struct gateway_settling *self);
 
-static void on_answer(struct session_call *call, const struct session_result *result) {
+static void on_answer(struct router_call *call, const struct router_result *result) {
     struct asked *asked = (struct asked *)(void *)((char *)call - offsetof(struct asked, call));
     struct gateway_settling *self = asked->of;
     struct codec_reader r;
@@ -147,26 +147,26 @@ static void on_answer(struct session_call *call, const struct session_result *re
 
 static void drive(struct gateway_settling *self) {
     if (self->driving) { return; }
-    self->driving = true;  // answers may come before session_start returns
+    self->driving = true;  // answers may come before router_start returns
     for (uint32_t i = 0; i < ASKED_AT_ONCE && !is_over(self); i++) {
         struct asked *asked = &self->asked[i];
         while (!asked->running && !is_over(self) && next_key(self, asked)) {
             asked->running = true;
             self->running++;
-            session_start(self->gateway->config.session, &asked->call);
+            router_start(self->gateway->config.router, &asked->call);
         }
     }
     self->driving = false;
     if (self->running == 0) { conclude(self); }
 }
 
-void gateway__settle_start(struct gateway *self, struct session_call *call) {
+void gateway__settle_start(struct gateway *self, struct router_call *call) {
     struct command_resolve_reader reader;
     struct command_resolution item;
     if (command_resolve_open(&reader, call->payload) != STATUS_OK || reader.count != 1 ||
         command_resolve_next(&reader, &item) != STATUS_OK ||
         item.decision != COMMAND_DECIDE_SETTLE || call->key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
-        session_start(self->config.session, call);
+        router_start(self->config.router, call);
         return;
     }
     struct gateway_settling *settling = mem_alloc(sizeof(*settling));
@@ -178,30 +178,30 @@ void gateway__settle_start(struct gateway *self, struct session_call *call) {
     for (uint32_t i = 0; i < ASKED_AT_ONCE; i++) {
         settling->asked[i].of = settling;
         settling->asked[i].call =
-            (struct session_call){.kind = COMMAND_TXN_STATUS,
-                                  .payload = slice_make(settling->txn.v, sizeof(settling->txn.v)),
-                                  .deadline_ns = call->deadline_ns,
-                                  .done = on_answer};
+            (struct router_call){.kind = COMMAND_TXN_STATUS,
+                                 .payload = slice_make(settling->txn.v, sizeof(settling->txn.v)),
+                                 .deadline_ns = call->deadline_ns,
+                                 .done = on_answer};
     }
     settling->next = self->settling;
     self->settling = settling;
-    session_story_turn(call->story, gateway__now(self), COMMAND_WAIT_RESOLVE);
+    story_turn(call->story, gateway__now(self), COMMAND_WAIT_RESOLVE);
     call->id = GATEWAY_ID_SETTLE;
     drive(settling);
 }
 
-void gateway__settle_cancel(struct gateway *self, const struct session_call *call) {
+void gateway__settle_cancel(struct gateway *self, const struct router_call *call) {
     struct gateway_settling *settling = self->settling;
     while (settling != NULL && settling->call != call) {
         settling = settling->next;
     }
     ASSERT(settling != NULL);
-    struct session_call *ended = settling->call;
+    struct router_call *ended = settling->call;
     settling->call = NULL;
     settling->driving = true;
     for (uint32_t i = 0; i < ASKED_AT_ONCE; i++) {
         struct asked *asked = &settling->asked[i];
-        if (asked->running) { session_cancel(self->config.session, &asked->call); }
+        if (asked->running) { router_cancel(self->config.router, &asked->call); }
     }
     settling->driving = false;
     ASSERT(settling->running == 0);

@@ -6,7 +6,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_internal.h"
-#include "txn/session/session_count.h"
+#include "txn/router/router_count.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,9 +38,9 @@ void gateway__key_text(struct slice key, char out[GATEWAY_KEY_TEXT_SIZE]) {
 
 // --- One way out ---
 
-static void end(struct gateway_txn *txn, const struct session_result *result) {
+static void end(struct gateway_txn *txn, const struct router_result *result) {
     struct gateway *self = txn->gateway;
-    struct session_call *call = txn->call;
+    struct router_call *call = txn->call;
     ASSERT(call != NULL);
     txn->call = NULL;
     call->id = 0;
@@ -49,7 +49,7 @@ static void end(struct gateway_txn *txn, const struct session_result *result) {
     self->stats.committed += committed ? 1 : 0;
     self->stats.unknown += unknown ? 1 : 0;
     self->stats.aborted += committed || unknown ? 0 : 1;
-    session_count_commit("many", result->status, gateway__now(self) - txn->started_ns);
+    router_count_commit("many", result->status, gateway__now(self) - txn->started_ns);
     gateway__trace(txn,
                    (struct trace_event){.kind = TRACE_TOLD,
                                         .state = (uint8_t)result->status,
@@ -58,14 +58,14 @@ static void end(struct gateway_txn *txn, const struct session_result *result) {
 }
 
 static void end_text(struct gateway_txn *txn, enum status st, bool certified, const char *text) {
-    struct session_result result = {.status = st, .detail = slice_from_string(text)};
+    struct router_result result = {.status = st, .detail = slice_from_string(text)};
     if (certified) { result.certificate = txn->home; }
     end(txn, &result);
 }
 
 static void end_outcome(struct gateway_txn *txn, const struct command_outcome *outcome) {
     struct gateway *self = txn->gateway;
-    struct session_result result = {.status = outcome->status, .certificate = txn->home};
+    struct router_result result = {.status = outcome->status, .certificate = txn->home};
     struct codec_writer w;
     buf_reset(&self->told);
     codec_writer_init(&w, &self->told);
@@ -93,11 +93,11 @@ static void end_conflict(struct gateway_txn *txn, const char *text) {
     buf_reset(&self->told);
     codec_writer_init(&w, &self->told);
     command_txn_answer_encode(&w, &answer);
-    const struct session_result result = {.status = STATUS_ABORTED_RETRY,
-                                          .certificate = txn->home,
-                                          .payload = w.status == STATUS_OK ? buf_slice(&self->told)
-                                                                           : SLICE_EMPTY,
-                                          .detail = slice_from_string(text)};
+    const struct router_result result = {.status = STATUS_ABORTED_RETRY,
+                                         .certificate = txn->home,
+                                         .payload = w.status == STATUS_OK ? buf_slice(&self->told)
+                                                                          : SLICE_EMPTY,
+                                         .detail = slice_from_string(text)};
     end(txn, &result);
 }
 

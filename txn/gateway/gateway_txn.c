@@ -18,7 +18,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
-#include "txn/session/session_route.h"
+#include "txn/router/router_route.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -106,7 +106,7 @@ static void leave(struct gateway_txn *txn) {
 static void cancel_prepares(struct gateway_txn *txn) {
     for (uint32_t i = 0; i < txn->coordinator.count; i++) {
         struct gateway_member *member = &txn->members[i];
-        if (member->calling) { session_cancel(txn->gateway->config.session, &member->call); }
+        if (member->calling) { router_cancel(txn->gateway->config.router, &member->call); }
         ASSERT(!member->calling);
     }
 }
@@ -316,7 +316,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
 static void wait_for_map(struct gateway_txn *txn) {
     MARK("gateway.no_shard");
     struct gateway *self = txn->gateway;
-    session_story_turn(txn->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
+    story_turn(txn->call->story, gateway__now(self), COMMAND_WAIT_LEADER);
     txn->retry_at_ns = gateway__now(self) + gateway__backoff_ns(self, txn->waits++);
     set_timer(txn);
 }
@@ -330,11 +330,11 @@ static void begin_by_split(struct gateway_txn *txn, enum status st, const struct
         gateway__tell_refused(txn, st, err->message);
         gateway__txn_release(txn);
     } else if (self->split.part_count == 1) {
-        struct session_call *call = txn->call;
+        struct router_call *call = txn->call;
         txn->call = NULL;
         gateway__txn_release(txn);
         self->stats.one_phase++;
-        session_start(self->config.session, call);
+        router_start(self->config.router, call);
     } else {
         self->stats.two_phase += txn->attempts == 0 ? 1 : 0;
         begin_attempt(txn, &self->split);
@@ -349,13 +349,13 @@ static void split_and_begin(struct gateway_txn *txn) {
     begin_by_split(txn, st, &err);
 }
 
-void gateway__txn_start(struct gateway *self, struct session_call *call) {
+void gateway__txn_start(struct gateway *self, struct router_call *call) {
     struct err err = {0};
     const enum status st =
         gateway_split_commit(&self->split, self->config.map, call->payload, &err);
     if (st == STATUS_OK && self->split.part_count == 1) {
         self->stats.one_phase++;
-        session_start(self->config.session, call);
+        router_start(self->config.router, call);
         return;
     }
     struct gateway_txn *txn = gateway__txn_take(self, false);
@@ -374,7 +374,7 @@ void gateway__txn_start(struct gateway *self, struct session_call *call) {
 }
 
 struct gateway_txn *gateway__txn_of_call(const struct gateway *self,
-                                         const struct session_call *call) {
+                                         const struct router_call *call) {
     if ((call->id & GATEWAY_ID_TXN) == 0) { return NULL; }
     const uint64_t place = call->id & ~GATEWAY_ID_TXN;
     if (place >= self->txn_count || self->txns[place]->call != call) { return NULL; }
@@ -434,13 +434,13 @@ static void take_answer(struct gateway_txn *txn, uint32_t i, enum coordinator_se
     }
 }
 
-// An operating error that the session is sure of: the same would be told without other shards.
+// An operating error that the router is sure of: the same would be told without other shards.
 static bool is_refusal(enum status st) {
     return st != STATUS_UNKNOWN_OUTCOME && st != STATUS_DEADLINE_EXCEEDED &&
            st != STATUS_CANCELLED && st != STATUS_OK;
 }
 
-static void note_refusal(struct gateway_txn *txn, const struct session_result *result) {
+static void note_refusal(struct gateway_txn *txn, const struct router_result *result) {
     if (txn->refusal != STATUS_OK || !is_refusal(result->status)) { return; }
     txn->refusal = result->status;
     const size_t size =
@@ -450,7 +450,7 @@ static void note_refusal(struct gateway_txn *txn, const struct session_result *r
 }
 
 // Returns the story of the client's call while prepares are what it waits for; else NULL.
-static struct session_story *story_of(const struct gateway_txn *txn) {
+static struct story *story_of(const struct gateway_txn *txn) {
     const bool waits = txn->call != NULL && txn->coordinator.phase == COORDINATOR_PREPARING;
     return waits ? txn->call->story : NULL;
 }
@@ -458,20 +458,18 @@ static struct session_story *story_of(const struct gateway_txn *txn) {
 // After any answer but "prepared" an attempt has to end first: this one, or one that is in the way.
 static void note_wait(const struct gateway_txn *txn, const struct command_txn_answer *answer) {
     if (answer->state == COMMAND_TXN_PREPARED) { return; }
-    session_story_turn(story_of(txn), gateway__now(txn->gateway), COMMAND_WAIT_RESOLVE);
-    if (answer->reason == COMMAND_REASON_LOCKED) {
-        session_story_holder(story_of(txn), answer->holder);
-    }
+    story_turn(story_of(txn), gateway__now(txn->gateway), COMMAND_WAIT_RESOLVE);
+    if (answer->reason == COMMAND_REASON_LOCKED) { story_holder(story_of(txn), answer->holder); }
 }
 
-static void prepare_done(struct session_call *call, const struct session_result *result) {
+static void prepare_done(struct router_call *call, const struct router_result *result) {
     struct gateway_member *member =
         (struct gateway_member *)(void *)((char *)call - offsetof(struct gateway_member, call));
     struct gateway_txn *txn = member->txn;
     const uint32_t i = (uint32_t)(member - txn->members);
     ASSERT(member->calling && txn->state == GATEWAY_TXN_RUNNING);
     member->calling = false;
-    session_story_join(story_of(txn), &member->story);
+    story_join(story_of(txn), &member->story);
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, result->payload);
@@ -511,15 +509,15 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
     coordinator_sent(&txn->coordinator, i);
     gateway__trace_sent(txn, i, COORDINATOR_SEND_PREPARE);
     member->calling = true;
-    member->call = (struct session_call){
+    member->call = (struct router_call){
         .kind = txn->coordinator.first == i ? COMMAND_PREPARE_ALONE : COMMAND_PREPARE,
         .key = member->anchor,
         .payload = member->prepare,
         .deadline_ns = txn->deadline_ns,
         .done = prepare_done,
-        .story = session_story_fork(story_of(txn), &member->story),
+        .story = story_fork(story_of(txn), &member->story),
     };
-    session_start(txn->gateway->config.session, &member->call);
+    router_start(txn->gateway->config.router, &member->call);
 }
 
 static void send_resolution(struct gateway_txn *txn, uint32_t i, enum coordinator_send send,
@@ -590,7 +588,7 @@ static void finish(struct gateway_txn *txn, uint64_t now_ns) {
         return;
     }
     const uint64_t at = now_ns + next_attempt_in(txn);
-    if (txn->begins_alone) { session_story_turn(txn->call->story, now_ns, COMMAND_WAIT_LOCK); }
+    if (txn->begins_alone) { story_turn(txn->call->story, now_ns, COMMAND_WAIT_LOCK); }
     if (at >= txn->deadline_ns) {
         gateway__tell_conflict(txn);
         gateway__txn_release(txn);
@@ -642,7 +640,7 @@ void gateway__txn_drive(struct gateway_txn *txn) {
 // True when the object is gone.
 static bool give_up(struct gateway_txn *txn, enum status otherwise) {
     for (uint32_t i = 0; txn->state == GATEWAY_TXN_RUNNING && i < txn->coordinator.count; i++) {
-        if (txn->members[i].calling) { session_story_join(story_of(txn), &txn->members[i].story); }
+        if (txn->members[i].calling) { story_join(story_of(txn), &txn->members[i].story); }
     }
     gateway__tell_open(txn, otherwise);
     if (txn->state == GATEWAY_TXN_WAITING) {

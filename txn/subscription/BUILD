@@ -13,6 +13,6 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//txn/command",
-        "//txn/session",
+        "//txn/router",
     ],
 )

@@ -10,7 +10,7 @@
 
 #include "txn/command/command_act.h"
 #include "txn/command/command_take.h"
-#include "txn/session/session.h"
+#include "txn/router/router.h"
 
 struct subscription;
 
@@ -18,11 +18,11 @@ struct subscription;
 struct subscriptions {
     const struct env *env;  // sends to this node too
     struct heap *timers;    // fired between the turns of the replicas
-    struct session *session;
+    struct router *router;
     const struct shard_map *map;
     struct subscription *by_id;  // private; NULL at first
 };
-// Ends all without a callback, before the session ends.
+// Ends all without a callback, before the router ends.
 void subscriptions_deinit(struct subscriptions *self);
 // Takes a PEER_EFFECTS. STATUS_CORRUPT.
 NODISCARD enum status subscriptions_on_page(struct subscriptions *self, struct node_id from,

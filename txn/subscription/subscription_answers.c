@@ -9,7 +9,7 @@ enum { CALLS_MAX = 4, SIZE_MAX_OF_ALL = 16 << 20, ACT_OVERHEAD = 32 };
 #define CALL_NS UINT64_C(10000000000)
 
 struct batch {
-    struct session_call call;  // first
+    struct router_call call;  // first
     struct subscription_answers *answers;
     struct subscription_outlet *outlet;
     struct batch *prev, *next;
@@ -68,7 +68,7 @@ void subscription_answers_add(struct subscription_answers *self, const struct co
     batch->count++;
 }
 
-static void on_done(struct session_call *call, const struct session_result *result) {
+static void on_done(struct router_call *call, const struct router_result *result) {
     struct batch *batch = (struct batch *)call;
     struct subscription_answers *self = batch->answers;
     if (result->status != STATUS_OK) { self->lost = true; }
@@ -89,9 +89,9 @@ static void send_first(struct subscription_outlet *outlet, const struct subscrip
     DL_APPEND(outlet->sent, batch);
     outlet->sent_count++;
     batch->call =
-        (struct session_call){COMMAND_ACTS, first.effect.key, .payload = buf_slice(&batch->acts),
-                              .deadline_ns = env_now(table->env) + CALL_NS, .done = on_done};
-    session_start(table->session, &batch->call);
+        (struct router_call){COMMAND_ACTS, first.effect.key, .payload = buf_slice(&batch->acts),
+                             .deadline_ns = env_now(table->env) + CALL_NS, .done = on_done};
+    router_start(table->router, &batch->call);
 }
 
 void subscription_answers_send(struct subscription_answers *self) {
@@ -112,7 +112,7 @@ void subscription_answers_deinit(struct subscription_answers *self) {
             batch_destroy(&it->gathered, it->gathered);
         }
         while (it->sent != NULL) {
-            session_cancel(self->table->session, &it->sent->call);
+            router_cancel(self->table->router, &it->sent->call);
         }
     }
     subscription_answers_send(self);  // frees the outlets

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "txn/command/command_watch.h"
-#include "txn/session/session.h"
+#include "txn/router/router.h"
 
 struct watch;
 
@@ -19,13 +19,13 @@ struct watches {
     const struct env *env;  // sends to this node too
     struct heap *timers;    // fired between the turns of the replicas
     struct hlc_clock *hlc;
-    struct session *session;
+    struct router *router;
     const struct shard_map *map;
     // Private; zero at first.
     struct watch_feed *feeds;
     size_t size;  // of all pages
 };
-// Closes all, before the session ends.
+// Closes all, before the router ends.
 void watches_deinit(struct watches *self);
 // Takes a PEER_CHANGES. STATUS_CORRUPT.
 NODISCARD enum status watches_on_page(struct watches *self, struct slice body);

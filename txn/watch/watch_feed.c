@@ -128,7 +128,7 @@ static void ask(struct watch_feed *feed, struct shard_id shard) {
     }
 }
 
-static void on_renewed(struct session_call *call, const struct session_result *result) {
+static void on_renewed(struct router_call *call, const struct router_result *result) {
     struct watch_feed *feed =
         (struct watch_feed *)((char *)call - offsetof(struct watch_feed, renewal));
     struct watch *watch = feed->watch;
@@ -150,9 +150,9 @@ static void renew(struct watch_feed *feed, uint64_t now_ns) {
         return;
     }
     feed->renew_ns = UINT64_MAX;
-    feed->renewal = (struct session_call){COMMAND_RENEW, bytes_slice(feed->start),
-                                          .deadline_ns = now_ns + RENEWAL_NS, .done = on_renewed};
-    session_start(table->session, &feed->renewal);
+    feed->renewal = (struct router_call){COMMAND_RENEW, bytes_slice(feed->start),
+                                         .deadline_ns = now_ns + RENEWAL_NS, .done = on_renewed};
+    router_start(table->router, &feed->renewal);
 }
 
 void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
@@ -201,7 +201,7 @@ struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, s
 
 void watch__feed_destroy(struct watch_feed *feed) {
     struct watches *table = feed->watch->table;
-    if (feed->renew_ns == UINT64_MAX) { session_cancel(table->session, &feed->renewal); }
+    if (feed->renew_ns == UINT64_MAX) { router_cancel(table->router, &feed->renewal); }
     HASH_DEL(table->feeds, feed);
     heap_remove(&feed->watch->order, &feed->order);
     set_page(feed, SLICE_EMPTY);

@@ -31,7 +31,7 @@ struct watch_feed {
     uint64_t good_ns;       // of the latest answer that was of use
     uint64_t chosen_ns;     // of the node
     bool refused;           // by the node
-    struct session_call renewal;
+    struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
     UT_hash_handle hh;
 };

@@ -245,7 +245,7 @@ static void test_batch_bad_items_are_refused_alone(void **state) {
     mem_free(replies);
 }
 
-static void test_batch_session_errors_carry_their_tag(void **state) {
+static void test_batch_gateway_errors_carry_their_tag(void **state) {
     struct world *world = *state;
     struct replies *replies = mem_alloc(sizeof(*replies));
     struct test_stream *stream = test_stream_open(world->client, BATCH, 0);
@@ -529,7 +529,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         SERVED(test_batch_answers_each_tag_once),
         SERVED(test_batch_bad_items_are_refused_alone),
-        SERVED(test_batch_session_errors_carry_their_tag),
+        SERVED(test_batch_gateway_errors_carry_their_tag),
         SERVED(test_batch_empty_messages_are_harmless),
         SERVED(test_batch_garbage_ends_the_stream),
         SERVED(test_batch_too_many_items_in_a_message),

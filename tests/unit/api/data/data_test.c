@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The service Data from outside, as a foreign client sees it: requests packed by protobuf-c, over a
-// real connection, to a session that keeps its rows in memory.
+// real connection, to a gateway that keeps its rows in memory.
 #include "api/proto/lightcone.pb-c.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -296,7 +296,7 @@ static void test_data_txn_status_knows_and_does_not(void **state) {
     lightcone__v1__commit_response__free_unpacked(commit, NULL);
 }
 
-static void test_data_session_errors_become_details(void **state) {
+static void test_data_gateway_errors_become_details(void **state) {
     struct world *world = *state;
     Lightcone__V1__ReadRequest read = LIGHTCONE__V1__READ_REQUEST__INIT;
     ProtobufCBinaryData key = binary("k");
@@ -748,7 +748,7 @@ int main(void) {
         SERVED(test_data_commit_conditions_and_mutations),
         SERVED(test_data_txn_status_knows_and_does_not),
         SERVED(test_data_settling_a_prepared_one_goes_on),
-        SERVED(test_data_session_errors_become_details),
+        SERVED(test_data_gateway_errors_become_details),
         SERVED(test_data_read_limits),
         SERVED(test_data_a_named_time_is_what_is_read),
         SERVED(test_data_keyspace_is_checked),

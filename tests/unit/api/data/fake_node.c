@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fake session answers on the loop, at once unless it is told to hold: a sorted array of rows,
+// The fake gateway answers on the loop, at once unless it is told to hold: a sorted array of rows,
 // a list of transactions, one clock that counts.
 #include "tests/unit/api/data/fake_node.h"
 
@@ -40,7 +40,7 @@ struct gateway {
     size_t txn_capacity;
     uint64_t clock;
     struct buf out;
-    struct session_call *held[FAKE_HELD_MAX];
+    struct router_call *held[FAKE_HELD_MAX];
     uint32_t held_count;
     atomic_uint held_now;
     atomic_bool hold;
@@ -67,7 +67,7 @@ struct fake_node {
     struct loop *loop;
     struct rpc_server *server;
     struct data *data;
-    struct gateway session;
+    struct gateway gateway;
     struct hlc_clock hlc;
     struct env env;
     char address[FAKE_ADDRESS_SIZE];
@@ -400,17 +400,17 @@ static enum status fake_settle(struct gateway *self, struct slice payload) {
     return w.status;
 }
 
-// --- The session's functions ---
+// --- The gateway's functions ---
 
-static bool fake_fails(struct gateway *self, const struct session_call *call,
-                       struct session_result *out) {
+static bool fake_fails(struct gateway *self, const struct router_call *call,
+                       struct router_result *out) {
     uint32_t kind = atomic_load(&self->fail_kind);
     if (atomic_load(&self->fail_count) == 0 || (kind != 0 && kind != (uint32_t)call->kind)) {
         return false;
     }
     atomic_fetch_sub(&self->fail_count, 1);
-    *out = (struct session_result){.status = (enum status)atomic_load(&self->fail_status),
-                                   .detail = SLICE_LITERAL("as the test wants")};
+    *out = (struct router_result){.status = (enum status)atomic_load(&self->fail_status),
+                                  .detail = SLICE_LITERAL("as the test wants")};
     if (out->status == STATUS_ABORTED_RETRY) {
         buf_reset(&self->out);
         (void)fake_aborted(self);
@@ -419,7 +419,7 @@ static bool fake_fails(struct gateway *self, const struct session_call *call,
     return true;
 }
 
-static enum command_method fake_method(struct gateway *self, const struct session_call *call) {
+static enum command_method fake_method(struct gateway *self, const struct router_call *call) {
     struct command_snapshot snapshot = {.consistency = COMMAND_STRONG};
     if (call->kind == COMMAND_COMMIT || call->kind == COMMAND_RESOLVE) {
         return COMMAND_METHOD_LOG;
@@ -435,8 +435,8 @@ static enum command_method fake_method(struct gateway *self, const struct sessio
                                                                : COMMAND_METHOD_CLOSED;
 }
 
-static void fake_answer(struct gateway *self, struct session_call *call) {
-    struct session_result result;
+static void fake_answer(struct gateway *self, struct router_call *call) {
+    struct router_result result;
     if (fake_fails(self, call, &result)) {
         call->done(call, &result);
         return;
@@ -448,7 +448,7 @@ static void fake_answer(struct gateway *self, struct session_call *call) {
     if (call->kind == COMMAND_COMMIT) { st = fake_commit(self, call->payload, call->begin.v); }
     if (call->kind == COMMAND_TXN_STATUS) { st = fake_txn_status(self, call->payload); }
     if (call->kind == COMMAND_RESOLVE) { st = fake_settle(self, call->payload); }
-    result = (struct session_result){
+    result = (struct router_result){
         .status = st,
         .certificate = {.method = fake_method(self, call),
                         .shard = {2},
@@ -461,12 +461,12 @@ static void fake_answer(struct gateway *self, struct session_call *call) {
     };
     if (call->kind == COMMAND_COMMIT && atomic_load(&self->lose_count) > 0) {
         atomic_fetch_sub(&self->lose_count, 1);
-        result = (struct session_result){.status = STATUS_UNKNOWN_OUTCOME};
+        result = (struct router_result){.status = STATUS_UNKNOWN_OUTCOME};
     }
     call->done(call, &result);
 }
 
-void gateway_start(struct gateway *self, struct session_call *call) {
+void gateway_start(struct gateway *self, struct router_call *call) {
     atomic_fetch_add(&self->started, 1);
     if (atomic_load(&self->hold)) {
         ASSERT(self->held_count < FAKE_HELD_MAX);
@@ -477,13 +477,13 @@ void gateway_start(struct gateway *self, struct session_call *call) {
     fake_answer(self, call);
 }
 
-void gateway_cancel(struct gateway *self, struct session_call *call) {
+void gateway_cancel(struct gateway *self, struct router_call *call) {
     for (uint32_t i = 0; i < self->held_count; i++) {
         if (self->held[i] != call) { continue; }
         self->held[i] = self->held[--self->held_count];
         atomic_store(&self->held_now, self->held_count);
         atomic_fetch_add(&self->cancelled, 1);
-        struct session_result result = {
+        struct router_result result = {
             .status = call->kind == COMMAND_COMMIT ? STATUS_UNKNOWN_OUTCOME : STATUS_CANCELLED};
         call->done(call, &result);
         return;
@@ -499,8 +499,8 @@ void gateway_claim_init(struct gateway_claim *self, struct gateway *gateway) {
 enum status gateway_claim_take(struct gateway_claim *self, const struct slice *keys, uint32_t count,
                                uint64_t deadline_ns) {
     struct gateway *gateway = self->gateway;
-    struct session_result result = {.status = STATUS_OK};
-    const struct session_call call = {.kind = COMMAND_CLAIM};
+    struct router_result result = {.status = STATUS_OK};
+    const struct router_call call = {.kind = COMMAND_CLAIM};
     ASSERT(!self->taking && keys[0].size > 0 && deadline_ns > 0);
     if (count > GATEWAY_CLAIM_KEYS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
     atomic_fetch_add(&gateway->keys_held, count - self->held);
@@ -521,11 +521,11 @@ void gateway_claim_end(struct gateway_claim *self) {
 static void fake_release(struct loop_task *task) {
     struct fake_node *self =
         (struct fake_node *)(void *)((uint8_t *)task - offsetof(struct fake_node, release));
-    struct gateway *session = &self->session;
-    while (session->held_count > 0) {
-        struct session_call *call = session->held[--session->held_count];
-        atomic_store(&session->held_now, session->held_count);
-        fake_answer(session, call);
+    struct gateway *gateway = &self->gateway;
+    while (gateway->held_count > 0) {
+        struct router_call *call = gateway->held[--gateway->held_count];
+        atomic_store(&gateway->held_now, gateway->held_count);
+        fake_answer(gateway, call);
     }
 }
 
@@ -616,7 +616,7 @@ static void fake_serve(struct fake_node *self, uint32_t items_max, size_t stream
     if (rpc_create(&config, &self->server, &err) != STATUS_OK) { FATAL("%s", err.message); }
     struct data_config data = {.server = self->server,
                                .loop = self->loop,
-                               .gateway = &self->session,
+                               .gateway = &self->gateway,
                                .hlc = &self->hlc,
                                .env = &self->env,
                                .self = {1},
@@ -634,14 +634,14 @@ struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max) 
     struct fake_node *self = mem_alloc(sizeof(*self));
     struct err err = {0};
     int error = pthread_mutex_init(&self->mu, NULL);
-    error |= pthread_mutex_init(&self->session.mu, NULL);
+    error |= pthread_mutex_init(&self->gateway.mu, NULL);
     ASSERT(error == 0);
     self->env =
         (struct env){.ctx = self, .monotonic_ns = fake_monotonic_ns, .wall_us = fake_wall_us};
     self->release.run = fake_release;
-    self->session.clock = hlc_from_wall(loop_wall_us()).v;
+    self->gateway.clock = hlc_from_wall(loop_wall_us()).v;
     hlc_init(&self->hlc, 1000000);
-    buf_init(&self->session.out, 32 << 20);
+    buf_init(&self->gateway.out, 32 << 20);
     struct loop_config loop = {.name = "fake", .hooks = {.ctx = self, .on_turn = fake_on_turn}};
     if (loop_create(&loop, &self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     fake_serve(self, items_max, stream_bytes_max);
@@ -664,14 +664,14 @@ void fake_node_destroy_stopped(struct fake_node *self) {
     loop_destroy(self->loop);
     data_destroy(self->data);
     rpc_destroy(self->server);
-    for (size_t i = 0; i < self->session.row_count; i++) {
-        bytes_unref(self->session.rows[i].key);
-        bytes_unref(self->session.rows[i].value);
+    for (size_t i = 0; i < self->gateway.row_count; i++) {
+        bytes_unref(self->gateway.rows[i].key);
+        bytes_unref(self->gateway.rows[i].value);
     }
-    mem_free(self->session.rows);
-    mem_free(self->session.txns);
-    buf_deinit(&self->session.out);
-    (void)pthread_mutex_destroy(&self->session.mu);
+    mem_free(self->gateway.rows);
+    mem_free(self->gateway.txns);
+    buf_deinit(&self->gateway.out);
+    (void)pthread_mutex_destroy(&self->gateway.mu);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self);
 }
@@ -689,50 +689,50 @@ struct data *fake_node_data(struct fake_node *self) {
 }
 
 void fake_node_fail(struct fake_node *self, uint32_t kind, enum status status, uint32_t count) {
-    atomic_store(&self->session.fail_kind, kind);
-    atomic_store(&self->session.fail_status, (int)status);
-    atomic_store(&self->session.fail_count, count);
+    atomic_store(&self->gateway.fail_kind, kind);
+    atomic_store(&self->gateway.fail_status, (int)status);
+    atomic_store(&self->gateway.fail_count, count);
 }
 
 void fake_node_lose(struct fake_node *self, uint32_t count) {
-    atomic_store(&self->session.lose_count, count);
+    atomic_store(&self->gateway.lose_count, count);
 }
 
 void fake_node_hold(struct fake_node *self, bool hold) {
-    bool before = atomic_exchange(&self->session.hold, hold);
+    bool before = atomic_exchange(&self->gateway.hold, hold);
     if (before && !hold) { loop_post_completion(self->loop, &self->release); }
 }
 
 bool fake_node_is_holding(const struct fake_node *self) {
-    return atomic_load(&self->session.hold);
+    return atomic_load(&self->gateway.hold);
 }
 
 uint32_t fake_node_held(const struct fake_node *self) {
-    return atomic_load(&self->session.held_now);
+    return atomic_load(&self->gateway.held_now);
 }
 
 uint32_t fake_node_started(const struct fake_node *self) {
-    return atomic_load(&self->session.started);
+    return atomic_load(&self->gateway.started);
 }
 
 uint32_t fake_node_cancelled(const struct fake_node *self) {
-    return atomic_load(&self->session.cancelled);
+    return atomic_load(&self->gateway.cancelled);
 }
 
 uint32_t fake_node_applied(const struct fake_node *self) {
-    return atomic_load(&self->session.applied);
+    return atomic_load(&self->gateway.applied);
 }
 
 uint32_t fake_node_keys_held(const struct fake_node *self) {
-    return atomic_load(&self->session.keys_held);
+    return atomic_load(&self->gateway.keys_held);
 }
 
 uint64_t fake_node_begin(const struct fake_node *self) {
-    return atomic_load(&self->session.begin);
+    return atomic_load(&self->gateway.begin);
 }
 
 void fake_node_border(struct fake_node *self, uint32_t rows) {
-    atomic_store(&self->session.border, rows);
+    atomic_store(&self->gateway.border, rows);
 }
 
 void fake_node_point_to(struct fake_node *self, const char *address) {
@@ -755,26 +755,26 @@ void fake_node_split(struct fake_node *self, uint32_t leader) {
 }
 
 void fake_node_conflict(struct fake_node *self, struct slice key, struct txn_id holder) {
-    struct gateway *session = &self->session;
+    struct gateway *gateway = &self->gateway;
     ASSERT(key.size <= FAKE_KEY_SIZE_MAX);
-    (void)pthread_mutex_lock(&session->mu);
-    memcpy(session->conflict_key, key.data, key.size);
-    session->conflict_key_size = key.size;
-    session->conflict_holder = holder;
-    (void)pthread_mutex_unlock(&session->mu);
+    (void)pthread_mutex_lock(&gateway->mu);
+    memcpy(gateway->conflict_key, key.data, key.size);
+    gateway->conflict_key_size = key.size;
+    gateway->conflict_holder = holder;
+    (void)pthread_mutex_unlock(&gateway->mu);
 }
 
 void fake_node_prepare(struct fake_node *self, uint32_t count) {
-    atomic_store(&self->session.prepare_count, count);
+    atomic_store(&self->gateway.prepare_count, count);
 }
 
 void fake_node_pend(struct fake_node *self, bool pend) {
-    atomic_store(&self->session.pend, pend);
+    atomic_store(&self->gateway.pend, pend);
 }
 
 struct command_snapshot fake_node_snapshot(struct fake_node *self) {
-    (void)pthread_mutex_lock(&self->session.mu);
-    struct command_snapshot snapshot = self->session.snapshot;
-    (void)pthread_mutex_unlock(&self->session.mu);
+    (void)pthread_mutex_lock(&self->gateway.mu);
+    struct command_snapshot snapshot = self->gateway.snapshot;
+    (void)pthread_mutex_unlock(&self->gateway.mu);
     return snapshot;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fake_node.h - a node for tests of api/data and api/client: the real server, handlers and loop
-// over a session that keeps its rows in memory.
+// over a gateway that keeps its rows in memory.
 // Invariants: gateway_start, gateway_cancel and gateway_claim_* are this fake's: a program that
 //             links it must not link txn/gateway.
 // Ownership:  the test owns the node.
@@ -33,11 +33,11 @@ const char *fake_node_address(const struct fake_node *self);
 struct rpc_server *fake_node_server(struct fake_node *self);
 struct data *fake_node_data(struct fake_node *self);
 
-// The next `count` session calls of `kind` (0 = any) end with `status`, without a certificate.
+// The next `count` gateway calls of `kind` (0 = any) end with `status`, without a certificate.
 void fake_node_fail(struct fake_node *self, uint32_t kind, enum status status, uint32_t count);
 // The next `count` commits are made, and answered UNKNOWN_OUTCOME.
 void fake_node_lose(struct fake_node *self, uint32_t count);
-// Session calls are held back until released or cancelled.
+// Calls are held back until released or cancelled.
 void fake_node_hold(struct fake_node *self, bool hold);
 bool fake_node_is_holding(const struct fake_node *self);
 uint32_t fake_node_held(const struct fake_node *self);

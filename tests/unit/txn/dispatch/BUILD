@@ -6,7 +6,7 @@ lightcone_cc_test(
     srcs = ["dispatch_test.c"],
     deps = [
         "//tests/lib:receiver",
-        "//tests/unit/txn/session:session_world",
+        "//tests/unit/txn/router:router_world",
         "//txn/dispatch",
         "//txn/subscription",
     ],

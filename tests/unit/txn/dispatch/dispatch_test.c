@@ -4,7 +4,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/lib/receiver.h"
-#include "tests/unit/txn/session/session_world.h"
+#include "tests/unit/txn/router/router_world.h"
 #include "txn/dispatch/dispatch_parked.h"
 
 #include <setjmp.h>

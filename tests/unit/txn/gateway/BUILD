@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 
-# Defines session_start and session_cancel in place of the session's.
+# Defines router_start and router_cancel in place of the router's.
 lightcone_cc_library(
     name = "gateway_world",
     testonly = True,
@@ -37,7 +37,7 @@ lightcone_cc_library(
     "gateway_traced_test",
 ]]
 
-# Defines session_start and session_cancel of its own.
+# Defines router_start and router_cancel of its own.
 lightcone_cc_test(
     name = "gateway_race_test",
     srcs = ["gateway_race_test.c"],

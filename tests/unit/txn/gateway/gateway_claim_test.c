@@ -19,7 +19,7 @@ static struct gateway_claim hold;
 static uint32_t told;
 static enum status last;
 
-static void on_done(struct gateway_claim *self, const struct session_result *result) {
+static void on_done(struct gateway_claim *self, const struct router_result *result) {
     assert_ptr_equal(self, &hold);
     told++;
     last = result->status;
@@ -45,12 +45,12 @@ static int teardown(void **state) {
     return 0;
 }
 
-// The next call of the session asks for that.
+// The next call of the router asks for that.
 static void asked(enum command_claim_kind kind, struct slice key, bool holds_others,
                   enum status answer) {
     struct command_claim request;
     assert_true(world->call_count > 0);
-    struct session_call *call = world->calls[0];
+    struct router_call *call = world->calls[0];
     assert_int_equal(call->kind, COMMAND_CLAIM);
     assert_true(slice_equal(call->key, key));
     assert_int_equal(command_claim_decode(call->payload, &request), STATUS_OK);
@@ -152,7 +152,7 @@ static void test_hold_is_bounded(void **state) {
     assert_int_equal(told, 1);
 }
 
-static void on_committed(struct session_call *call, const struct session_result *result) {
+static void on_committed(struct router_call *call, const struct router_result *result) {
     (void)call;
     last = result->status;
 }

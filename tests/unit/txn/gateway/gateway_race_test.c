@@ -48,7 +48,7 @@ struct shard {
 };
 
 struct pending {
-    struct session_call *call;
+    struct router_call *call;
     uint32_t gateway;
     bool executed;
     struct buf answer;
@@ -57,7 +57,7 @@ struct pending {
 };
 
 struct client {
-    struct session_call call;
+    struct router_call call;
     struct buf payload;
     uint32_t id;
     uint32_t gateway;
@@ -250,7 +250,7 @@ static void resolve(struct race *race, struct shard *shard, const struct command
 }
 
 static void execute(struct race *race, struct pending *pending) {
-    const struct session_call *call = pending->call;
+    const struct router_call *call = pending->call;
     struct shard *shard = &race->shards[call->key.data[4] - 'a'];
     struct codec_writer w;
     struct command_txn_answer answer;
@@ -272,14 +272,14 @@ static void execute(struct race *race, struct pending *pending) {
     }
 }
 
-// --- The session of each gateway ---
+// --- The router of each gateway ---
 
 static uint64_t delay(struct race *race) {
     const uint64_t most = prng_chance(&race->prng, 1, 12) ? 900 : 12;
     return prng_below(&race->prng, most) * MS;
 }
 
-void session_start(struct session *self, struct session_call *call) {
+void router_start(struct router *self, struct router_call *call) {
     struct race *race = the_race;
     uint32_t at = 0;
     while (at < CALLS_MAX && race->pending[at].call != NULL) {
@@ -297,10 +297,10 @@ void session_start(struct session *self, struct session_call *call) {
 }
 
 static void finish(struct race *race, struct pending *pending, enum status st) {
-    struct session_call *call = pending->call;
+    struct router_call *call = pending->call;
     struct buf answer = pending->answer;
     *pending = (struct pending){0};
-    struct session_result result = {.status = st};
+    struct router_result result = {.status = st};
     if (st == STATUS_OK) {
         result.certificate = (struct command_certificate){
             .method = COMMAND_METHOD_LOG, .shard = {16}, .term = 1, .index = 1};
@@ -314,7 +314,7 @@ static void finish(struct race *race, struct pending *pending, enum status st) {
 
 // A cancelled call may still be executed: it stays, with nobody to hear of it. That its payload is
 // gone with its gateway is the reason why it is executed at once, or never.
-void session_cancel(struct session *self, struct session_call *call) {
+void router_cancel(struct router *self, struct router_call *call) {
     struct race *race = the_race;
     (void)self;
     struct pending *pending = &race->pending[call->id - 1];
@@ -325,7 +325,7 @@ void session_cancel(struct session *self, struct session_call *call) {
 
 // --- Clients ---
 
-static void client_done(struct session_call *call, const struct session_result *result) {
+static void client_done(struct router_call *call, const struct router_result *result) {
     struct race *race = the_race;
     struct client *client = (struct client *)call;
     client->running = false;
@@ -390,7 +390,7 @@ static void make_client(struct race *race, uint32_t id) {
 
 static void start_client(struct race *race, struct client *client) {
     client->gateway = (uint32_t)prng_below(&race->prng, GATEWAYS);
-    client->call = (struct session_call){
+    client->call = (struct router_call){
         .kind = COMMAND_COMMIT,
         .payload = buf_slice(&client->payload),
         .deadline_ns = race->now_ns + prng_between(&race->prng, 5, 1500) * MS,
@@ -427,7 +427,7 @@ static void make_gateway(struct race *race, uint32_t i) {
         .self = {i + 1},
         .env = &race->env,
         .hlc = &race->hlc,
-        .session = (struct session *)(uintptr_t)(i + 1),
+        .router = (struct router *)(uintptr_t)(i + 1),
         .map = race->map,
         .txns_max = 64,
         .recoveries_max = 8,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the snapshot of a range is chosen, over a session whose answers are the test's.
+// How the snapshot of a range is chosen, over a router whose answers are the test's.
 #include "tests/unit/txn/gateway/gateway_world.h"
 
 #include <setjmp.h>
@@ -10,13 +10,13 @@
 #include <cmocka.h>
 
 struct pin {
-    struct session_call call;  // first
+    struct router_call call;  // first
     struct buf payload;
     struct world *world;
     struct hlc_ts chosen;
 };
 
-static void on_done(struct session_call *call, const struct session_result *result) {
+static void on_done(struct router_call *call, const struct router_result *result) {
     assert_int_equal(result->status, STATUS_OK);
     ((struct pin *)call)->chosen = result->certificate.timestamp;
 }
@@ -30,22 +30,22 @@ static void pin_start(struct pin *self, enum command_consistency consistency) {
     buf_init(&self->payload, 1024);
     codec_writer_init(&w, &self->payload);
     command_scan_encode(&w, &scan);
-    self->call = (struct session_call){.kind = COMMAND_PIN,
-                                       .payload = buf_slice(&self->payload),
-                                       .deadline_ns = UINT64_MAX - 1,
-                                       .done = on_done};
+    self->call = (struct router_call){.kind = COMMAND_PIN,
+                                      .payload = buf_slice(&self->payload),
+                                      .deadline_ns = UINT64_MAX - 1,
+                                      .done = on_done};
     gateway_start(self->world->gateway, &self->call);
     assert_int_equal(self->world->call_count, 2);
 }
 
 static void reply(struct pin *self, struct shard_id shard, uint64_t clock) {
-    struct session_call *call = world_find(self->world, COMMAND_SCAN, shard);
+    struct router_call *call = world_find(self->world, COMMAND_SCAN, shard);
     struct command_scan scan;
     assert_non_null(call);
     assert_int_equal(command_scan_decode(call->payload, &scan), STATUS_OK);
     assert_true(slice_equal(scan.end, shard.v == WORLD_A.v ? KEY("g") : KEY("p")));
     assert_int_equal(scan.snapshot.contact.v, 0);
-    const struct session_result result = {
+    const struct router_result result = {
         .certificate = {.method = COMMAND_METHOD_LEASE, .timestamp = {clock}}, .contact = {clock}};
     world_end(self->world, call, &result);
     world_advance(self->world, 1);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads over several shards, over a session whose answers are the test's.
+// Reads over several shards, over a router whose answers are the test's.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
@@ -40,9 +40,9 @@ static void start_with(struct fixture *f, struct command_snapshot snapshot) {
     client_read(f->world, &f->client, &read);
 }
 
-static struct session_call *call_of(struct fixture *f, struct shard_id shard,
-                                    struct command_snapshot *out) {
-    struct session_call *call = world_find(f->world, COMMAND_READ, shard);
+static struct router_call *call_of(struct fixture *f, struct shard_id shard,
+                                   struct command_snapshot *out) {
+    struct router_call *call = world_find(f->world, COMMAND_READ, shard);
     assert_non_null(call);
     assert_int_equal(command_snapshot_peek(call->payload, out), STATUS_OK);
     return call;
@@ -59,7 +59,7 @@ struct reply {
 // One row for each key: its value is the key.
 static void reply(struct fixture *f, struct shard_id shard, const struct reply *with) {
     struct command_snapshot snapshot;
-    struct session_call *call = call_of(f, shard, &snapshot);
+    struct router_call *call = call_of(f, shard, &snapshot);
     struct command_read_reader reader;
     struct buf rows;
     struct codec_writer w;
@@ -71,15 +71,15 @@ static void reply(struct fixture *f, struct shard_id shard, const struct reply *
         assert_int_equal(command_read_next(&reader, &row.value), STATUS_OK);
         command_read_row_encode(&w, &row);
     }
-    const struct session_result result = {.status = with->uncertain == 0 ? STATUS_OK
-                                                                         : STATUS_ABORTED_RETRY,
-                                          .certificate = {.method = COMMAND_METHOD_LEASE,
-                                                          .shard = shard,
-                                                          .timestamp = {with->ts},
-                                                          .closed = {with->closed}},
-                                          .payload = buf_slice(&rows),
-                                          .contact = {with->contact},
-                                          .uncertain = {with->uncertain}};
+    const struct router_result result = {.status = with->uncertain == 0 ? STATUS_OK
+                                                                        : STATUS_ABORTED_RETRY,
+                                         .certificate = {.method = COMMAND_METHOD_LEASE,
+                                                         .shard = shard,
+                                                         .timestamp = {with->ts},
+                                                         .closed = {with->closed}},
+                                         .payload = buf_slice(&rows),
+                                         .contact = {with->contact},
+                                         .uncertain = {with->uncertain}};
     world_end(f->world, call, &result);
     buf_deinit(&rows);
 }

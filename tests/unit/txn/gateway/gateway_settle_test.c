@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Settling an id by a key that is not its first: what another shard knows goes before. Over a
-// session whose answers are the test's.
+// router whose answers are the test's.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
@@ -44,9 +44,9 @@ static void settle(struct fixture *f) {
 }
 
 static void answer(struct fixture *f, struct shard_id shard, enum status st, struct slice payload) {
-    struct session_call *call = world_find(f->world, COMMAND_TXN_STATUS, shard);
+    struct router_call *call = world_find(f->world, COMMAND_TXN_STATUS, shard);
     assert_non_null(call);
-    const struct session_result result = {
+    const struct router_result result = {
         .status = st,
         .certificate = {.method = COMMAND_METHOD_LEASE, .shard = shard},
         .payload = payload};

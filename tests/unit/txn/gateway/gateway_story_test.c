@@ -13,7 +13,7 @@ enum { US_PER_MS = 1000, DEADLINE_MS = 1000 };
 struct scene {
     struct world *world;
     struct client client;
-    struct session_story story;
+    struct story story;
 };
 
 static int setup(void **state) {
@@ -34,16 +34,16 @@ static int teardown(void **state) {
     return 0;
 }
 
-// Does what the session does when the prepare at that shard begins to wait.
+// Does what the router does when the prepare at that shard begins to wait.
 static void waits(struct scene *self, struct shard_id shard, enum command_wait cause) {
-    struct session_story *story = world_prepare(self->world, shard, NULL)->story;
-    session_story_turn(story, self->world->now_ns, cause);
+    struct story *story = world_prepare(self->world, shard, NULL)->story;
+    story_turn(story, self->world->now_ns, cause);
     story->place.shard = shard;
 }
 
 static uint32_t ms_of(struct scene *self, enum command_wait cause) {
     assert_int_equal(self->client.ended, 1);
-    session_story_turn(&self->story, self->world->now_ns, COMMAND_WAIT_NODE);
+    story_turn(&self->story, self->world->now_ns, COMMAND_WAIT_NODE);
     return self->story.waits.us[cause] / US_PER_MS;
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Transactions over several shards, story by story, over a session whose answers are the test's.
+// Transactions over several shards, story by story, over a router whose answers are the test's.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -115,7 +115,7 @@ static void test_gateway_commits_two_shards(void **state) {
     struct command_prepare_view a;
     struct command_prepare_view b;
     client_put_two(f->world, &f->client, 1, 100);
-    struct session_call *call = world_prepare(f->world, WORLD_A, &a);
+    struct router_call *call = world_prepare(f->world, WORLD_A, &a);
     assert_true(slice_equal(call->key, KEY("a")));
     call = world_prepare(f->world, WORLD_B, &b);
     assert_true(slice_equal(call->key, KEY("h")));
@@ -337,7 +337,7 @@ static void test_gateway_condition_by_its_place_in_the_request(void **state) {
         world_answer(f->world, world_prepare(f->world, cases[i].shard, NULL), &no);
         assert_int_equal(f->client.ended, 0);
         struct command_resolution resolution;
-        struct session_call *call = world_resolve(f->world, WORLD_A, &resolution);
+        struct router_call *call = world_resolve(f->world, WORLD_A, &resolution);
         assert_int_equal(resolution.decision, COMMAND_DECIDE_ABORT);
         assert_int_equal(resolution.outcome, STATUS_CONDITION_FAILED);
         assert_int_equal(resolution.failed_condition, cases[i].want);
@@ -390,7 +390,7 @@ static void test_gateway_bound_by_its_place_in_the_request(void **state) {
                                               .key = KEY("i")};
         world_answer(f->world, world_prepare(f->world, WORLD_B, NULL), &no);
         struct command_resolution resolution;
-        struct session_call *call = world_resolve(f->world, WORLD_A, &resolution);
+        struct router_call *call = world_resolve(f->world, WORLD_A, &resolution);
         assert_int_equal(resolution.outcome,
                          i == 0 ? STATUS_CONDITION_FAILED : STATUS_FAILED_PRECONDITION);
         assert_int_equal(resolution.failed_condition, i == 0 ? 2 : 0);
@@ -480,7 +480,7 @@ static void test_gateway_unknown_at_the_deadline(void **state) {
     assert_int_equal(gateway_stats(f->world->gateway).unknown, 1);
 }
 
-static void test_gateway_refusals_of_the_session(void **state) {
+static void test_gateway_refusals_of_the_router(void **state) {
     struct fixture *f = *state;
     client_put_two(f->world, &f->client, 1, 1000);
     world_prepared(f->world, WORLD_A, 5);
@@ -514,7 +514,7 @@ static void test_gateway_cancel(void **state) {
     client_put_two(f->world, &f->client, 2, 1000);
     world_refused(f->world, WORLD_A, COMMAND_REASON_LOCKED);
     world_advance(f->world, 0);
-    struct session_call *call = NULL;
+    struct router_call *call = NULL;
     for (uint32_t i = 0; i < f->world->call_count; i++) {
         struct command_resolve_reader r;
         struct command_resolution resolution;
@@ -543,7 +543,7 @@ static void test_gateway_waits_for_the_map(void **state) {
         .self = {1},
         .env = &f->world->env,
         .hlc = &f->world->hlc,
-        .session = (struct session *)(void *)f->world,
+        .router = (struct router *)(void *)f->world,
         .map = f->world->map,
         .txns_max = 4,
         .recoveries_max = 4,
@@ -712,7 +712,7 @@ static void test_gateway_does_not_recover_its_own(void **state) {
     struct fixture *f = *state;
     struct command_prepare_view view;
     client_put_two(f->world, &f->client, 1, 1000);
-    const struct session_call *call = world_prepare(f->world, WORLD_B, &view);
+    const struct router_call *call = world_prepare(f->world, WORLD_B, &view);
     const struct lock_holder holder = {.txn = view.txn,
                                        .attempt = view.attempt,
                                        .begin = view.begin,
@@ -776,7 +776,7 @@ int main(void) {
         TEST(test_gateway_repeat_is_told_the_first_outcome),
         TEST(test_gateway_that_lags_is_told_the_first_outcome),
         TEST(test_gateway_unknown_at_the_deadline),
-        TEST(test_gateway_refusals_of_the_session),
+        TEST(test_gateway_refusals_of_the_router),
         TEST(test_gateway_cancel),
         TEST(test_gateway_waits_for_the_map),
         TEST(test_gateway_turns_away_while_its_clock_is_wrong),

@@ -33,7 +33,7 @@ static void test_gateway_leaves_the_trace_out_before_version_5(void **state) {
         client.call.payload = buf_slice(&client.payload);
         client.ended = 0;
         gateway_start(world->gateway, &client.call);
-        struct session_call *sent = world_find(world, COMMAND_COMMIT, WORLD_A);
+        struct router_call *sent = world_find(world, COMMAND_COMMIT, WORLD_A);
         assert_int_equal(command_commit_verify(sent->payload), STATUS_OK);
         assert_int_equal(command_trace_of(sent->payload).present, version == CLUSTER_VERSION_5);
         world_silence(world, sent, STATUS_UNKNOWN_OUTCOME);

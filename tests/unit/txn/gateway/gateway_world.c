@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fakes of session_start and session_cancel stand in this file: they take the place of the real
+// The fakes of router_start and router_cancel stand in this file: they take the place of the real
 // ones in the linked test.
 #include "tests/unit/txn/gateway/gateway_world.h"
 
@@ -15,9 +15,9 @@
 
 static struct world *the_world;
 
-// --- The session ---
+// --- The router ---
 
-static void remove_call(struct world *self, struct session_call *call) {
+static void remove_call(struct world *self, struct router_call *call) {
     uint32_t at = 0;
     while (at < self->call_count && self->calls[at] != call) {
         at++;
@@ -29,13 +29,13 @@ static void remove_call(struct world *self, struct session_call *call) {
     self->call_count--;
 }
 
-void session_start(struct session *self, struct session_call *call) {
+void router_start(struct router *self, struct router_call *call) {
     struct world *world = the_world;
     ASSERT((void *)self == (void *)world);
     world->started++;
     if (world->refuse != STATUS_OK) {
-        const struct session_result result = {.status = world->refuse,
-                                              .detail = SLICE_LITERAL("refused")};
+        const struct router_result result = {.status = world->refuse,
+                                             .detail = SLICE_LITERAL("refused")};
         call->id = 0;
         call->done(call, &result);
         return;
@@ -45,14 +45,14 @@ void session_start(struct session *self, struct session_call *call) {
     world->calls[world->call_count++] = call;
 }
 
-void session_cancel(struct session *self, struct session_call *call) {
+void router_cancel(struct router *self, struct router_call *call) {
     struct world *world = the_world;
     ASSERT((void *)self == (void *)world);
     world->cancelled++;
     remove_call(world, call);
     const bool mutates = call->kind == COMMAND_PREPARE || call->kind == COMMAND_RESOLVE;
-    const struct session_result result = {.status =
-                                              mutates ? STATUS_UNKNOWN_OUTCOME : STATUS_CANCELLED};
+    const struct router_result result = {.status =
+                                             mutates ? STATUS_UNKNOWN_OUTCOME : STATUS_CANCELLED};
     call->done(call, &result);
 }
 
@@ -117,7 +117,7 @@ struct world *world_create(uint32_t txns_max, uint32_t recoveries_max) {
         .self = {1},
         .env = &self->env,
         .hlc = &self->hlc,
-        .session = (struct session *)(void *)self,
+        .router = (struct router *)(void *)self,
         .map = self->map,
         .txns_max = txns_max,
         .recoveries_max = recoveries_max,
@@ -152,21 +152,21 @@ void world_advance(struct world *self, uint64_t ms) {
     }
 }
 
-struct shard_id world_shard(const struct world *self, const struct session_call *call) {
+struct shard_id world_shard(const struct world *self, const struct router_call *call) {
     const struct shard_descriptor *d = shard_map_find(self->map, call->key);
     return d != NULL ? d->id : (struct shard_id){0};
 }
 
-struct session_call *world_find(const struct world *self, enum command_kind kind,
-                                struct shard_id shard) {
+struct router_call *world_find(const struct world *self, enum command_kind kind,
+                               struct shard_id shard) {
     for (uint32_t i = 0; i < self->call_count; i++) {
-        struct session_call *call = self->calls[i];
+        struct router_call *call = self->calls[i];
         if (call->kind == kind && shard_id_equal(world_shard(self, call), shard)) { return call; }
     }
     return NULL;
 }
 
-void world_end(struct world *self, struct session_call *call, const struct session_result *result) {
+void world_end(struct world *self, struct router_call *call, const struct router_result *result) {
     remove_call(self, call);
     call->id = 0;
     call->done(call, result);
@@ -174,13 +174,13 @@ void world_end(struct world *self, struct session_call *call, const struct sessi
     turn(self);
 }
 
-void world_silence(struct world *self, struct session_call *call, enum status st) {
-    const struct session_result result = {.status = st, .detail = SLICE_LITERAL("silence")};
+void world_silence(struct world *self, struct router_call *call, enum status st) {
+    const struct router_result result = {.status = st, .detail = SLICE_LITERAL("silence")};
     assert_non_null(call);
     world_end(self, call, &result);
 }
 
-static void answer_all(struct world *self, struct session_call *call,
+static void answer_all(struct world *self, struct router_call *call,
                        const struct command_txn_answer *answer, uint32_t count) {
     struct buf buf;
     buf_init(&buf, 1 << 20);
@@ -189,18 +189,18 @@ static void answer_all(struct world *self, struct session_call *call,
     for (uint32_t i = 0; i < count; i++) {
         command_txn_answer_encode(&w, answer);
     }
-    const struct session_result result = {.status = STATUS_OK,
-                                          .certificate = {.method = COMMAND_METHOD_LOG,
-                                                          .shard = world_shard(self, call),
-                                                          .config_epoch = 1,
-                                                          .term = WORLD_TERM,
-                                                          .index = ++self->index},
-                                          .payload = buf_slice(&buf)};
+    const struct router_result result = {.status = STATUS_OK,
+                                         .certificate = {.method = COMMAND_METHOD_LOG,
+                                                         .shard = world_shard(self, call),
+                                                         .config_epoch = 1,
+                                                         .term = WORLD_TERM,
+                                                         .index = ++self->index},
+                                         .payload = buf_slice(&buf)};
     world_end(self, call, &result);
     buf_deinit(&buf);
 }
 
-void world_answer(struct world *self, struct session_call *call,
+void world_answer(struct world *self, struct router_call *call,
                   const struct command_txn_answer *answer) {
     uint32_t count = 1;
     assert_non_null(call);
@@ -212,9 +212,9 @@ void world_answer(struct world *self, struct session_call *call,
     answer_all(self, call, answer, count);
 }
 
-struct session_call *world_prepare(const struct world *self, struct shard_id shard,
-                                   struct command_prepare_view *out) {
-    struct session_call *call = world_find(self, COMMAND_PREPARE, shard);
+struct router_call *world_prepare(const struct world *self, struct shard_id shard,
+                                  struct command_prepare_view *out) {
+    struct router_call *call = world_find(self, COMMAND_PREPARE, shard);
     if (call == NULL) { call = world_find(self, COMMAND_PREPARE_ALONE, shard); }
     assert_non_null(call);
     struct command_prepare_view view;
@@ -237,9 +237,9 @@ void world_refused(struct world *self, struct shard_id shard, enum command_txn_r
     world_answer(self, world_prepare(self, shard, NULL), &answer);
 }
 
-struct session_call *world_resolve(const struct world *self, struct shard_id shard,
-                                   struct command_resolution *out) {
-    struct session_call *call = world_find(self, COMMAND_RESOLVE, shard);
+struct router_call *world_resolve(const struct world *self, struct shard_id shard,
+                                  struct command_resolution *out) {
+    struct router_call *call = world_find(self, COMMAND_RESOLVE, shard);
     assert_non_null(call);
     struct command_resolve_reader r;
     assert_int_equal(command_resolve_open(&r, call->payload), STATUS_OK);
@@ -251,7 +251,7 @@ struct session_call *world_resolve(const struct world *self, struct shard_id sha
 void world_resolved(struct world *self, struct shard_id shard, enum command_decision decision,
                     enum command_txn_state state, uint64_t ts) {
     struct command_resolution resolution;
-    struct session_call *call = world_resolve(self, shard, &resolution);
+    struct router_call *call = world_resolve(self, shard, &resolution);
     assert_int_equal(resolution.decision, decision);
     const struct command_txn_answer answer = {.state = state, .timestamp = {ts}};
     world_answer(self, call, &answer);
@@ -259,7 +259,7 @@ void world_resolved(struct world *self, struct shard_id shard, enum command_deci
 
 // --- Clients ---
 
-static void client_done(struct session_call *call, const struct session_result *result) {
+static void client_done(struct router_call *call, const struct router_result *result) {
     struct client *self = (struct client *)call;
     self->ended++;
     self->result = *result;

@@ -5,7 +5,7 @@ lightcone_cc_test(
     name = "watch_test",
     srcs = ["watch_test.c"],
     deps = [
-        "//tests/unit/txn/session:session_world",
+        "//tests/unit/txn/router:router_world",
         "//txn/watch",
     ],
 )

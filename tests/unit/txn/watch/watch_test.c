@@ -2,7 +2,7 @@
 // Replicas of two shards and a gateway with a watch. Each change shows as its value, a delete as
 // "-" and the old value.
 #include "dataplane/base/mark.h"
-#include "tests/unit/txn/session/session_world.h"
+#include "tests/unit/txn/router/router_world.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+[lightcone_cc_test(
+    name = name,
+    srcs = [name + ".c"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/replica",
+        "//tests/unit/txn/router:router_world",
+        "//txn/command",
+        "//txn/participant",
+    ],
+) for name in [
+    "participant_claim_test",
+    "participant_claims_test",
+    "participant_follower_test",
+    "participant_latch_test",
+    "participant_locks_test",
+    "participant_versions_test",
+    "participant_window_test",
+]]

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// command_reach.h - where a request lies among the shards: its routing key, and whether it fits
+// one.
+// Invariants: router and participant judge a request by the same functions.
+// Ownership:  results are views into the arguments.
+// Thread:     pure.
+// See:        txn/command/README.md
+#pragma once
+
+#include "txn/command/command.h"
+
+// Returns whether every key of the commit lies in the descriptor's range, and every range as a
+// whole.
+bool command_commit_fits(struct slice payload, const struct shard_descriptor *descriptor);
+// Returns the key by which a scan is routed: where it begins, or for a reverse one the largest key
+// below its end, written into `out`.
+struct slice command_scan_key(const struct command_scan *scan, uint8_t out[SHARD_KEY_SIZE_MAX]);

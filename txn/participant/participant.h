@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// participant.h - the replica's side of a request: executes it on this node's replica of one shard,
+// for this node's router or for another node's.
+// Invariants: an execution is answered once; a copy of a peer's request is processed at most once;
+//             a request is executed or refused, never sent on.
+// Ownership:  the caller owns a participant_exec, which must not move while it is pending; views in
+//             a response live until participant_finish.
+// Thread:     confined to the shard loop.
+// See:        txn/participant/README.md; tests/unit/txn/participant
+#pragma once
+
+#include "dataplane/port/env.h"
+#include "dataplane/replica/replica_table.h"
+#include "dataplane/shard/shard_map.h"
+#include "txn/apply/apply.h"
+#include "txn/command/command_txn.h"
+#include "txn/dispatch/dispatch.h"
+#include "txn/heat/heat.h"
+#include "txn/story/story.h"
+#include "txn/trace/trace.h"
+#include "txn/waitroom/waitroom.h"
+
+struct participant;
+
+enum { PARTICIPANT_WAITS_MAX = 4096, PARTICIPANT_RECOVERY_AFTER_US = 500000 };
+
+struct participant_config {
+    struct node_id self;
+    const struct env *env;
+    struct hlc_clock *hlc;
+    struct replica_table *table;
+    struct apply *apply;
+    struct dispatch *dispatch;
+    const struct shard_map *map;  // for requests that find no replica here
+    uint32_t served_max;          // requests of other nodes in flight
+    uint64_t attempt_ns;          // as in router_config: such a request waits for half of it
+    // A prepared transaction of a shard led here is silent or in a request's way (may be NULL).
+    void (*recover)(void *ctx, struct shard_id shard, const struct lock_holder *holder);
+    void *ctx;
+    uint64_t recovery_after_us;  // 0 = PARTICIPANT_RECOVERY_AFTER_US
+    uint32_t waits_max;          // requests in the waiting room; 0 = PARTICIPANT_WAITS_MAX
+    struct trace *trace;         // may be NULL
+    bool tells_waits;            // an answer to another node that took long says why
+    struct heat *heat;           // may be NULL
+};
+
+struct participant *participant_create(const struct participant_config *config);
+// Call it after router_destroy and before replica_table_destroy: the table's end reports the
+// executions that are pending, and the last of them frees the participant.
+void participant_destroy(struct participant *self);
+
+enum participant_belief {
+    PARTICIPANT_FOLLOWED,
+    PARTICIPANT_UNDECIDED,  // other nodes were asked: the clock may be followed in a moment
+    PARTICIPANT_REFUSED
+};
+
+// What the router knows of other nodes.
+struct participant_peers {
+    // Moves this node's clock to the peer's, if that is to be followed.
+    enum participant_belief (*follow)(void *ctx, struct node_id from, struct hlc_ts hlc);
+    // Returns the longest round trip from here to a replica of the shard.
+    uint64_t (*farthest_ns)(void *ctx, struct shard_id shard);
+    void *ctx;
+};
+// Must be called before the first request.
+void participant_set_peers(struct participant *self, const struct participant_peers *peers);
+
+struct participant_exec;
+typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
+                                         const struct command_response *response);
+
+// One request executed on this node's replica. It ends at once, or the table of replicas holds it
+// (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning.
+// The caller sets the first four fields.
+struct participant_exec {
+    struct participant *participant;
+    participant_exec_done_fn done;  // of an execution that did not end at once
+    struct story *story;            // of the call, or of the served request; may be NULL
+    bool lasting;                   // payload lives as long as this: it is a call of this gateway
+    enum command_kind kind;
+    bool alone;    // PREPARE: the attempt is nowhere else yet
+    bool latched;  // what waiter.txn prepares is latched, while it is pending
+    struct shard_id shard;
+    uint64_t epoch;        // of the descriptor that the gateway used
+    struct slice payload;  // empty once it is gone: what was answered cannot be executed again
+    struct slice entry;    // what goes to the log in its place; empty = the payload
+    struct buf kept;       // the payload of a request that waits and is nobody's call
+    struct hlc_ts begin;   // the clock when the request came
+    uint64_t arrived_ns;
+    uint64_t patient_ns;   // it waits until then
+    uint64_t deadline_ns;  // of the call, as far as is known here
+    bool hasty;            // it waited long enough: the answer is what is known now
+    struct waitroom_waiter waiter;
+    bool pending;  // the table of replicas holds proposal or read
+    struct replica_proposal proposal;
+    struct command_snapshot snapshot;  // of a read
+    struct hlc_ts contact;             // of reads over several shards: this leader's first
+    struct hlc_ts uncertain;
+    struct replica_read read;
+    enum command_method method;  // of the read's certificate, if it needs no confirmation
+    enum status read_status;     // what the rows say: OK or NOT_FOUND
+    struct buf rows;             // answer of a read; memory is lent by the participant's spares
+};
+
+// Executes. Returns true when *out is the answer, false when exec->done will be called with it.
+NODISCARD bool participant_execute(struct participant_exec *self,
+                                   const struct command_request *request,
+                                   struct command_response *out);
+// Gives back what an execution has, after its answer was used. It must not be pending.
+void participant_finish(struct participant_exec *self);
+// Parts an execution from its call, whose payload and story are about to end. One that is pending
+// still reports to `done`. Returns the rows of one that is not: an answer may lie in them, and the
+// caller passes them to participant_recycle when it has used that.
+struct buf participant_release(struct participant_exec *self);
+void participant_recycle(struct participant *self, struct buf *rows);
+
+// Returns how long a question for an outcome waits for one: time is left to say that there is none.
+static inline uint64_t participant_outcome_patience(uint64_t budget) {
+    return budget - budget / 4;
+}
+
+// Serves a PEER_REQUEST. STATUS_CORRUPT for what does not decode.
+NODISCARD enum status participant_on_request(struct participant *self, struct node_id from,
+                                             struct slice body);
+// Returns when participant_on_time is wanted next; UINT64_MAX = never.
+uint64_t participant_deadline_ns(const struct participant *self);
+void participant_on_time(struct participant *self);
+// The table heard of a leader. May be called in the middle of a turn of the table.
+void participant_on_leader(struct participant *self, struct shard_id shard, struct node_id leader);
+
+struct participant_stats {
+    uint64_t served;      // requests of other nodes now
+    uint64_t overloaded;  // of those, refused for want of room
+    uint64_t duplicates;  // copies of requests not processed again
+    struct waitroom_stats locks;
+};
+struct participant_stats participant_stats(const struct participant *self);
+// Returns the prepared transactions of the shards led here and their waiters, to be listed.
+struct waitroom *participant_waitroom(struct participant *self);
+// A key that an interactive transaction asked to be left alone. The view lives during the visit.
+struct participant_claim_view {
+    struct txn_id txn;
+    struct hlc_ts begin;
+    struct shard_id shard;
+    struct slice key;
+    uint64_t held_ns;
+    uint64_t remaining_ns;  // unless it is renewed
+};
+// Of the shards led here, in no order; stops when visit returns false.
+void participant_each_claim(const struct participant *self,
+                            bool (*visit)(void *ctx, const struct participant_claim_view *held),
+                            void *ctx);
+// Asserts the invariants; O(served_max). For tests and the simulator.
+void participant_check(const struct participant *self);

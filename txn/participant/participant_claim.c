@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// Claims at the leader (participant_claims.h): who takes one waits for who has it; whoever writes
+// one waits too, for a while. Nothing here is replicated, and nothing is refused for good: a leader
+// that changes forgets them, and a conflict shows at the commit as ever.
+//
+// Who holds nothing waits for anybody. Who holds a key waits for younger ones only, and is told
+// ABORTED_RETRY otherwise (wait-die), also when an older one gets the key meanwhile: there is no
+// circle of holders that wait.
+//
+// Those that wait for a key stand in line, the oldest first, and one of them is woken when it is
+// given back. Rejected: to wake all, or to look again every few milliseconds (docs/PERFORMANCE.md).
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
+#include "txn/command/command_claim.h"
+#include "txn/participant/participant_internal.h"
+
+#include <string.h>
+
+#define AGAIN_NS        UINT64_C(500000000)   // who waits looks again after this
+#define COMMIT_WAIT_NS  UINT64_C(3000000000)  // commits wait no longer for one claim
+#define RESERVE_NS      UINT64_C(1000000000)  // nor beyond this before their deadline
+#define PREPARE_WAIT_NS UINT64_C(100000000)   // a prepare: others may wait for its other parts
+
+// --- Taking and giving back ---
+
+// What those in line for a key call it.
+static struct txn_id name_of(struct slice key) {
+    const uint64_t parts[2] = {hash64(key, 1), hash64(key, 2)};
+    struct txn_id name;
+    memcpy(name.v, parts, sizeof(name.v));
+    return name;
+}
+
+// When the claim runs out nobody tells, nor when whoever was woken can take no key any more.
+static uint64_t again_ns(const struct participant_exec *self,
+                         const struct participant_claim *claim) {
+    const uint64_t soon = participant__now(self->participant) + AGAIN_NS;
+    return claim->until_ns < soon ? claim->until_ns : soon;
+}
+
+// As a shard tells what is in the way of a commit.
+static void answer_held(struct participant_exec *self, const struct participant_claim *other,
+                        struct slice key, struct command_response *out) {
+    MARK("participant.claim_dies");
+    const struct command_txn_answer answer = {.state = COMMAND_TXN_ABORTED,
+                                              .reason = COMMAND_REASON_LOCKED,
+                                              .holder = other->txn,
+                                              .key = key};
+    struct codec_writer w;
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    command_txn_answer_encode(&w, &answer);
+    participant__refuse(out, STATUS_ABORTED_RETRY, "an older transaction has locked the key");
+    if (w.status == STATUS_OK) { out->payload = buf_slice(&self->rows); }
+}
+
+static bool take(struct participant_exec *self, const struct command_claim *claim,
+                 struct command_response *out) {
+    struct participant *participant = self->participant;
+    const struct participant_claim *other =
+        participant_claims_take(&participant->claims, claim, participant__now(participant));
+    if (other == NULL || claim->kind == COMMAND_CLAIM_RENEW) { return true; }
+    if (claim->holds_others && !txn_is_older(claim->begin, claim->txn, other->begin, other->txn)) {
+        answer_held(self, other, claim->key, out);
+        return true;
+    }
+    story_holder(self->story, other->txn);
+    self->waiter.txn = claim->txn;
+    self->begin = claim->begin;
+    const enum waitroom_line line = claim->holds_others ? WAITROOM_TAKES_OR_DIES : WAITROOM_TAKES;
+    if (participant__park_in_line(self, line, name_of(claim->key), again_ns(self, other))) {
+        MARK("participant.claim_waits");
+        return false;
+    }
+    participant__answer_later(self, line, out);
+    return true;
+}
+
+bool participant__exec_claim(struct participant_exec *self, struct replica *replica,
+                             struct command_response *out) {
+    struct command_claim claim;
+    if (command_claim_decode(self->payload, &claim) != STATUS_OK ||
+        !shard_descriptor_contains(replica_descriptor(replica), claim.key)) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT,
+                            "the request to hold a key makes no sense");
+        return true;
+    }
+    if (claim.kind != COMMAND_CLAIM_RELEASE) { return take(self, &claim, out); }
+    participant_claims_release(&self->participant->claims, claim.key, claim.txn);
+    waitroom_pass(self->participant->room, self->shard, name_of(claim.key));
+    return true;
+}
+
+// --- Writers ---
+
+// What another transaction holds. Ranges pass: they are rare, and this is a hint.
+static const struct participant_claim *foreign_claim(struct participant_exec *self,
+                                                     struct txn_id txn, struct slice commit) {
+    struct participant *participant = self->participant;
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind == COMMAND_DELETE_RANGE || command_is_of_effect(mutation.kind)) {
+            continue;
+        }
+        const struct participant_claim *claim = participant_claims_find(
+            &participant->claims, mutation.key, participant__now(participant));
+        if (claim != NULL && !txn_id_equal(claim->txn, txn)) { return claim; }
+    }
+    return NULL;
+}
+
+// Counts from the claim, since the request may have come again and again. A hint never costs a
+// request its deadline.
+static uint64_t wait_until(const struct participant_exec *self,
+                           const struct participant_claim *claim) {
+    const uint64_t reserve = self->deadline_ns > RESERVE_NS ? self->deadline_ns - RESERVE_NS : 0;
+    const uint64_t most = self->kind == COMMAND_PREPARE ? self->arrived_ns + PREPARE_WAIT_NS
+                                                        : claim->since_ns + COMMIT_WAIT_NS;
+    return most < reserve ? most : reserve;
+}
+
+bool participant__waits_for_claim(struct participant_exec *self, struct txn_id txn,
+                                  struct slice commit, struct command_response *out,
+                                  bool *out_ended) {
+    if (self->participant->claims.count == 0) { return false; }
+    const struct participant_claim *claim = foreign_claim(self, txn, commit);
+    *out_ended = false;
+    if (claim == NULL) { return false; }
+    const uint64_t until = wait_until(self, claim);
+    if (participant__now(self->participant) >= until) {
+        MARK("participant.write_passes_claim");
+        return false;
+    }
+    story_holder(self->story, claim->txn);
+    const uint64_t again = again_ns(self, claim);
+    const struct txn_id name = name_of(slice_make(claim->key, claim->key_size));
+    if (participant__park_in_line(self, WAITROOM_PASSES_BY, name, again < until ? again : until)) {
+        MARK("participant.write_waits_for_claim");
+        return true;
+    }
+    if (self->kind == COMMAND_PREPARE) { return false; }
+    participant__answer_later(self, WAITROOM_PASSES_BY, out);
+    *out_ended = true;
+    return true;
+}
+
+// --- To be listed ---
+
+struct listing {
+    const struct participant *participant;
+    uint64_t now_ns;
+    bool (*visit)(void *ctx, const struct participant_claim_view *held);
+    void *ctx;
+};
+
+static bool list_claim(void *ctx, const struct participant_claim *claim) {
+    const struct listing *self = ctx;
+    const struct slice key = slice_make(claim->key, claim->key_size);
+    const struct shard_descriptor *shard = shard_map_find(self->participant->config.map, key);
+    const struct replica *replica =
+        shard == NULL ? NULL : replica_table_find(self->participant->config.table, shard->id);
+    if (replica == NULL || !replica_is_leader(replica)) { return true; }
+    const struct participant_claim_view held = {.txn = claim->txn,
+                                                .begin = claim->begin,
+                                                .shard = shard->id,
+                                                .key = key,
+                                                .held_ns = self->now_ns - claim->since_ns,
+                                                .remaining_ns = claim->until_ns - self->now_ns};
+    return self->visit(self->ctx, &held);
+}
+
+void participant_each_claim(const struct participant *self,
+                            bool (*visit)(void *ctx, const struct participant_claim_view *held),
+                            void *ctx) {
+    struct listing listing = {self, participant__now(self), visit, ctx};
+    participant_claims_each(&self->claims, listing.now_ns, list_claim, &listing);
+}

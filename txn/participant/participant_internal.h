@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// participant_internal.h - the state of a participant, shared by its files.
+// Invariants: an execution is pending, or waits in the room, or neither.
+// Ownership:  the participant owns the requests that it serves for other nodes; they never move,
+//             because the table of replicas holds pointers into them.
+// Thread:     the shard loop.
+// See:        txn/participant/participant.h
+#pragma once
+
+#include "dataplane/replica/replica_room.h"
+#include "txn/participant/participant.h"
+#include "txn/participant/participant_claims.h"
+#include "txn/participant/participant_latch.h"
+#include "txn/participant/participant_window.h"
+
+struct participant_served {
+    struct participant_exec exec;
+    struct node_id from;
+    uint64_t id;
+    struct story story;
+    struct participant_served *next_free;
+};
+
+enum {
+    PARTICIPANT_SPARES_MAX = 64,
+    PARTICIPANT_SPARE_SIZE_MAX = 1 << 16,
+    PARTICIPANT_KEPT_BYTES_MAX = 64 << 20
+};
+
+struct participant {
+    struct participant_config config;
+    struct participant_peers peers;
+    struct participant_served *served;
+    struct participant_served *served_free;
+    struct participant_windows windows;
+    struct buf message;      // being encoded for sending
+    struct buf descriptors;  // delta of an answer being made
+    struct buf spares[PARTICIPANT_SPARES_MAX];
+    uint32_t spare_count;
+    uint32_t pending;  // executions that the table of replicas holds
+    struct waitroom *room;
+    struct participant_claims claims;
+    struct participant_latches latches;
+    size_t kept_bytes;  // payloads of requests that wait
+    bool closing;
+    struct participant_stats stats;
+};
+
+static inline uint64_t participant__now(const struct participant *self) {
+    return env_now(self->config.env);
+}
+static inline uint64_t participant__wall(const struct participant *self) {
+    return env_wall_us(self->config.env);
+}
+static inline uint64_t participant__farthest_ns(const struct participant *self,
+                                                struct shard_id shard) {
+    return self->peers.farthest_ns(self->peers.ctx, shard);
+}
+
+// --- participant_exec.c ---
+
+// Executes a request that waited, from the beginning.
+NODISCARD bool participant__exec_again(struct participant_exec *self, struct command_response *out);
+// Calls `done` of an execution that did not end at once.
+void participant__exec_answer(struct participant_exec *self,
+                              const struct command_response *response);
+// Until when a request waits for a leader that cannot serve yet; then the gateway backs off.
+uint64_t participant__ready_until_ns(const struct participant_exec *self);
+void participant__refuse(struct command_response *out, enum status status, const char *detail);
+// Completes what a status of the replica leaves out.
+void participant__answer_route(struct participant_exec *self, enum status status,
+                               struct command_response *out);
+struct replica *participant__replica(const struct participant_exec *self);
+// Locks of the shard on this node, whoever leads it; NULL = none.
+const struct lock_table *participant__locks(const struct participant_exec *self);
+struct buf participant__buf_take(struct participant *self);
+// Takes the report of the table of replicas. Returns false when the participant is closing: the
+// execution has ended then, and may be freed.
+NODISCARD bool participant__reported(struct participant_exec *self);
+// Names the cause of a pending execution's wait in its story.
+void participant__note_pending(const struct participant_exec *self);
+
+// --- participant_propose.c: what goes through the log ---
+
+// Proposes `entry`, or without one the payload.
+NODISCARD bool participant__propose(struct participant_exec *self, struct replica *replica,
+                                    struct command_response *out);
+NODISCARD bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
+                                        struct command_response *out);
+NODISCARD bool participant__exec_prepare(struct participant_exec *self, struct replica *replica,
+                                         struct command_response *out);
+NODISCARD bool participant__exec_resolve(struct participant_exec *self, struct replica *replica,
+                                         struct command_response *out);
+
+// --- participant_claim.c: keys claimed for interactive transactions ---
+
+NODISCARD bool participant__exec_claim(struct participant_exec *self, struct replica *replica,
+                                       struct command_response *out);
+// A commit (verified) that writes what another transaction holds waits a while and is then executed
+// again. False when it does not.
+// *out_ended: it was answered instead, to come again.
+NODISCARD bool participant__waits_for_claim(struct participant_exec *self, struct txn_id txn,
+                                            struct slice commit, struct command_response *out,
+                                            bool *out_ended);
+
+// --- participant_read.c ---
+
+// READ, SCAN and TXN_STATUS; replica may lead or not.
+NODISCARD bool participant__exec_read(struct participant_exec *self, struct replica *replica,
+                                      struct command_response *out);
+
+// --- participant_park.c: requests that wait for their turn ---
+
+void participant__park_create(struct participant *self);
+void participant__park_destroy(struct participant *self);
+// The request waits until `holder` is resolved on its shard, and is then executed again. True when
+// it cannot wait: *out says so.
+NODISCARD bool participant__park(struct participant_exec *self, struct txn_id holder,
+                                 struct command_response *out);
+// The same for time alone: it is executed again after `after_ns`, unless `until_ns` has passed.
+// False when it does not wait: the caller answers.
+NODISCARD bool participant__park_for(struct participant_exec *self, uint64_t after_ns,
+                                     uint64_t until_ns);
+// The request waits in line under a name, until again_ns at the latest. False when it does not
+// wait.
+NODISCARD bool participant__park_in_line(struct participant_exec *self, enum waitroom_line line,
+                                         struct txn_id name, uint64_t again_ns);
+// Nothing happened, and this node still leads: the gateway comes again. `line` tells what was in
+// the way.
+void participant__answer_later(const struct participant_exec *self, enum waitroom_line line,
+                               struct command_response *out);
+// Ends a wait and gives back what it held.
+void participant__park_end(struct participant_exec *self);
+// The room was left, but what is kept is still wanted.
+void participant__unkeep(struct participant_exec *self);
+
+// --- participant_rows.c ---
+
+// Rows of a read or scan at the snapshot of exec->read, into exec->rows. STATUS_OK; otherwise the
+// request is refused with *out_detail.
+NODISCARD enum status participant__read_rows(struct participant_exec *self,
+                                             const struct shard_descriptor *descriptor,
+                                             const char **out_detail);
+NODISCARD enum status participant__scan_rows(struct participant_exec *self,
+                                             const struct shard_descriptor *descriptor,
+                                             const char **out_detail);
+// participant_versions.c
+NODISCARD enum status participant__version_rows(struct participant_exec *self,
+                                                const struct shard_descriptor *descriptor,
+                                                const char **out_detail);
+bool participant__versions_blocked(const struct participant_exec *self,
+                                   const struct lock_table *locks, struct hlc_ts limit,
+                                   struct lock_conflict *out);
+// True when a prepared write at or below `limit` lies on what the read or scan wants.
+bool participant__read_blocked(struct participant_exec *self,
+                               const struct shard_descriptor *descriptor, struct hlc_ts limit,
+                               struct lock_conflict *out);
+
+// --- participant_outbox.c ---
+
+NODISCARD bool participant__exec_acts(struct participant_exec *self, struct replica *replica,
+                                      struct command_response *out);
+// Refuses a verified commit that adds to a full outbox. Returns whether it did.
+NODISCARD bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
+                                          struct slice commit, struct command_response *out);
+// The rows of COMMAND_OUTBOX and COMMAND_TALLY, and the locks that they wait for.
+NODISCARD enum status participant__effect_rows(struct participant_exec *self,
+                                               const struct shard_descriptor *descriptor,
+                                               const char **out_detail);
+bool participant__effects_blocked(struct participant_exec *self, const struct lock_table *locks,
+                                  struct hlc_ts limit, struct lock_conflict *out);

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Effects at the leader: pages, acts, and the bound on emits.
+//
+// A commit over several shards is acknowledged while it is still
+// prepared, so a page waits for those that were prepared when it was asked for. A page of ready
+// effects waits for none: a hanging transaction must not hold up the keys of others.
+#include "dataplane/base/mutant.h"
+#include "txn/command/command_act.h"
+#include "txn/participant/participant_internal.h"
+
+enum status participant__effect_rows(struct participant_exec *self,
+                                     const struct shard_descriptor *descriptor,
+                                     const char **out_detail) {
+    struct command_outbox request;
+    *out_detail = "the request for effects does not decode, or is of another shard";
+    if (command_outbox_decode(self->payload, &request) != STATUS_OK ||
+        !shard_descriptor_contains(descriptor, request.from.key)) {
+        return STATUS_INVALID_ARGUMENT;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &self->rows);
+    *out_detail = "the effects cannot be read";
+    if (self->kind == COMMAND_TALLY) {
+        return dispatch_tally(self->participant->config.dispatch, descriptor, &request, &w);
+    }
+    return apply_outbox_page(self->participant->config.apply, self->shard, &request,
+                             hlc_from_wall(participant__wall(self->participant)), &w);
+}
+
+bool participant__effects_blocked(struct participant_exec *self, const struct lock_table *locks,
+                                  struct hlc_ts limit, struct lock_conflict *out) {
+    struct command_outbox request;
+    if (self->contact.v == 0) { self->contact = limit; }
+    return command_outbox_decode(self->payload, &request) == STATUS_OK && !request.ready &&
+           !MUTANT(SHOW_IGNORES_LOCKS) &&
+           lock_table_blocks_effects(locks, request.from.key, request.end, self->contact, out);
+}
+
+static bool acts_fit(struct slice acts, const struct shard_descriptor *descriptor) {
+    struct codec_reader r = command_acts_open(acts);
+    for (struct command_act act; command_acts_next(&r, &act);) {
+        if (!shard_descriptor_contains(descriptor, act.effect.key)) { return false; }
+    }
+    return command_acts_verify(acts) == STATUS_OK;
+}
+
+bool participant__exec_acts(struct participant_exec *self, struct replica *replica,
+                            struct command_response *out) {
+    struct dispatch *dispatch = self->participant->config.dispatch;
+    const struct slice acts = self->payload;
+    if (!acts_fit(acts, replica_descriptor(replica))) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT,
+                            "the acts do not decode, or are of another shard");
+        return true;
+    }
+    struct buf entry = participant__buf_take(self->participant);
+    struct codec_writer w;
+    codec_writer_init(&w, &entry);
+    dispatch_entry(dispatch, self->shard, acts, &w);
+    out->status = w.status;
+    self->entry = buf_slice(&entry);
+    const bool ended =
+        w.status != STATUS_OK || entry.size == 0 || participant__propose(self, replica, out);
+    self->entry = SLICE_EMPTY;
+    participant_recycle(self->participant, &entry);
+    if (out->status == STATUS_OK) { dispatch_note(dispatch, self->shard, acts); }
+    return ended;
+}
+
+bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
+                                struct slice commit, struct command_response *out) {
+    const struct participant_config *config = &self->participant->config;
+    if (!env_has_version(config->env, CLUSTER_VERSION_4) ||
+        !dispatch_is_full(config->dispatch, self->shard, commit) || command_commit_relays(commit)) {
+        return false;
+    }
+    // A repeat is told its first outcome.
+    struct command_outcome outcome;
+    if (lock_table_find(participant__locks(self), txn) != NULL ||
+        apply_outcome(config->apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) {
+        return false;
+    }
+    participant__refuse(out, STATUS_RESOURCE_EXHAUSTED,
+                        "the shard's outbox is beyond the topic's bytes_max: "
+                        "`lightcone outbox topics list` tells what waits");
+    return true;
+}

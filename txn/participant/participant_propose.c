@@ -1,0 +1,368 @@
+// SPDX-License-Identifier: Apache-2.0
+// What goes through the log: commits of one shard, prepares, resolutions, catalogue commands. The
+// answer comes when the entry was applied.
+//
+// Whether something commits or prepares is decided there. Looking at the locks before only decides
+// which request waits: a commit of one shard holds nothing and always waits; a prepare waits for
+// younger ones only, and otherwise is proposed, to be refused for good (wait-die: a holder of locks
+// never waits for a younger one, so there is no circle).
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "txn/command/command_merge.h"
+#include "txn/command/command_reach.h"
+#include "txn/participant/participant_internal.h"
+
+#include <stddef.h>
+#include <string.h>
+
+static struct participant_exec *exec_of_proposal(struct replica_proposal *proposal) {
+    return (struct participant_exec *)(void *)((char *)proposal -
+                                               offsetof(struct participant_exec, proposal));
+}
+
+// --- Answers ---
+
+// The commit timestamp is the outcome's: a repeat is told when its first copy committed.
+static struct hlc_ts commit_timestamp(const struct participant_exec *self,
+                                      const struct replica_proposal_result *result) {
+    struct codec_reader r;
+    struct command_outcome outcome;
+    codec_reader_init(&r, result->applied.payload);
+    const bool decoded = self->kind == COMMAND_COMMIT &&
+                         result->applied.status != STATUS_ABORTED_RETRY &&
+                         command_outcome_decode(&r, &outcome) == STATUS_OK;
+    return decoded ? outcome.timestamp : result->timestamp;
+}
+
+static const char *commit_detail(enum status status) {
+    switch ((int)status) {
+    case STATUS_INVALID_ARGUMENT:
+        return "transaction id: it was used before with another commit";
+    case STATUS_RESOURCE_EXHAUSTED:
+        return "delete_range: more than 10000 keys lie in it";
+    case STATUS_FAILED_PRECONDITION:
+        return COMMAND_TYPE_TEXT;
+    case STATUS_CANCELLED:
+        return "transaction id: it was settled as aborted; try again with another id";
+    case STATUS_ABORTED_RETRY:
+        return "a key that the transaction read has a newer version";
+    default:
+        return "";
+    }
+}
+
+static void answer_applied(const struct participant_exec *self,
+                           const struct replica_proposal_result *result,
+                           struct command_response *out) {
+    const struct replica *replica = participant__replica(self);
+    ASSERT(replica != NULL);
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    out->status = result->applied.status;
+    out->payload = result->applied.payload;
+    out->certificate = (struct command_certificate){
+        .method = COMMAND_METHOD_LOG,
+        .shard = self->shard,
+        .config_epoch = replica_descriptor(replica)->config_epoch,
+        .term = result->term,
+        .index = result->index,
+        .timestamp = commit_timestamp(self, result),
+        .closed = frontiers.closed,
+    };
+    if (self->kind == COMMAND_COMMIT) {
+        out->detail = slice_from_string(commit_detail(result->applied.status));
+    }
+}
+
+// What apply said of one attempt. False for other answers.
+static bool txn_answer(const struct replica_proposal_result *result,
+                       struct command_txn_answer *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, result->applied.payload);
+    return command_txn_answer_decode(&r, out) == STATUS_OK;
+}
+
+// A lock that was not there yet when the commit was proposed. Nothing happened: it waits like any
+// other. True when it does.
+static bool waits_after_all(struct participant_exec *self,
+                            const struct replica_proposal_result *result) {
+    struct command_txn_answer answer;
+    if (self->kind != COMMAND_COMMIT || result->applied.status != STATUS_ABORTED_RETRY ||
+        self->payload.size == 0 || !txn_answer(result, &answer) ||
+        answer.reason != COMMAND_REASON_LOCKED) {
+        return false;
+    }
+    MARK("participant.locked_when_applied");
+    struct command_response refusal = {0};
+    return !participant__park(self, answer.holder, &refusal);
+}
+
+static void note_prepare(struct participant_exec *self,
+                         const struct replica_proposal_result *result) {
+    struct command_txn_answer answer;
+    if (self->kind != COMMAND_PREPARE || !txn_answer(result, &answer)) { return; }
+    struct waitroom *room = self->participant->room;
+    if (answer.state == COMMAND_TXN_PREPARED) { waitroom_note(room, self->shard); }
+    // An attempt before this one was left behind: its recovery need not wait to notice.
+    if (answer.state == COMMAND_TXN_BUSY) { waitroom_hurry(room, self->shard, answer.holder); }
+}
+
+// The log has decided. Waiters for what is now prepared go on waiting.
+static void unlatch(struct participant_exec *self, const struct replica_proposal_result *result) {
+    struct participant *participant = self->participant;
+    struct command_txn_answer answer;
+    if (!self->latched) { return; }
+    self->latched = false;
+    participant_latches_remove(&participant->latches, self->shard, self->waiter.txn);
+    if (result->status == STATUS_OK && txn_answer(result, &answer) &&
+        answer.state == COMMAND_TXN_PREPARED) {
+        return;
+    }
+    waitroom_on_resolved(participant->room, self->shard, self->waiter.txn);
+}
+
+static void on_proposed(struct replica_proposal *proposal,
+                        const struct replica_proposal_result *result) {
+    struct participant_exec *self = exec_of_proposal(proposal);
+    struct participant *participant = self->participant;
+    if (!participant__reported(self)) { return; }
+    participant__note_pending(self);
+    unlatch(self, result);
+    struct command_response response = {0};
+    const bool applied = result->status == STATUS_OK;
+    if (applied && result->applied.status != STATUS_STALE_SHARD_MAP) {
+        if (waits_after_all(self, result)) { return; }
+        note_prepare(self, result);
+        answer_applied(self, result, &response);
+    } else {
+        if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
+            dispatch_forget(participant->config.dispatch, self->shard);
+        }
+        participant__answer_route(self, applied ? result->applied.status : result->status,
+                                  &response);
+    }
+    // Lost with its place in the log: it may commit yet.
+    if (result->status == STATUS_UNAVAILABLE) { response.certificate.index = result->index; }
+    participant__exec_answer(self, &response);
+}
+
+// --- Proposing ---
+
+// Resolving gives back room and locks; acts, and a commit that only deletes or consumes, make room,
+// in time.
+static bool makes_room(const struct participant_exec *self) {
+    if (self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS) { return true; }
+    if (self->kind != COMMAND_COMMIT) { return false; }
+    struct command_commit_reader reader = command_commit_mutations(self->payload);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
+            mutation.kind != COMMAND_CONSUME) {
+            return false;
+        }
+    }
+    return reader.mutation_count > 0;
+}
+
+bool participant__propose(struct participant_exec *self, struct replica *replica,
+                          struct command_response *out) {
+    const char *too_new = env_has_version(self->participant->config.env, CLUSTER_VERSION_5)
+                              ? NULL
+                              : command_needs_version_5(self->kind, self->payload);
+    if (too_new != NULL) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, too_new);
+        return true;
+    }
+    const bool as_it_is = self->entry.size == 0;
+    self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
+                                               .shard_epoch = replica_descriptor(replica)->epoch,
+                                               .done = on_proposed};
+    if (replica_table_room(self->participant->config.table) != REPLICA_ROOM_ENOUGH) {
+        self->proposal.in_reserve = makes_room(self);
+    }
+    const enum status st = replica_propose(replica, &self->proposal);
+    if (st != STATUS_OK) {
+        participant__answer_route(self, st, out);
+        return true;
+    }
+    self->pending = true;
+    self->participant->pending++;
+    story_blame(self->story, COMMAND_WAIT_REPLICATION);
+    // The sender still has the payload; here it is gone with this turn.
+    if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
+    return false;
+}
+
+// The same, of one transaction, which shows in its trace.
+static bool propose_of(struct participant_exec *self, struct replica *replica,
+                       const struct txn_id *txn, struct trace_event event,
+                       struct command_response *out) {
+    const struct txn_id id = *txn;
+    const bool ended = participant__propose(self, replica, out);
+    if (!ended) {
+        event.kind = TRACE_PROPOSED;
+        event.shard = self->shard.v;
+        trace_note(self->participant->config.trace, &id, event);
+    }
+    return ended;
+}
+
+// --- Commits of one shard ---
+
+// The youngest in the way of the commit, which is verified: it holds locks, or is about to.
+static bool conflicts(const struct participant_exec *self, struct txn_id txn, struct slice commit,
+                      struct lock_conflict *out) {
+    const struct lock_table *locks = participant__locks(self);
+    const struct lock_table *latches =
+        participant_latches_of(&self->participant->latches, self->shard);
+    struct lock_conflict latch;
+    const bool locked = locks != NULL && lock_table_count(locks) > 0 &&
+                        lock_table_conflicts(locks, txn, commit, out);
+    if (latches == NULL || !lock_table_conflicts(latches, txn, commit, &latch)) { return locked; }
+    MARK("participant.latched");
+    // A wait is for an id: the age of the attempt that holds its locks counts, not that of a
+    // repeat.
+    if (locked && lock_table_find(locks, latch.holder->txn) != NULL) { return true; }
+    if (!locked || txn_is_older(out->holder->begin, out->holder->txn, latch.holder->begin,
+                                latch.holder->txn)) {
+        *out = latch;
+    }
+    return true;
+}
+
+// What the log is about to lock. Proposals of an id that is here already are not latched.
+static void latch(struct participant_exec *self, const struct command_prepare_view *prepare,
+                  struct slice payload) {
+    struct participant_latches *latches = &self->participant->latches;
+    const struct lock_table *others = participant_latches_of(latches, self->shard);
+    if (others != NULL && lock_table_find(others, prepare->txn) != NULL) { return; }
+    const struct lock_holder holder = {.txn = prepare->txn,
+                                       .attempt = prepare->attempt,
+                                       .begin = prepare->begin,
+                                       .prepared = HLC_MAX,  // behind all others
+                                       .prepare = payload};
+    self->waiter.txn = prepare->txn;
+    self->latched = true;
+    participant_latches_add(latches, self->shard, &holder);
+}
+
+// The entry of a commit whose operations may come in another order when it is repeated.
+static void name_request(struct participant_exec *self, const struct command_commit_reader *commit,
+                         struct buf *entry) {
+    const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
+    if (count < 2 || !env_has_version(self->participant->config.env, CLUSTER_VERSION_2)) { return; }
+    struct codec_writer w;
+    codec_writer_init(&w, entry);
+    command_named_encode(&w, command_commit_name(self->payload), self->payload);
+    // Without memory it goes as it is, and repeats are known by their bytes.
+    if (w.status == STATUS_OK) { self->entry = buf_slice(entry); }
+}
+
+bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
+                              struct command_response *out) {
+    if (!command_commit_fits(self->payload, replica_descriptor(replica))) {
+        const bool decodes = command_commit_verify(self->payload) == STATUS_OK;
+        participant__refuse(out, STATUS_INVALID_ARGUMENT,
+                            decodes ? "a key of the commit lies outside the shard"
+                                    : "the commit does not decode");
+        return true;
+    }
+    struct command_commit_reader reader;
+    const enum status st = command_commit_open(&reader, self->payload);
+    ASSERT(st == STATUS_OK);
+    if (participant__refuses_emits(self, reader.txn, self->payload, out)) { return true; }
+    struct lock_conflict conflict;
+    if (conflicts(self, reader.txn, self->payload, &conflict)) {
+        self->waiter.txn = reader.txn;
+        return participant__park(self, conflict.holder->txn, out);
+    }
+    bool ended = false;
+    if (participant__waits_for_claim(self, reader.txn, self->payload, out, &ended)) {
+        return ended;
+    }
+    struct buf entry = participant__buf_take(self->participant);
+    name_request(self, &reader, &entry);
+    ended =
+        propose_of(self, replica, &reader.txn, (struct trace_event){.what = TRACE_ONE_PHASE}, out);
+    self->entry = SLICE_EMPTY;  // the log has its own copy
+    participant_recycle(self->participant, &entry);
+    return ended;
+}
+
+// --- Transactions over several shards ---
+
+bool participant__exec_prepare(struct participant_exec *self, struct replica *replica,
+                               struct command_response *out) {
+    struct command_prepare_view prepare;
+    if (command_prepare_decode(self->payload, &prepare) != STATUS_OK) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the prepare does not decode");
+        return true;
+    }
+    if (!command_commit_fits(prepare.part, replica_descriptor(replica))) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT,
+                            "a key of this part of the transaction lies outside the shard");
+        return true;
+    }
+    if (!prepare.relays && participant__refuses_emits(self, prepare.txn, prepare.part, out)) {
+        return true;
+    }
+    struct lock_conflict conflict;
+    const bool blocked = conflicts(self, prepare.txn, prepare.part, &conflict);
+    if (blocked &&
+        (self->alone ||
+         txn_is_older(prepare.begin, prepare.txn, conflict.holder->begin, conflict.holder->txn) ||
+         MUTANT(WAITS_FOR_OLDER))) {
+        self->waiter.txn = prepare.txn;
+        self->waiter.attempt = prepare.attempt;
+        self->begin = prepare.begin;
+        return participant__park(self, conflict.holder->txn, out);
+    }
+    bool ended = false;
+    if (participant__waits_for_claim(self, prepare.txn, prepare.part, out, &ended)) {
+        return ended;
+    }
+    const struct slice payload = self->payload;
+    ended = propose_of(self, replica, &prepare.txn,
+                       (struct trace_event){.what = TRACE_PREPARE, .attempt = prepare.attempt.tag},
+                       out);
+    if (!ended && !blocked) { latch(self, &prepare, payload); }
+    return ended;
+}
+
+static void trace_resolution(const struct participant_exec *self,
+                             const struct command_resolution *resolution) {
+    trace_note(self->participant->config.trace, &resolution->txn,
+               (struct trace_event){.kind = TRACE_PROPOSED,
+                                    .what = (uint8_t)trace_of_decision(resolution->decision),
+                                    .shard = self->shard.v,
+                                    .attempt = resolution->attempt.tag,
+                                    .value = resolution->commit.v});
+}
+
+// Entries of this shard shall lie above all that they resolve. False for bytes that mean nothing.
+static bool adopt_decided(struct participant_exec *self) {
+    struct hlc_clock *hlc = self->participant->config.hlc;
+    struct command_resolve_reader reader;
+    struct hlc_ts largest = HLC_ZERO;
+    enum status st = command_resolve_open(&reader, self->payload);
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.count; i++) {
+        struct command_resolution resolution = {0};
+        st = command_resolve_next(&reader, &resolution);
+        if (st == STATUS_OK) { trace_resolution(self, &resolution); }
+        if (st == STATUS_OK && resolution.decision == COMMAND_DECIDE_COMMIT) {
+            largest = hlc_larger(largest, resolution.commit);
+        }
+    }
+    if (st != STATUS_OK || hlc_equal(largest, HLC_MAX)) { return false; }
+    if (!MUTANT(DECIDED_NOT_ADOPTED)) { hlc_adopt(hlc, largest); }
+    return true;
+}
+
+bool participant__exec_resolve(struct participant_exec *self, struct replica *replica,
+                               struct command_response *out) {
+    if (!adopt_decided(self)) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the resolutions do not decode");
+        return true;
+    }
+    return participant__propose(self, replica, out);
+}

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and scans evaluated at a snapshot, rows encoded as they come.
+//
+// A page of a scan ends at the border of the shard: the answer then says "more" and where to go on,
+// and the next page is routed by itself. So the caller of a scan needs no map. Each
+// page has its own snapshot.
+// LIMIT: a page passes over deleted keys without counting them; a range full of deletes is one long
+// walk until versions are collected.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "txn/command/command_merge.h"
+#include "txn/command/command_reach.h"
+#include "txn/participant/participant_internal.h"
+
+#include <string.h>
+
+enum { ROW_OVERHEAD = 24 };  // of a row of a scan, encoded here or for a client, at most
+
+// --- What a snapshot may miss ---
+
+// A version above the snapshot that was prepared here by the time of first contact may have been
+// acknowledged before the read began.
+static bool uncertain_visit(void *ctx, const struct mvcc_version *version) {
+    struct participant_exec *self = ctx;
+    const struct hlc_ts limit = hlc_larger(self->contact, self->read.timestamp);
+    const struct hlc_ts known = MUTANT(UNCERTAIN_BY_COMMIT) ? version->ts : version->prepared;
+    if (!hlc_before(limit, known)) { self->uncertain = hlc_larger(self->uncertain, version->ts); }
+    return true;
+}
+
+// Over [start, end), or start alone, of a read over several shards (which has a first contact).
+static enum status note_uncertain(struct participant_exec *self, struct slice start,
+                                  struct slice end, bool alone) {
+    if (self->contact.v == 0 || hlc_equal(self->contact, COMMAND_CONTACT_EXACT)) {
+        return STATUS_OK;
+    }
+    const struct mvcc_above above = {.start = start,
+                                     .end = end,
+                                     .alone = alone,
+                                     .ts = self->read.timestamp,
+                                     .visit = uncertain_visit,
+                                     .ctx = self};
+    return mvcc_above(apply_reader(self->participant->config.apply), &above);
+}
+
+// --- Keys ---
+
+static bool row_fits(const struct codec_writer *w) {
+    return w->status == STATUS_OK && w->buf->size <= COMMAND_READ_SIZE_MAX;
+}
+
+// The version at the snapshot, and what above it makes the snapshot uncertain. Most keys have
+// nothing above it: then the newest is the answer to both, for one search.
+static enum status read_version(struct participant_exec *self, struct slice key,
+                                struct mvcc_version *out, bool *out_newest) {
+    struct mvcc_reader *reader = apply_reader(self->participant->config.apply);
+    const struct hlc_ts snapshot = self->read.timestamp;
+    if (self->contact.v != 0) {
+        const enum status st = mvcc_read(reader, key, HLC_MAX, out);
+        *out_newest = !hlc_before(snapshot, out->ts);
+        if (*out_newest || (st != STATUS_OK && st != STATUS_NOT_FOUND)) { return st; }
+    }
+    return mvcc_read(reader, key, snapshot, out);
+}
+
+static enum status read_one(struct participant_exec *self, struct slice key, struct codec_writer *w,
+                            const char **out_detail) {
+    struct mvcc_version version;
+    bool newest = false;
+    const enum status st = read_version(self, key, &version, &newest);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        *out_detail = "the store cannot be read";
+        return st;
+    }
+    const struct command_row row = {
+        .found = st == STATUS_OK, .value = version.value, .version = version.ts};
+    command_read_row_encode(w, &row);
+    if (!row_fits(w)) {
+        *out_detail = "the values read exceed 16 MiB together; read fewer keys";
+        return STATUS_RESOURCE_EXHAUSTED;
+    }
+    *out_detail = "the store cannot be read";
+    return newest ? STATUS_OK : note_uncertain(self, key, SLICE_EMPTY, true);
+}
+
+enum status participant__read_rows(struct participant_exec *self,
+                                   const struct shard_descriptor *descriptor,
+                                   const char **out_detail) {
+    struct command_read_reader reader;
+    struct codec_writer w;
+    codec_writer_init(&w, &self->rows);
+    *out_detail = "the read does not decode";
+    if (command_read_open(&reader, self->payload) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
+    for (uint32_t i = 0; i < reader.key_count; i++) {
+        struct slice key;
+        if (command_read_next(&reader, &key) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
+        if (!shard_descriptor_contains(descriptor, key)) {
+            *out_detail = "a key of the read lies outside the shard";
+            return STATUS_INVALID_ARGUMENT;
+        }
+        const enum status st = read_one(self, key, &w, out_detail);
+        if (st != STATUS_OK) { return st; }
+    }
+    return STATUS_OK;
+}
+
+// --- Spans ---
+
+// One page under way.
+struct page {
+    const struct command_scan *scan;
+    struct codec_writer w;
+    uint32_t rows;
+    bool counts;  // the number of the rows stands for them
+    bool full;    // stopped with a row left over
+    struct slice resume;
+    uint8_t resume_key[SHARD_KEY_SIZE_MAX];
+};
+
+static void set_resume(struct page *self, struct slice key) {
+    ASSERT(key.size <= sizeof(self->resume_key));
+    memcpy(self->resume_key, key.data, key.size);
+    self->resume = slice_make(self->resume_key, key.size);
+}
+
+static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
+    struct page *self = ctx;
+    const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
+    const size_t size = self->w.buf->size + key.size + value.size + ROW_OVERHEAD;
+    if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
+        // Forward the next page begins with this row; backwards it ends before the last one given.
+        self->full = true;
+        if (!self->scan->reverse) { set_resume(self, key); }
+        return false;
+    }
+    struct command_row row = {.found = true, .key = key, .value = value, .version = version->ts};
+    if (self->scan->types && version->kind >= MVCC_TYPED) {
+        row.type = (uint8_t)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
+    }
+    if (!self->counts) { command_scan_row_encode(&self->w, &row); }
+    self->rows++;
+    if (self->scan->reverse) { set_resume(self, key); }
+    return self->w.status == STATUS_OK;
+}
+
+// The part of the scan that lies in the shard. False when there is none.
+static bool clamp(const struct command_scan *scan, const struct shard_descriptor *descriptor,
+                  struct mvcc_scan *out) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    if (!shard_descriptor_contains(descriptor, command_scan_key(scan, key))) { return false; }
+    const struct slice start = bytes_slice(descriptor->start);
+    const struct slice end = bytes_slice(descriptor->end);
+    out->start = slice_compare(scan->start, start) < 0 ? start : scan->start;
+    out->end = scan->end;
+    if (end.size > 0 && (out->end.size == 0 || slice_compare(end, out->end) < 0)) {
+        out->end = end;
+    }
+    return true;
+}
+
+static void page_end(struct page *self, const struct mvcc_scan *part) {
+    const struct command_scan *scan = self->scan;
+    if (!self->full) {
+        // The shard's part is done. Is there more of the scan beyond its border?
+        const struct slice border = scan->reverse ? part->start : part->end;
+        const bool beyond = !slice_equal(border, scan->reverse ? scan->start : scan->end);
+        self->resume = beyond ? border : SLICE_EMPTY;
+    }
+    if (self->counts) { codec_put_varint(&self->w, self->rows); }
+    command_scan_end_encode(&self->w, self->resume.size > 0, self->resume);
+}
+
+// What the page covers: up to where the next one begins.
+static enum status scan_uncertain(struct participant_exec *self, const struct page *page,
+                                  const struct mvcc_scan *part) {
+    const bool reverse = page->scan->reverse;
+    const struct slice start = page->full && reverse ? page->resume : part->start;
+    const struct slice end = page->full && !reverse ? page->resume : part->end;
+    return note_uncertain(self, start, end, false);
+}
+
+// The end of a scan's keyspace, where none is given.
+static void scan_bound(struct command_scan *scan, uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE]) {
+    if (scan->end.size == 0) { scan->end = command_keyspace_end(scan->start, next); }
+}
+
+enum status participant__scan_rows(struct participant_exec *self,
+                                   const struct shard_descriptor *descriptor,
+                                   const char **out_detail) {
+    struct command_scan scan;
+    *out_detail = "the scan does not decode";
+    if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
+    uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
+    scan_bound(&scan, next);
+    struct page page = {.scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
+    codec_writer_init(&page.w, &self->rows);
+    struct mvcc_scan part = {
+        .ts = self->read.timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
+    if (!clamp(&scan, descriptor, &part)) {
+        *out_detail = "the scan begins outside the shard";
+        return STATUS_INVALID_ARGUMENT;
+    }
+    enum status st = mvcc_scan(apply_reader(self->participant->config.apply), &part);
+    if (st != STATUS_OK) {
+        *out_detail = "the store cannot be read";
+        return st;
+    }
+    st = scan_uncertain(self, &page, &part);
+    if (st != STATUS_OK) {
+        *out_detail = "the store cannot be read";
+        return st;
+    }
+    page_end(&page, &part);
+    // A page is bounded far below what the rows may hold.
+    ASSERT(page.w.status == STATUS_OK || page.w.status == STATUS_RESOURCE_EXHAUSTED);
+    *out_detail = "no memory for the rows";
+    return page.w.status;
+}
+
+// --- What has to be waited for ---
+
+static bool keys_blocked(const struct participant_exec *self, const struct lock_table *locks,
+                         struct hlc_ts limit, struct lock_conflict *out) {
+    struct command_read_reader reader;
+    enum status st = command_read_open(&reader, self->payload);
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.key_count; i++) {
+        struct slice key;
+        st = command_read_next(&reader, &key);
+        if (st == STATUS_OK && lock_table_blocks_read(locks, key, limit, out)) { return true; }
+    }
+    return false;
+}
+
+static bool range_blocked(const struct participant_exec *self,
+                          const struct shard_descriptor *descriptor, const struct lock_table *locks,
+                          struct hlc_ts limit, struct lock_conflict *out) {
+    struct command_scan scan;
+    struct mvcc_scan part;
+    uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
+    if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return false; }
+    scan_bound(&scan, next);
+    // LIMIT: a lock anywhere in the shard's part of the scan is waited for, also where this page
+    // would have ended before it.
+    return clamp(&scan, descriptor, &part) &&
+           lock_table_blocks_scan(locks, part.start, part.end, limit, out);
+}
+
+bool participant__read_blocked(struct participant_exec *self,
+                               const struct shard_descriptor *descriptor, struct hlc_ts limit,
+                               struct lock_conflict *out) {
+    const struct lock_table *locks = participant__locks(self);
+    if (locks == NULL || hlc_before(limit, lock_table_min_prepared(locks))) { return false; }
+    switch (command_traits(self->kind).subject) {
+    case COMMAND_OF_KEYS:
+        return keys_blocked(self, locks, limit, out);
+    case COMMAND_OF_RANGE:
+        return range_blocked(self, descriptor, locks, limit, out);
+    case COMMAND_OF_HISTORY:
+        return participant__versions_blocked(self, locks, limit, out);
+    case COMMAND_OF_EFFECTS:
+        return participant__effects_blocked(self, locks, limit, out);
+    case COMMAND_OF_OUTCOME:
+    case COMMAND_NO_READ:
+        break;
+    }
+    return false;
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// The replica's side of PEER_REQUEST: executed here or refused with what is known, never sent on.
+// One hop keeps a wrong map visible to the gateway that has it, and makes loops impossible.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "txn/participant/participant_internal.h"
+
+// Answers that come sooner say nothing of their waits, so that the usual one stays as small.
+enum { TOLD_WAIT_US_MIN = 10000 };
+
+static bool tells_waits(const struct participant *self) {
+    return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
+}
+
+static void respond(struct participant *self, struct node_id to, uint64_t id,
+                    const struct command_response *answer) {
+    struct command_response response = *answer;
+    response.id = id;
+    response.hlc = hlc_peek(self->config.hlc, participant__wall(self));
+    buf_reset(&self->message);
+    struct codec_writer w;
+    codec_writer_init(&w, &self->message);
+    command_response_encode(&w, &response);
+    // Without memory nothing is sent: to the gateway the answer is lost.
+    if (w.status != STATUS_OK) { return; }
+    env_send(self->config.env, to, PEER_RESPONSE, buf_slice(&self->message));
+}
+
+static void refuse(struct participant *self, struct node_id to, uint64_t id, enum status status,
+                   const char *detail) {
+    const struct command_response answer = {.status = status, .detail = slice_from_string(detail)};
+    respond(self, to, id, &answer);
+}
+
+static void served_end(struct participant_served *served) {
+    struct participant *self = served->exec.participant;
+    participant_finish(&served->exec);
+    served->next_free = self->served_free;
+    self->served_free = served;
+    ASSERT(self->stats.served > 0);
+    self->stats.served--;
+}
+
+static void served_done(struct participant_exec *exec, const struct command_response *response) {
+    struct participant_served *served = (struct participant_served *)(void *)exec;
+    struct command_response answer = *response;
+    if (exec->story != NULL) {
+        story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_NODE);
+        const struct command_waits *waits = &exec->story->waits;
+        if (command_waits_us(waits) >= TOLD_WAIT_US_MIN) { answer.waits = *waits; }
+    }
+    respond(exec->participant, served->from, served->id, &answer);
+    served_end(served);
+}
+
+static void serve(struct participant *self, struct node_id from,
+                  const struct command_request *request) {
+    struct participant_served *served = self->served_free;
+    if (served == NULL) {
+        self->stats.overloaded++;
+        refuse(self, from, request->id, STATUS_OVERLOADED, "the node serves too many requests");
+        return;
+    }
+    self->served_free = served->next_free;
+    self->stats.served++;
+    served->exec.participant = self;
+    served->exec.done = served_done;
+    served->exec.story = tells_waits(self) ? &served->story : NULL;
+    served->from = from;
+    served->id = request->id;
+    struct command_response response;
+    if (participant_execute(&served->exec, request, &response)) {
+        served_done(&served->exec, &response);
+    }
+}
+
+enum status participant_on_request(struct participant *self, struct node_id from,
+                                   struct slice body) {
+    struct command_request request;
+    const enum status st = command_request_decode(body, &request);
+    if (st != STATUS_OK) { return st; }
+    if (!participant_windows_accept(&self->windows, from, request.boot, request.sequence)) {
+        MARK("participant.duplicate_request");
+        self->stats.duplicates++;
+        return STATUS_OK;
+    }
+    // The clock of whoever resolves is above what it decided, so the mutant takes neither.
+    const bool deaf = MUTANT(DECIDED_NOT_ADOPTED) && request.kind == COMMAND_RESOLVE;
+    const enum participant_belief belief =
+        deaf ? PARTICIPANT_FOLLOWED : self->peers.follow(self->peers.ctx, from, request.hlc);
+    if (belief != PARTICIPANT_FOLLOWED) {
+        const struct command_response answer = {
+            .status = belief == PARTICIPANT_UNDECIDED ? STATUS_UNAVAILABLE : STATUS_CLOCK_AHEAD,
+            .detail = SLICE_LITERAL("the gateway's clock is too far ahead of the replica's"),
+            .waits.us[COMMAND_WAIT_CLOCK] = tells_waits(self)};
+        respond(self, from, request.id, &answer);
+        return STATUS_OK;
+    }
+    // Nobody waits any more: the answer alone would cost more than it is worth.
+    if (request.budget_us == 0) { return STATUS_OK; }
+    serve(self, from, &request);
+    return STATUS_OK;
+}

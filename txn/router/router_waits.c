@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the answers of replicas add to the story of a call (story.h).
+#include "txn/router/router_internal.h"
+
+void router__note_attempt(struct router_slot *slot, uint64_t now_ns) {
+    struct story *story = slot->call->story;
+    if (story == NULL) { return; }
+    const bool here = node_id_equal(slot->target, slot->router->config.self);
+    story_turn(story, now_ns, here ? COMMAND_WAIT_NODE : COMMAND_WAIT_PEER);
+    story->place = (struct story_place){slot->shard, slot->target};
+    story->attempts += slot->target.v != 0;
+}
+
+void router__note_answer(struct router_slot *slot, struct node_id from,
+                         const struct command_response *response) {
+    struct story *story = slot->call->story;
+    if (story == NULL) { return; }
+    const bool leads = response->certificate.method != COMMAND_METHOD_NONE ||
+                       node_id_equal(response->leader, from);
+    if (leads && slot->silent.v != 0) {
+        if (!node_id_equal(slot->silent, from)) { story_superseded(story); }
+        slot->silent = (struct node_id){0};
+    }
+    if (command_waits_us(&response->waits) > 0) {
+        story_explain(story, router__now(slot->router), &response->waits);
+    } else if (leads && response->status == STATUS_UNAVAILABLE &&
+               story->cause == COMMAND_WAIT_PEER) {
+        // Before version 5 a leader says that much: a lock was in the way.
+        story_blame(story, COMMAND_WAIT_LOCK);
+    }
+}
+
+enum command_wait router__pause_cause(const struct command_response *response, bool locked) {
+    if (locked) { return COMMAND_WAIT_LOCK; }
+    if (response->status == STATUS_OVERLOADED) { return COMMAND_WAIT_OVERLOAD; }
+    return response->waits.us[COMMAND_WAIT_CLOCK] > 0 ? COMMAND_WAIT_CLOCK : COMMAND_WAIT_LEADER;
+}

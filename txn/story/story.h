@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// story.h - where the time of one call went.
+// Invariants: the time from the beginning to since_ns is in `waits`, each moment under one cause;
+//             a story decides nothing.
+// Ownership:  the caller's, until its call is done. Every function takes NULL, and does nothing.
+// Thread:     the shard loop.
+// See:        docs/LOGS.md "Slow calls"; tests/unit/txn/router/router_story_test.c
+#pragma once
+
+#include "txn/command/command_wait.h"
+
+// Where a request was sent.
+struct story_place {
+    struct shard_id shard;  // 0 = none is known
+    struct node_id node;    // 0 = none was asked
+};
+
+// A story begins with since_ns set and all else zero.
+struct story {
+    uint64_t since_ns;
+    enum command_wait cause;  // of the time from since_ns on
+    uint32_t attempts;        // requests to replicas, one after the other
+    struct story_place place;
+    struct command_waits waits;
+    struct story_place longest;  // of the longest single wait
+    uint64_t longest_ns;
+};
+
+// Ends the present wait, and begins one for `next`.
+void story_turn(struct story *self, uint64_t now_ns, enum command_wait next);
+// Gives the present wait another cause, without a look at the clock.
+static inline void story_blame(struct story *self, enum command_wait cause) {
+    if (self != NULL) { self->cause = cause; }
+}
+static inline void story_holder(struct story *self, struct txn_id holder) {
+    if (self != NULL) { self->waits.holder = holder; }
+}
+// Takes what another node says of the time in which the call waited for it.
+void story_explain(struct story *self, uint64_t now_ns, const struct command_waits *there);
+// The silent nodes were replaced: the time spent on them was a wait for a leader.
+void story_superseded(struct story *self);
+
+// Begins the story of a part of a call as a copy of the whole. Returns it, or NULL without one.
+struct story *story_fork(const struct story *self, struct story *out_part);
+// Makes the story of a part that of the whole. The part that ends last explains the call.
+void story_join(struct story *self, const struct story *part);
