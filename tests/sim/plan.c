@@ -313,7 +313,7 @@ static void draw_version(struct sim_plan *self) {
     if (!prng_chance(&prng, 1, 4)) {
         self->upgrade_after_ns = prng_between(&prng, 1, self->fault_ns);
     }
-    self->old_version = (uint32_t)prng_between(&prng, CLUSTER_VERSION_1, CLUSTER_VERSION_MAX - 1);
+    self->old_version = (uint32_t)prng_between(&prng, CLUSTER_VERSION_1, sim_plan_newest(self) - 1);
 }
 
 // What distance adds to a call at most, on a shard that has its leader. A write that another node

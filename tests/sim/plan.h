@@ -160,9 +160,18 @@ struct sim_plan {
     uint64_t upgrade_after_ns;  // into the load: from then on an upgrade is asked for; 0 = never
 };
 
+// Seeds below SIM_SEED_SPLITS run programs of version 5, so that the seeds which are known to catch
+// a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well.
+enum { SIM_SEED_SPLITS = 40000000, SIM_SEED_OPERATIONS = 50000000 };
+
+// Returns the version that the newest program of the world speaks.
+static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
+    return self->seed < SIM_SEED_SPLITS ? CLUSTER_VERSION_5 : CLUSTER_VERSION_MAX;
+}
+
 // The version that the cluster is founded at.
 static inline uint32_t sim_plan_version(const struct sim_plan *self) {
-    return self->old_version != 0 ? self->old_version : CLUSTER_VERSION_MAX;
+    return self->old_version != 0 ? self->old_version : sim_plan_newest(self);
 }
 
 // faults_allowed masks what may be drawn (SIM_FAULTS_ALL for everything).
