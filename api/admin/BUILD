@@ -13,6 +13,7 @@ lightcone_cc_library(
         "admin_keyspace.c",
         "admin_outbox.c",
         "admin_place.c",
+        "admin_settings.c",
         "admin_shard.c",
         "admin_skew.c",
         "admin_tally.c",

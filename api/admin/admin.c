@@ -23,6 +23,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__cluster_status, true},
     {"/lightcone.v1.Admin/ClusterUpgrade", &lightcone__v1__cluster_upgrade_request__descriptor,
      admin__cluster_upgrade, false},
+    {"/lightcone.v1.Admin/ClusterSettings", &lightcone__v1__cluster_settings_request__descriptor,
+     admin__cluster_settings, false},
     {"/lightcone.v1.Admin/NodeList", &lightcone__v1__node_list_request__descriptor,
      admin__node_list, false},
     {"/lightcone.v1.Admin/NodeShow", &lightcone__v1__node_show_request__descriptor,

@@ -86,6 +86,8 @@ void admin__cluster_status(struct admin_call *call);
 void admin__node_list(struct admin_call *call);
 void admin__node_show(struct admin_call *call);
 void admin__dev_block(struct admin_call *call);
+// admin_settings.c
+void admin__cluster_settings(struct admin_call *call);
 // admin_upgrade.c
 void admin__cluster_upgrade(struct admin_call *call);
 // The newest cluster version that a node's program speaks; 0 = this node has not heard yet.

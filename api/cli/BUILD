@@ -93,6 +93,7 @@ lightcone_cc_library(
         "cli.c",
         "command_bench.c",
         "command_cluster_init.c",
+        "command_cluster_settings.c",
         "command_cluster_status.c",
         "command_cluster_upgrade.c",
         "command_completion.c",

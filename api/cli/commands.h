@@ -57,6 +57,7 @@ bool commands_stands_alone(const char *noun);
     X(dev_skew)              \
     X(cluster_init)          \
     X(cluster_status)        \
+    X(cluster_settings)      \
     X(cluster_upgrade)       \
     X(node_list)             \
     X(node_show)             \

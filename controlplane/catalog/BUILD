@@ -11,10 +11,14 @@ lightcone_cc_library(
         "catalog_internal.h",
         "catalog_machine.c",
         "catalog_object.c",
+        "catalog_settings.c",
         "catalog_shard.c",
         "catalog_topic.c",
     ],
-    hdrs = ["catalog.h"],
+    hdrs = [
+        "catalog.h",
+        "catalog_settings.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//controlplane/placement",

@@ -316,6 +316,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     codec_put_u32(&w, self->next_keyspace);
     codec_put_u64(&w, self->next_shard);
     if (self->cluster_version > CLUSTER_VERSION_1) { codec_put_u32(&w, self->cluster_version); }
+    if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
     uint64_t digest = hash64(buf_slice(&buf), 0);
     for (uint32_t i = 0; i < self->node_count; i++) {
         buf_reset(&buf);

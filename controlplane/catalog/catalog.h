@@ -126,6 +126,7 @@ enum catalog_command_kind {
     CATALOG_RAISE_VERSION,  // unknown to programs that speak version 1 alone
     CATALOG_CREATE_TOPIC,   // from version 3 on
     CATALOG_ALTER_TOPIC,    // from version 4 on
+    CATALOG_SET,            // from version 6 on; catalog_settings.h
     CATALOG_COMMAND_KIND_COUNT
 };
 

@@ -309,6 +309,10 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             st = catalog__apply_alter_topic(self, &decoded.alter_topic, &err);
             id = self->version;
             break;
+        case CATALOG_SET:
+            st = catalog__apply_set(self, &decoded.set, &err);
+            id = self->version;
+            break;
         case CATALOG_COMMAND_KIND_COUNT:
             assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
         }

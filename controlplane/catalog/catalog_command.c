@@ -104,6 +104,9 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_ALTER_TOPIC) {
         out->kind = CATALOG_ALTER_TOPIC;
         catalog__alter_topic_decode(&r, &out->alter_topic);
+    } else if (kind == CATALOG_SET) {
+        out->kind = CATALOG_SET;
+        catalog__set_decode(&r, &out->set);
     } else {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);

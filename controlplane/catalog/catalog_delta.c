@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: a delta is u8 format, varint since, varint version, the three id counters, the cluster's
-// version (format 2 only, which is used from version 2 on), then nodes, keyspaces and shards that
-// changed after `since`, each as varint count and objects. It names the
+// version (from format 2 on), the settings (format 3, when they have changed), then nodes,
+// keyspaces and shards that changed after `since`, each as varint count and objects. It names the
 // version it starts from, because the receiver may only claim the version it ends at when it held
 // everything before: with a lost delta between, the objects are welcome and the version is not.
 // A delta is decoded twice, first without effect, so that a corrupt one changes nothing; a copy of
@@ -13,17 +13,20 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 
-enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2 };
+enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
 
 void catalog_encode_delta(const struct catalog *self, uint64_t since, struct codec_writer *w) {
     const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
-    codec_put_u8(w, versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT);
+    const bool settings = self->settings.version > since;
+    const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
+    codec_put_u8(w, settings ? DELTA_FORMAT_SETTINGS : plain);
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
     codec_put_u32(w, self->next_keyspace);
     codec_put_u64(w, self->next_shard);
     if (versioned) { codec_put_u32(w, self->cluster_version); }
+    if (settings) { catalog__settings_encode(w, &self->settings); }
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
         count += self->nodes[i].version > since ? 1 : 0;
@@ -59,18 +62,21 @@ struct catalog_delta_head {
     uint32_t next_keyspace;
     uint64_t next_shard;
     uint32_t cluster_version;
+    struct catalog__settings settings;
 };
 
 static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const uint8_t format = codec_get_u8(r);
-    if (format != DELTA_FORMAT && format != DELTA_FORMAT_VERSIONED) { codec_fail(r); }
+    if (format < DELTA_FORMAT || format > DELTA_FORMAT_SETTINGS) { codec_fail(r); }
     struct catalog_delta_head head = {.since = codec_get_varint(r)};
     head.version = codec_get_varint(r);
     head.next_node = codec_get_u32(r);
     head.next_keyspace = codec_get_u32(r);
     head.next_shard = codec_get_u64(r);
-    const bool versioned = format == DELTA_FORMAT_VERSIONED;
+    const bool versioned = format >= DELTA_FORMAT_VERSIONED;
     head.cluster_version = versioned ? codec_get_u32(r) : CLUSTER_VERSION_1;
+    if (format == DELTA_FORMAT_SETTINGS) { catalog__settings_decode(r, &head.settings); }
+    if (head.settings.version > head.version) { codec_fail(r); }
     if (head.next_node == 0 || head.next_keyspace == 0 ||
         head.next_shard < CATALOG_FIRST_DATA_SHARD) {
         codec_fail(r);
@@ -169,6 +175,7 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
     if (head.cluster_version > self->cluster_version) {
         self->cluster_version = head.cluster_version;
     }
+    if (head.settings.version > self->settings.version) { self->settings = head.settings; }
     if (head.since <= self->version && head.version > self->version) {
         self->version = head.version;
         shard_map_note_version(self->map, head.version);

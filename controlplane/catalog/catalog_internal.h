@@ -8,6 +8,12 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_settings.h"
+
+struct catalog__settings {
+    uint64_t version;          // of their last change; 0 = there was none, and nothing is encoded
+    struct catalog_set given;  // those that differ from their default, in the order of keys
+};
 
 struct catalog {
     uint64_t version;
@@ -24,6 +30,7 @@ struct catalog {
     struct shard_descriptor *shards;
     uint32_t shard_count;
     uint32_t shard_capacity;
+    struct catalog__settings settings;
     struct shard_map *map;  // derived from shards, plus hints
     bool machine_fed;       // the log is the only source of changes
 };
@@ -67,6 +74,7 @@ struct catalog__command {
     struct catalog_raise_version raise_version;
     struct catalog_create_topic create_topic;
     struct catalog_alter_topic alter_topic;
+    struct catalog_set set;
     struct slice *splits;  // owned; views into the input
 };
 // INVALID_ARGUMENT with the reason; deinit is due in every case.
@@ -75,6 +83,13 @@ NODISCARD enum status catalog__command_decode(struct slice encoded, struct catal
 void catalog__command_deinit(struct catalog__command *self);
 
 NODISCARD enum status catalog__check_name(struct slice name, struct err *err);
+
+// --- Settings (catalog_settings.c) --------------------------------------------------------------
+void catalog__settings_encode(struct codec_writer *w, const struct catalog__settings *settings);
+void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *out);
+void catalog__set_decode(struct codec_reader *r, struct catalog_set *out);
+NODISCARD enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,
+                                         struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);

@@ -36,7 +36,8 @@ enum {
     SNAPSHOT_KIND = 'c',
     KEY_SIZE_MAX = 9,
     FORMAT_VERSION = 1,
-    FORMAT_VERSION_META = 2,  // with the cluster's version, once that is above 1
+    FORMAT_VERSION_META = 2,      // with the cluster's version, once that is above 1
+    FORMAT_VERSION_SETTINGS = 3,  // and with the settings, once one was given
     RESULT_SIZE_MAX = 1024,
     VALUE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX,
 };
@@ -86,7 +87,10 @@ static void machine_put(struct catalog_machine *self, const struct codec_writer 
                         uint64_t id) {
     const bool versioned =
         kind == KEY_META && self->config.catalog->cluster_version > CLUSTER_VERSION_1;
-    const uint8_t format = versioned ? FORMAT_VERSION_META : FORMAT_VERSION;
+    uint8_t format = versioned ? FORMAT_VERSION_META : FORMAT_VERSION;
+    if (versioned && self->config.catalog->settings.version > 0) {
+        format = FORMAT_VERSION_SETTINGS;
+    }
     ASSERT(w->status == STATUS_OK);
     uint8_t key[KEY_SIZE_MAX];
     size_t id_size = kind == KEY_META ? 0 : kind == KEY_SHARD ? sizeof(uint64_t) : sizeof(uint32_t);
@@ -147,6 +151,7 @@ static void machine_put_meta(struct catalog_machine *self) {
     if (catalog->cluster_version > CLUSTER_VERSION_1) {
         codec_put_u32(&w, catalog->cluster_version);
     }
+    if (catalog->settings.version > 0) { catalog__settings_encode(&w, &catalog->settings); }
     machine_put(self, &w, KEY_META, 0);
 }
 
@@ -191,7 +196,8 @@ static enum status load_meta(struct catalog_load *self, uint8_t format, struct c
     catalog->next_shard = codec_get_u64(r);
     self->digest = codec_get_u64(r);
     catalog->cluster_version =
-        format == FORMAT_VERSION_META ? codec_get_u32(r) : (uint32_t)CLUSTER_VERSION_1;
+        format >= FORMAT_VERSION_META ? codec_get_u32(r) : (uint32_t)CLUSTER_VERSION_1;
+    if (format == FORMAT_VERSION_SETTINGS) { catalog__settings_decode(r, &catalog->settings); }
     self->begun = true;
     if (catalog->version == 0) { codec_fail(r); }
     return codec_finish(r);
@@ -229,7 +235,7 @@ static enum status load_record(struct catalog_load *self, struct slice key, stru
     uint8_t version = 0;
     uint8_t kind = 0;
     struct slice payload;
-    enum status st = codec_open(value, FORMAT_VERSION_META, &version, &kind, &payload);
+    enum status st = codec_open(value, FORMAT_VERSION_SETTINGS, &version, &kind, &payload);
     if (st != STATUS_OK) { return st; }
     if (kind != key.data[0]) { return STATUS_CORRUPT; }
     struct codec_reader r;
@@ -437,6 +443,7 @@ static void machine_replace(struct catalog *to, const struct catalog *from) {
     catalog__reset(to);
     to->version = from->version;
     to->cluster_version = from->cluster_version;
+    to->settings = from->settings;
     to->next_node = from->next_node;
     to->next_keyspace = from->next_keyspace;
     to->next_shard = from->next_shard;

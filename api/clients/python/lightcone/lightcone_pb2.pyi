@@ -229,6 +229,18 @@ class ClusterInitResponse(_message.Message):
     replicas: int
     def __init__(self, cluster_id: _Optional[bytes] = ..., missing: _Optional[_Iterable[str]] = ..., replicas: _Optional[int] = ...) -> None: ...
 
+class ClusterSettingsRequest(_message.Message):
+    __slots__ = ["set"]
+    SET_FIELD_NUMBER: _ClassVar[int]
+    set: _containers.RepeatedCompositeFieldContainer[Setting]
+    def __init__(self, set: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
+
+class ClusterSettingsResponse(_message.Message):
+    __slots__ = ["settings"]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    settings: _containers.RepeatedCompositeFieldContainer[Setting]
+    def __init__(self, settings: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
+
 class ClusterStatusRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -1013,6 +1025,18 @@ class ScanRow(_message.Message):
     value: bytes
     version: int
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
+
+class Setting(_message.Message):
+    __slots__ = ["default_value", "help", "name", "value"]
+    DEFAULT_VALUE_FIELD_NUMBER: _ClassVar[int]
+    HELP_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    default_value: str
+    help: str
+    name: str
+    value: str
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., default_value: _Optional[str] = ..., help: _Optional[str] = ...) -> None: ...
 
 class Shard(_message.Message):
     __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "replicas", "start", "targets", "term", "version"]

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// admin_settings.c - the settings of the cluster are listed, after a change if one is asked for.
+
+#include "api/admin/admin_internal.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/base/assert.h"
+
+static Lightcone__V1__Setting *setting_of(struct admin_call *call, enum catalog_key key) {
+    const struct catalog_key_info *info = catalog_key_info(key);
+    const uint64_t value = catalog_setting(node_core_catalog(admin__core(call)), key);
+    char text[CATALOG_VALUE_TEXT_SIZE];
+    Lightcone__V1__Setting *out = admin__alloc(call, sizeof(*out));
+    lightcone__v1__setting__init(out);
+    out->name = admin__text(call, info->name);
+    out->value = admin__text(call, catalog_key_format(key, value, text));
+    out->default_value = admin__text(call, catalog_key_format(key, info->fallback, text));
+    out->help = admin__text(call, info->help);
+    return out;
+}
+
+static void reply(struct admin_call *call) {
+    if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "set, but this node has not heard so yet");
+        return;
+    }
+    Lightcone__V1__ClusterSettingsResponse response =
+        LIGHTCONE__V1__CLUSTER_SETTINGS_RESPONSE__INIT;
+    Lightcone__V1__Setting *settings[CATALOG_KEY_COUNT];
+    for (uint32_t i = 0; i < CATALOG_KEY_COUNT; i++) {
+        settings[i] = setting_of(call, (enum catalog_key)i);
+    }
+    response.settings = settings;
+    response.n_settings = CATALOG_KEY_COUNT;
+    admin__reply(call, &response.base);
+}
+
+static bool is_known(struct admin_call *call) {
+    return node_core_all_hold(admin__core(call), call->version);
+}
+
+static void changed(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__keyspace_changed(router, result);
+    if (call == NULL) { return; }
+    call->version = call->keyspace_id;  // what the result of this command names
+    admin__wait(call, is_known, reply);
+}
+
+void admin__cluster_settings(struct admin_call *call) {
+    const Lightcone__V1__ClusterSettingsRequest *request = (const void *)call->request;
+    call->version = 0;
+    if (request->n_set == 0) {
+        reply(call);
+        return;
+    }
+    struct catalog_set command = {0};
+    struct err err;
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < request->n_set && st == STATUS_OK; i++) {
+        st = catalog_set_add(&command, request->set[i]->name, request->set[i]->value, &err);
+    }
+    if (st == STATUS_OK) {
+        st = catalog_set_check(node_core_catalog(admin__core(call)), &command, &err);
+    }
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, err.message);
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_set_encode(&w, &command);
+    ASSERT(w.status == STATUS_OK);
+    admin__propose(call, changed);
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
+#include "api/cli/commands.h"
+#include "api/cli/session.h"
+
+#include <string.h>
+
+enum { SETTINGS_MAX = 32, NAME_SIZE = 80 };
+
+static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+    static const struct table_column columns[] = {
+        {.title = "SETTING"},
+        {.title = "VALUE", .right = true},
+        {.title = "DEFAULT", .right = true},
+        {.title = "MEANING", .elastic = true},
+    };
+    struct table table;
+    table_init(&table, columns, 4);
+    for (size_t i = 0; i < list->n_settings; i++) {
+        table_cell(&table, "%s", list->settings[i]->name);
+        table_cell(&table, "%s", list->settings[i]->value);
+        table_cell(&table, "%s", list->settings[i]->default_value);
+        table_cell(&table, "%s", list->settings[i]->help);
+    }
+    table_print(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+}
+
+static void print_json(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+    json_t *settings = json_array();
+    for (size_t i = 0; i < list->n_settings; i++) {
+        json_t *object = json_object();
+        cli_json_string(object, "name", list->settings[i]->name);
+        cli_json_string(object, "value", list->settings[i]->value);
+        cli_json_string(object, "default", list->settings[i]->default_value);
+        cli_json_string(object, "help", list->settings[i]->help);
+        (void)json_array_append_new(settings, object);
+    }
+    cli_print_json(cli, json_pack("{s:o}", "settings", settings));
+}
+
+static enum cli_exit run_settings(struct cli *cli) {
+    char names[SETTINGS_MAX][NAME_SIZE];
+    Lightcone__V1__Setting items[SETTINGS_MAX];
+    Lightcone__V1__Setting *set[SETTINGS_MAX];
+    for (size_t i = 0; i < cli->args.operand_count; i++) {
+        char *operand = cli->args.operands[i];
+        char *sign = strchr(operand, '=');
+        if (sign == NULL) { return cli_usage(cli, "\"%.64s\" is not KEY=VALUE", operand); }
+        (void)snprintf(names[i], NAME_SIZE, "%.*s", (int)(sign - operand), operand);
+        lightcone__v1__setting__init(&items[i]);
+        items[i].name = names[i];
+        items[i].value = sign + 1;
+        set[i] = &items[i];
+    }
+    Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+    request.set = set;
+    request.n_set = cli->args.operand_count;
+    const struct lc_admin_call call = {
+        .method = "ClusterSettings",
+        .request = &request.base,
+        .response = &lightcone__v1__cluster_settings_response__descriptor,
+        .timeout_ms = cli->timeout_ms,
+        .only_reads = request.n_set == 0,
+    };
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+const struct cli_command commands_cluster_settings = {
+    .noun = "cluster",
+    .verb = "settings",
+    .operands = "[KEY=VALUE ...]",
+    .summary = "list or change the settings of the whole cluster",
+    .details = "A value is a whole number, `on`, `off` or `default`. All changes of one line\n"
+               "are made together, or none is. They hold at once, and over restarts.",
+    .examples = "  lightcone cluster settings\n"
+                "  lightcone cluster settings ranges.size_max_mb=64 splits=on\n",
+    .operand_max = SETTINGS_MAX,
+    .run = run_settings,
+};

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// Design: the settings are one small object with a version, stored and sent with the catalogue's
+// counters. Only values that differ from their default are encoded, so a new setting changes no
+// stored byte and no digest.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2 };
+
+static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
+    [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "shards split when they grow"},
+    [CATALOG_KEY_RANGES_SIZE_MAX_MB] = {"ranges.size_max_mb", false, 512, 1, 1 << 20,
+                                        "size at which a shard splits"},
+    [CATALOG_KEY_RANGES_PAUSE_MAX_MS] = {"ranges.pause_max_ms", false, 100, 1, 60000,
+                                         "how long a split may hold requests back"},
+};
+
+const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
+    ASSERT(key < CATALOG_KEY_COUNT);
+    return &KEYS[key];
+}
+
+static const struct catalog_set_item *item_of(const struct catalog_set *set, enum catalog_key key) {
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->items[i].key == key) { return &set->items[i]; }
+    }
+    return NULL;
+}
+
+uint64_t catalog_setting(const struct catalog *self, enum catalog_key key) {
+    const struct catalog_set_item *item = item_of(&self->settings.given, key);
+    return item != NULL ? item->value : catalog_key_info(key)->fallback;
+}
+
+// --- Text ---------------------------------------------------------------------------------------
+
+const char *catalog_key_format(enum catalog_key key, uint64_t value,
+                               char out[CATALOG_VALUE_TEXT_SIZE]) {
+    if (catalog_key_info(key)->is_switch) {
+        (void)snprintf(out, CATALOG_VALUE_TEXT_SIZE, "%s", value != 0 ? "on" : "off");
+    } else {
+        (void)snprintf(out, CATALOG_VALUE_TEXT_SIZE, "%" PRIu64, value);
+    }
+    return out;
+}
+
+static bool is_within(const struct catalog_key_info *info, uint64_t value) {
+    return value >= info->min && value <= info->max;
+}
+
+static enum status parse_value(const struct catalog_key_info *info, const char *text, uint64_t *out,
+                               struct err *err) {
+    const size_t size = strlen(text);
+    *out = info->fallback;
+    if (strcmp(text, "default") == 0) { return STATUS_OK; }
+    if (info->is_switch) {
+        *out = strcmp(text, "on") == 0;
+        if (*out != 0 || strcmp(text, "off") == 0) { return STATUS_OK; }
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: \"%.40s\" is neither on nor off",
+                       info->name, text);
+    }
+    if (size > 0 && size <= DIGITS_MAX && strspn(text, "0123456789") == size) {
+        *out = strtoull(text, NULL, 10);
+        if (is_within(info, *out)) { return STATUS_OK; }
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "%s: \"%.40s\" is no whole number from %" PRIu64 " to %" PRIu64, info->name,
+                   text, info->min, info->max);
+}
+
+enum status catalog_set_add(struct catalog_set *self, const char *name, const char *value,
+                            struct err *err) {
+    for (uint32_t i = 0; i < CATALOG_KEY_COUNT; i++) {
+        if (strcmp(KEYS[i].name, name) != 0) { continue; }
+        struct catalog_set_item item = {.key = (enum catalog_key)i};
+        if (item_of(self, item.key) != NULL) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: it is given twice", name);
+        }
+        const enum status st = parse_value(&KEYS[i], value, &item.value, err);
+        if (st == STATUS_OK) { self->items[self->count++] = item; }
+        return st;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "there is no setting \"%.64s\"; `lightcone cluster settings` lists them", name);
+}
+
+// --- Bytes --------------------------------------------------------------------------------------
+
+static void put_items(struct codec_writer *w, const struct catalog_set *set) {
+    codec_put_varint(w, set->count);
+    for (uint32_t i = 0; i < set->count; i++) {
+        codec_put_u8(w, (uint8_t)set->items[i].key);
+        codec_put_varint(w, set->items[i].value);
+    }
+}
+
+void catalog__set_decode(struct codec_reader *r, struct catalog_set *out) {
+    const uint64_t count = codec_get_count(r, ITEM_SIZE_MIN);
+    out->count = 0;
+    for (uint64_t i = 0; i < count && r->status == STATUS_OK; i++) {
+        const enum catalog_key key = (enum catalog_key)codec_get_u8(r);
+        const uint64_t value = codec_get_varint(r);
+        if (key >= CATALOG_KEY_COUNT || item_of(out, key) != NULL) {
+            codec_fail(r);
+            return;
+        }
+        out->items[out->count++] = (struct catalog_set_item){key, value};
+    }
+}
+
+void catalog_set_encode(struct codec_writer *w, const struct catalog_set *self) {
+    codec_put_u8(w, CATALOG_SET);
+    put_items(w, self);
+}
+
+static enum status check_bounds(const struct catalog_set *set, struct err *err) {
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct catalog_key_info *info = catalog_key_info(set->items[i].key);
+        if (is_within(info, set->items[i].value)) { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s: %" PRIu64 ", between %" PRIu64 " and %" PRIu64 " allowed", info->name,
+                       set->items[i].value, info->min, info->max);
+    }
+    return STATUS_OK;
+}
+
+void catalog__settings_encode(struct codec_writer *w, const struct catalog__settings *settings) {
+    codec_put_varint(w, settings->version);
+    put_items(w, &settings->given);
+}
+
+void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *out) {
+    out->version = codec_get_varint(r);
+    catalog__set_decode(r, &out->given);
+    if (out->version == 0 || check_bounds(&out->given, NULL) != STATUS_OK) { codec_fail(r); }
+}
+
+// --- SET ----------------------------------------------------------------------------------------
+
+enum status catalog_set_check(const struct catalog *catalog, const struct catalog_set *self,
+                              struct err *err) {
+    if (catalog->cluster_version < CLUSTER_VERSION_6) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "settings need version 6 of the cluster: run `lightcone cluster upgrade`");
+    }
+    return check_bounds(self, err);
+}
+
+enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,
+                               struct err *err) {
+    const enum status st = catalog_set_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    struct catalog_set given = {0};
+    bool changes = false;
+    for (uint32_t i = 0; i < CATALOG_KEY_COUNT; i++) {
+        const enum catalog_key key = (enum catalog_key)i;
+        const struct catalog_set_item *item = item_of(command, key);
+        const uint64_t before = catalog_setting(self, key);
+        const uint64_t value = item != NULL ? item->value : before;
+        changes = changes || value != before;
+        if (value == KEYS[i].fallback) { continue; }
+        given.items[given.count++] = (struct catalog_set_item){key, value};
+    }
+    if (changes) { self->settings = (struct catalog__settings){++self->version, given}; }
+    return STATUS_OK;
+}

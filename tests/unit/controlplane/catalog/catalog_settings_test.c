@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+// Settings: from which version on, their bounds, and that deltas carry them in any order.
+#include "controlplane/catalog/catalog_settings.h"
+
+#include "tests/unit/controlplane/catalog/catalog_kit.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static enum status set(struct catalog *catalog, uint64_t splits, uint64_t size) {
+    const struct catalog_set command = {
+        2, {{CATALOG_KEY_SPLITS, splits}, {CATALOG_KEY_RANGES_SIZE_MAX_MB, size}}};
+    struct buf bytes;
+    struct codec_writer w;
+    buf_init(&bytes, 1024);
+    codec_writer_init(&w, &bytes);
+    catalog_set_encode(&w, &command);
+    const enum status st = kit_apply(catalog, buf_slice(&bytes)).status;
+    buf_deinit(&bytes);
+    return st;
+}
+
+static void take_delta(const struct catalog *catalog, struct buf *out) {
+    struct codec_writer w;
+    buf_init(out, 1 << 16);
+    codec_writer_init(&w, out);
+    catalog_encode_delta(catalog, 0, &w);
+}
+
+static void test_catalog_settings_are_gated_and_taken_as_a_whole(void **state) {
+    (void)state;
+    struct catalog *catalog = kit_cluster(1);
+    assert_int_equal(set(catalog, 0, 1), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 1).status, STATUS_OK);
+    assert_int_equal(set(catalog, 0, 0), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(catalog_setting(catalog, CATALOG_KEY_SPLITS), 1);
+    assert_int_equal(set(catalog, 0, 1), STATUS_OK);
+    assert_int_equal(catalog_setting(catalog, CATALOG_KEY_SPLITS), 0);
+    assert_int_equal(catalog_setting(catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB), 1);
+    assert_int_equal(catalog_setting(catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS), 100);
+    const uint64_t version = catalog_version(catalog);
+    assert_int_equal(set(catalog, 0, 1), STATUS_OK);
+    assert_int_equal(catalog_version(catalog), version);
+    catalog_destroy(catalog);
+}
+
+static void test_catalog_settings_outlast_a_late_delta(void **state) {
+    (void)state;
+    struct catalog *catalog = kit_cluster(1);
+    struct catalog *copy = catalog_create();
+    struct buf early;
+    struct buf late;
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 1).status, STATUS_OK);
+    assert_int_equal(set(catalog, 0, 7), STATUS_OK);
+    take_delta(catalog, &early);
+    assert_int_equal(set(catalog, 1, 8), STATUS_OK);
+    take_delta(catalog, &late);
+    assert_int_equal(catalog_apply_delta(copy, buf_slice(&late)), STATUS_OK);
+    assert_int_equal(catalog_apply_delta(copy, buf_slice(&early)), STATUS_OK);
+    assert_int_equal(catalog_setting(copy, CATALOG_KEY_RANGES_SIZE_MAX_MB), 8);
+    assert_int_equal(catalog_digest(copy), catalog_digest(catalog));
+    buf_deinit(&early);
+    buf_deinit(&late);
+    catalog_destroy(copy);
+    catalog_destroy(catalog);
+}
+
+static void test_catalog_settings_refuse_wrong_text(void **state) {
+    (void)state;
+    static const char *const wrong[][2] = {
+        {"split", "on"},
+        {"splits", "1"},
+        {"ranges.size_max_mb", ""},
+        {"ranges.size_max_mb", "0"},
+        {"ranges.size_max_mb", "-1"},
+        {"ranges.size_max_mb", "1048577"},
+        {"ranges.size_max_mb", "18446744073709551617"},
+    };
+    struct catalog_set command = {0};
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_int_equal(catalog_set_add(&command, wrong[i][0], wrong[i][1], NULL),
+                         STATUS_INVALID_ARGUMENT);
+    }
+    assert_int_equal(catalog_set_add(&command, "ranges.size_max_mb", "default", NULL), STATUS_OK);
+    assert_int_equal(catalog_set_add(&command, "ranges.size_max_mb", "3", NULL),
+                     STATUS_INVALID_ARGUMENT);
+    assert_int_equal(command.count, 1);
+    assert_int_equal(command.items[0].value, 512);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_catalog_settings_are_gated_and_taken_as_a_whole),
+        cmocka_unit_test(test_catalog_settings_outlast_a_late_delta),
+        cmocka_unit_test(test_catalog_settings_refuse_wrong_text),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
