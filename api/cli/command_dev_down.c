@@ -2,6 +2,7 @@
 // Down keeps the data; only --wipe deletes it.
 #include "api/cli/commands.h"
 #include "api/cli/dev_ask.h"
+#include "api/cli/dev_relay.h"
 
 #include <inttypes.h>
 
@@ -26,7 +27,12 @@ static enum cli_exit run(struct cli *cli) {
     uint32_t killed = dev_cluster_stop(&cluster, DOWN_TERM_MS);
     bool wiped = args_flag(&cli->args, "wipe");
     uint32_t nodes = cluster.node_count;
-    if (wiped) { exit = wipe(cli, &cluster); }
+    struct err err = {0};
+    // The relay goes last: nodes that stop still talk to each other.
+    if (dev_relay_stop(&cluster, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, "lightcone dev down, again");
+    }
+    if (wiped && exit == CLI_OK) { exit = wipe(cli, &cluster); }
     dev_cluster_close(&cluster);
     if (exit != CLI_OK) { return exit; }
     if (cli->format == CLI_JSON) {

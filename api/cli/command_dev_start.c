@@ -9,10 +9,9 @@ static enum cli_exit start_node(struct cli *cli, const struct dev_cluster *clust
                                 const struct dev_node *node) {
     struct err err = {0};
     struct dev_process process = {0};
-    enum status st = dev_cluster_write_config(cluster, node, &err);
-    if (st == STATUS_OK) { st = dev_cluster_start(cluster, node, &err); }
-    if (st == STATUS_OK) { st = dev_ask_wait_up(cluster, node, START_MS, &err); }
-    if (st != STATUS_OK) {
+    enum cli_exit exit = dev_ask_start(cli, cluster, node);
+    if (exit != CLI_OK) { return exit; }
+    if (dev_ask_wait_up(cluster, node, START_MS, &err) != STATUS_OK) {
         char path[DEV_FILE_SIZE];
         dev_cluster_path(cluster, node, "log", path);
         return cli_fail_err(cli, &err, path);

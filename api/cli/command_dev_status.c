@@ -26,6 +26,8 @@ const struct cli_command commands_dev_status = {
     .verb = "status",
     .operands = "",
     .summary = "processes, addresses and leaders",
+    .details = "After `dev up --distance` it also shows the round trip between each two nodes: "
+               "what the relay adds, and what the nodes last measured.",
     .examples = "  lightcone dev status\n"
                 "  lightcone dev status --format json\n",
     .options = {options, 1},

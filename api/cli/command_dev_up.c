@@ -5,6 +5,8 @@
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
 #include "api/cli/commands.h"
 #include "api/cli/dev_ask.h"
+#include "api/cli/dev_ports.h"
+#include "api/cli/dev_relay.h"
 #include "api/cli/lines.h"
 #include "api/cli/progress.h"
 #include "api/cli/text.h"
@@ -69,6 +71,31 @@ static enum cli_exit node_failed(struct cli *cli, const struct dev_cluster *clus
 
 // --- Steps
 
+static const char ANEW_HINT[] = "lightcone dev down --wipe deletes it; --dir names another one";
+
+// Takes --distance and --port for a new cluster. One that exists keeps the addresses it has.
+static enum cli_exit choose_addresses(struct cli *cli, struct dev_cluster *cluster) {
+    const bool distance = args_flag(&cli->args, "distance");
+    const uint16_t port = (uint16_t)args_number(&cli->args, "port");
+    if (!cluster->exists) {
+        cluster->distance = distance;
+        cluster->first_port = port;
+        return CLI_OK;
+    }
+    struct err err = {0};
+    if (distance && !cluster->distance) {
+        (void)err_set(&err, STATUS_ALREADY_EXISTS,
+                      "the cluster in %.150s was made without --distance", cluster->dir);
+    } else if (port != 0 && port != cluster->first_port) {
+        (void)err_set(&err, STATUS_ALREADY_EXISTS,
+                      "the cluster in %.150s was made without --port %u, and keeps its ports",
+                      cluster->dir, port);
+    } else {
+        return CLI_OK;
+    }
+    return cli_fail_err(cli, &err, ANEW_HINT);
+}
+
 static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
     const char *regions = args_text(&cli->args, "regions");
     uint32_t nodes = (uint32_t)args_number(&cli->args, "nodes");
@@ -79,28 +106,30 @@ static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
         (void)err_set(&err, STATUS_ALREADY_EXISTS,
                       "the cluster in %.150s has %u nodes, and nodes are not taken away again",
                       cluster->dir, cluster->node_count);
-        return cli_fail_err(cli, &err,
-                            "lightcone dev down --wipe deletes it; --dir names another one");
+        return cli_fail_err(cli, &err, ANEW_HINT);
     }
     enum status st = dev_cluster_plan(cluster, nodes, regions, &err);
+    // A relay that runs has no wires for the new nodes.
+    if (st == STATUS_OK) { st = dev_relay_stop(cluster, &err); }
     if (st == STATUS_OK) { st = dev_cluster_save(cluster, &err); }
     if (st == STATUS_OK) {
         cluster->exists = true;
         return CLI_OK;
     }
-    return st == STATUS_INVALID_ARGUMENT ? cli_usage(cli, "%s", err.message)
-                                         : cli_fail_err(cli, &err, NULL);
+    if (st == STATUS_INVALID_ARGUMENT) { return cli_usage(cli, "%s", err.message); }
+    const bool may_choose = st == STATUS_UNAVAILABLE && !cluster->exists;
+    return cli_fail_err(cli, &err, may_choose ? "choose other ports with --port" : NULL);
 }
 
 static enum cli_exit start(struct cli *cli, const struct dev_cluster *cluster) {
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct dev_node *node = &cluster->nodes[i];
         struct err err = {0};
-        enum status st = dev_cluster_write_config(cluster, node, &err);
-        if (st == STATUS_OK) { st = dev_cluster_start(cluster, node, &err); }
-        if (st != STATUS_OK) { return cli_fail_err(cli, &err, "build it, or set LIGHTCONED"); }
-        st = dev_ask_wait_up(cluster, node, UP_START_MS, &err);
-        if (st != STATUS_OK) { return node_failed(cli, cluster, node, &err); }
+        enum cli_exit exit = dev_ask_start(cli, cluster, node);
+        if (exit != CLI_OK) { return exit; }
+        if (dev_ask_wait_up(cluster, node, UP_START_MS, &err) != STATUS_OK) {
+            return node_failed(cli, cluster, node, &err);
+        }
     }
     return CLI_OK;
 }
@@ -129,7 +158,7 @@ static struct missing find_missing_node(struct dev_cluster *cluster, uint64_t *o
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct dev_answer answer = {0};
         struct err ignored = {0};
-        enum status st = dev_ask_status(&cluster->nodes[i], UP_ASK_MS, &answer, &ignored);
+        enum status st = dev_ask_status(&cluster->nodes[i], DEV_STATUS_MS, &answer, &ignored);
         if (st != STATUS_OK) { return (struct missing){i, "does not answer"}; }
         if (answer.node_id == 0) { return (struct missing){i, "has not joined the cluster"}; }
         cluster->nodes[i].id = answer.node_id;
@@ -188,7 +217,8 @@ static enum cli_exit wait_complete(struct cli *cli, struct dev_cluster *cluster)
 }
 
 static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
-    enum cli_exit exit = plan(cli, cluster);
+    enum cli_exit exit = choose_addresses(cli, cluster);
+    if (exit == CLI_OK) { exit = plan(cli, cluster); }
     if (exit == CLI_OK) { exit = start(cli, cluster); }
     if (exit == CLI_OK) { exit = initialize(cli, cluster); }
     if (exit == CLI_OK) { exit = wait_complete(cli, cluster); }
@@ -224,6 +254,16 @@ static const struct args_option options[] = {
      .placeholder = "A,B,C",
      .help = "names of regions, given to the nodes in turn (default "
              "eu-central,us-east,ap-southeast)"},
+    {.name = "distance",
+     .kind = ARGS_FLAG,
+     .help = "delay what the nodes send each other, by the places of their regions"},
+    {.name = "port",
+     .kind = ARGS_NUMBER,
+     .placeholder = "PORT",
+     .help = "of the first node for clients, counting up; peers, metrics and the relay are "
+             "100, 200 and 300 above (default: free ports from 7401)",
+     .number_min = DEV_FIRST_PORT_MIN,
+     .number_max = DEV_FIRST_PORT_MAX},
     DEV_OPTION_DIR,
 };
 
@@ -235,10 +275,13 @@ const struct cli_command commands_dev_up = {
     .details =
         "Writes configurations, starts lightconed once a node, makes them a cluster when they\n"
         "are new, and waits until all serve. Nodes that run already are left alone; nodes\n"
-        "that were killed are started again. No TLS, loopback only.",
+        "that were killed are started again. No TLS, loopback only. A cluster keeps the\n"
+        "regions, the distance and the ports that it was made with.",
     .examples = "  lightcone dev up\n"
                 "  lightcone dev up && lightcone dev up --nodes 4   # a node more\n"
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"
+                "  lightcone dev up --regions us-east,eu-west,ap-south --distance\n"
+                "  lightcone dev up --dir ./second --port 8401\n"
                 "  LIGHTCONED=./lightconed lightcone dev up --dir ./dev\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

@@ -55,6 +55,7 @@ bool commands_stands_alone(const char *noun);
     X(dev_partition)         \
     X(dev_heal)              \
     X(dev_skew)              \
+    X(dev_relay)             \
     X(cluster_init)          \
     X(cluster_status)        \
     X(cluster_settings)      \

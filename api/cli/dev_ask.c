@@ -2,6 +2,8 @@
 // A stopped process (SIGSTOP) keeps its port open and never answers: it is not asked at all.
 #include "api/cli/dev_ask.h"
 
+#include "api/cli/dev_relay.h"
+#include "api/cli/dev_trips.h"
 #include "api/cli/progress.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
@@ -122,7 +124,9 @@ enum status dev_ask_wait_up(const struct dev_cluster *cluster, const struct dev_
     do {
         struct dev_answer answer;
         struct err ignored = {0};
-        if (dev_ask_status(node, DEV_ASK_MS, &answer, &ignored) == STATUS_OK) { return STATUS_OK; }
+        if (dev_ask_status(node, DEV_STATUS_MS, &answer, &ignored) == STATUS_OK) {
+            return STATUS_OK;
+        }
         if (dev_cluster_state(cluster, node, NULL) == DEV_DOWN) {
             return err_set(err, STATUS_NOT_FOUND, "the process of node %u ended",
                            dev_cluster_name(node));
@@ -157,6 +161,23 @@ enum cli_exit dev_ask_operand(struct cli *cli, struct dev_cluster *cluster, size
     struct err err = {0};
     (void)err_set(&err, STATUS_NOT_FOUND, "no node %" PRIu64 " in %.150s", number, cluster->dir);
     return cli_fail_err(cli, &err, "lightcone dev status");
+}
+
+// --- Starting
+
+enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
+                            const struct dev_node *node) {
+    struct err err = {0};
+    enum status st = dev_relay_start(cluster, &err);
+    if (st == STATUS_OK) { st = dev_cluster_write_config(cluster, node, &err); }
+    if (st == STATUS_OK) { st = dev_cluster_start(cluster, node, &err); }
+    if (st == STATUS_OK) { return CLI_OK; }
+    const char *hint = NULL;
+    if (st == STATUS_NOT_FOUND) { hint = "build it, or set LIGHTCONED"; }
+    if (st == STATUS_UNAVAILABLE) {
+        hint = "end the program that holds it; a cluster keeps its ports";
+    }
+    return cli_fail_err(cli, &err, hint);
 }
 
 // --- The table
@@ -258,6 +279,8 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
     cli_json_string(object, "peer_address", address);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->http_port);
     cli_json_string(object, "http_address", node->http_port != 0 ? address : NULL);
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->relay_port);
+    cli_json_string(object, "relay_address", cluster->distance ? address : NULL);
     if (sight->state == DEV_DOWN) {
         cli_json_string(object, "pid", NULL);
     } else {
@@ -274,7 +297,7 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
 }
 
 static void print_json(struct cli *cli, const struct dev_cluster *cluster,
-                       const struct sight *sights) {
+                       const struct sight *sights, const struct dev_shows *shows) {
     json_t *nodes = json_array();
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         (void)json_array_append_new(nodes, node_json(cluster, &cluster->nodes[i], &sights[i]));
@@ -283,6 +306,7 @@ static void print_json(struct cli *cli, const struct dev_cluster *cluster,
     cli_json_string(object, "dir", cluster->dir);
     cli_json_bool(object, "initialized", cluster->initialized);
     (void)json_object_set_new(object, "nodes", nodes);
+    dev_trips_json(object, cluster, shows);
     cli_print_json(cli, object);
 }
 
@@ -305,13 +329,16 @@ static void print_table(struct cli *cli, const struct dev_cluster *cluster,
 
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {
     struct sight sights[DEV_NODES_MAX];
+    struct dev_shows shows = {{NULL}};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         look(cluster, &cluster->nodes[i], &sights[i]);
+        shows.of[i] = sights[i].show;
     }
     if (cli->format == CLI_JSON) {
-        print_json(cli, cluster, sights);
+        print_json(cli, cluster, sights, &shows);
     } else {
         print_table(cli, cluster, sights);
+        dev_trips_print(cli, cluster, &shows);
     }
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         lightcone__v1__node_show_response__free_unpacked(sights[i].show, NULL);

@@ -9,6 +9,9 @@
 #include "api/cli/dev_cluster.h"
 #include "api/cli/session.h"
 
+// A node waits for its peers before it tells the cluster's status, and longer for distant ones.
+enum { DEV_STATUS_MS = 3000 };
+
 // Says that it serves, and what it knows.
 struct dev_answer {
     bool initialized;
@@ -41,7 +44,10 @@ NODISCARD enum cli_exit dev_ask_open(struct cli *cli, struct dev_cluster *out);
 // The node of an operand.
 NODISCARD enum cli_exit dev_ask_operand(struct cli *cli, struct dev_cluster *cluster,
                                         size_t operand, struct dev_node **out);
-// A row a node: processes, addresses, leaders. Asks the nodes that run.
+// Starts the relay, if the cluster has one, and the node's process, and reports what fails.
+NODISCARD enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
+                                      const struct dev_node *node);
+// A row a node: processes, addresses, leaders; then the distances. Asks the nodes that run.
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster);
 
 #define DEV_OPTION_DIR                                                             \

@@ -1,33 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// Ports are looked for upwards from fixed numbers, below the range from which the kernel takes
-// ports for outgoing connections: a node that is down for a while finds its port still free. They
-// are written down, because other nodes know the peer address for good.
+// Ports are written down in the state file, because other nodes know the peer address for good.
 #include "api/cli/dev_cluster.h"
 
 #include "api/cli/dev_config.h"
+#include "api/cli/dev_ports.h"
+#include "api/cli/dev_region.h"
 #include "dataplane/base/assert.h"
 
 #include <jansson.h>
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum {
-    DEV_STATE_VERSION = 1,
-    DEV_RPC_PORT = 7401,
-    DEV_PEER_PORT = 7501,
-    DEV_HTTP_PORT = 7601,
-    DEV_PORTS_TRIED = 100
-};
+enum { DEV_STATE_VERSION = 1 };
 
 static const char DEV_DEFAULT_REGIONS[] = "eu-central,us-east,ap-southeast";
 
@@ -94,15 +85,17 @@ static bool read_node(const json_t *object, struct dev_node *out) {
     json_int_t peer_port = 0;
     json_int_t rpc_port = 0;
     json_int_t http_port = 0;
+    json_int_t relay_port = 0;
     const char *region = NULL;
     json_t *mutable = (json_t *)object;
-    if (json_unpack(mutable, "{s:I,s:I,s:I,s:I,s?I,s:s}", "number", &number, "id", &id, "peer_port",
-                    &peer_port, "rpc_port", &rpc_port, "http_port", &http_port, "region",
-                    &region) != 0) {
+    if (json_unpack(mutable, "{s:I,s:I,s:I,s:I,s?I,s?I,s:s}", "number", &number, "id", &id,
+                    "peer_port", &peer_port, "rpc_port", &rpc_port, "http_port", &http_port,
+                    "relay_port", &relay_port, "region", &region) != 0) {
         return false;
     }
     bool ports = peer_port > 0 && peer_port <= UINT16_MAX && rpc_port > 0 &&
-                 rpc_port <= UINT16_MAX && http_port >= 0 && http_port <= UINT16_MAX;
+                 rpc_port <= UINT16_MAX && http_port >= 0 && http_port <= UINT16_MAX &&
+                 relay_port >= 0 && relay_port <= UINT16_MAX;
     if (!ports || number < 1 || number > DEV_NODES_MAX || id < 0 || id > UINT32_MAX ||
         strlen(region) >= DEV_REGION_SIZE) {
         return false;
@@ -111,7 +104,8 @@ static bool read_node(const json_t *object, struct dev_node *out) {
                              .id = (uint32_t)id,
                              .peer_port = (uint16_t)peer_port,
                              .rpc_port = (uint16_t)rpc_port,
-                             .http_port = (uint16_t)http_port};
+                             .http_port = (uint16_t)http_port,
+                             .relay_port = (uint16_t)relay_port};
     (void)snprintf(out->region, sizeof(out->region), "%s", region);
     return true;
 }
@@ -119,17 +113,25 @@ static bool read_node(const json_t *object, struct dev_node *out) {
 static bool read_state(struct dev_cluster *self, json_t *root) {
     int version = 0;
     int initialized = 0;
+    int distance = 0;
+    json_int_t first_port = 0;
     json_t *nodes = NULL;
-    if (json_unpack(root, "{s:i,s:b,s:o}", "version", &version, "initialized", &initialized,
-                    "nodes", &nodes) != 0 ||
+    if (json_unpack(root, "{s:i,s:b,s?b,s?I,s:o}", "version", &version, "initialized", &initialized,
+                    "distance", &distance, "first_port", &first_port, "nodes", &nodes) != 0 ||
         version != DEV_STATE_VERSION || !json_is_array(nodes) || json_array_size(nodes) == 0 ||
-        json_array_size(nodes) > DEV_NODES_MAX) {
+        json_array_size(nodes) > DEV_NODES_MAX || first_port < 0 ||
+        first_port > DEV_FIRST_PORT_MAX) {
         return false;
     }
     self->initialized = initialized != 0;
+    self->distance = distance != 0;
+    self->first_port = (uint16_t)first_port;
     self->node_count = (uint32_t)json_array_size(nodes);
     for (uint32_t i = 0; i < self->node_count; i++) {
-        if (!read_node(json_array_get(nodes, i), &self->nodes[i])) { return false; }
+        struct dev_node *node = &self->nodes[i];
+        if (!read_node(json_array_get(nodes, i), node)) { return false; }
+        if (self->distance != (node->relay_port != 0)) { return false; }
+        if (self->distance && dev_region_find(node->region, NULL) == NULL) { return false; }
     }
     return true;
 }
@@ -179,14 +181,15 @@ static json_t *state_json(const struct dev_cluster *self) {
     json_t *nodes = json_array();
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct dev_node *node = &self->nodes[i];
-        (void)json_array_append_new(nodes, json_pack("{s:i,s:I,s:i,s:i,s:i,s:s}", "number",
-                                                     (int)node->number, "id", (json_int_t)node->id,
-                                                     "peer_port", (int)node->peer_port, "rpc_port",
-                                                     (int)node->rpc_port, "http_port",
-                                                     (int)node->http_port, "region", node->region));
+        (void)json_array_append_new(
+            nodes, json_pack("{s:i,s:I,s:i,s:i,s:i,s:i,s:s}", "number", (int)node->number, "id",
+                             (json_int_t)node->id, "peer_port", (int)node->peer_port, "rpc_port",
+                             (int)node->rpc_port, "http_port", (int)node->http_port, "relay_port",
+                             (int)node->relay_port, "region", node->region));
     }
-    return json_pack("{s:i,s:b,s:o}", "version", DEV_STATE_VERSION, "initialized",
-                     (int)self->initialized, "nodes", nodes);
+    return json_pack("{s:i,s:b,s:b,s:i,s:o}", "version", DEV_STATE_VERSION, "initialized",
+                     (int)self->initialized, "distance", (int)self->distance, "first_port",
+                     (int)self->first_port, "nodes", nodes);
 }
 
 // Written beside it, synced and renamed, so that a crash leaves the old state or the new one.
@@ -206,38 +209,19 @@ enum status dev_cluster_save(const struct dev_cluster *self, struct err *err) {
 
 // --- Planning
 
-static bool is_free(uint16_t port) {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) { return false; }
-    const int on = 1;
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    // As the node binds it: ports whose last connections are just closing count as free.
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    bool ok =
-        bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, 1) == 0;
-    (void)close(fd);
-    return ok;
-}
-
-// The first free port at or after *next; 0 when the range is used up.
-static uint16_t take_port(uint16_t *next, uint16_t end) {
-    while (*next < end) {
-        uint16_t port = (*next)++;
-        if (is_free(port)) { return port; }
+static uint32_t region_count(const char *regions) {
+    uint32_t count = 1;
+    for (const char *c = regions; *c != '\0'; c++) {
+        count += *c == ',' ? 1 : 0;
     }
-    return 0;
+    return count;
 }
 
 // The i-th of the comma-separated names, going round.
 static enum status region_of(const char *regions, uint32_t i, char out[DEV_REGION_SIZE],
                              struct err *err) {
-    uint32_t count = 1;
-    for (const char *c = regions; *c != '\0'; c++) {
-        count += *c == ',' ? 1 : 0;
-    }
     const char *at = regions;
-    for (uint32_t k = i % count; k > 0; k--) {
+    for (uint32_t k = i % region_count(regions); k > 0; k--) {
         at = strchr(at, ',') + 1;
     }
     size_t size = strcspn(at, ",");
@@ -252,36 +236,30 @@ static enum status region_of(const char *regions, uint32_t i, char out[DEV_REGIO
     return STATUS_OK;
 }
 
-// Ports of nodes that are down are free and taken all the same: new ones lie beyond.
-static void pass_port(uint16_t *first, uint16_t taken) {
-    if (taken >= *first) { *first = (uint16_t)(taken + 1); }
+static enum status check_places(const char *regions, struct err *err) {
+    for (uint32_t i = 0; i < region_count(regions); i++) {
+        char name[DEV_REGION_SIZE];
+        enum status st = region_of(regions, i, name, err);
+        if (st != STATUS_OK) { return st; }
+        if (dev_region_find(name, err) == NULL) {
+            err_wrap(err, "--regions");
+            return STATUS_INVALID_ARGUMENT;
+        }
+    }
+    return STATUS_OK;
 }
 
 enum status dev_cluster_plan(struct dev_cluster *self, uint32_t node_count, const char *regions,
                              struct err *err) {
     ASSERT(node_count > self->node_count && node_count <= DEV_NODES_MAX);
-    uint16_t rpc = DEV_RPC_PORT;
-    uint16_t peer = DEV_PEER_PORT;
-    uint16_t http = DEV_HTTP_PORT;
-    for (uint32_t i = 0; i < self->node_count; i++) {
-        pass_port(&rpc, self->nodes[i].rpc_port);
-        pass_port(&peer, self->nodes[i].peer_port);
-        pass_port(&http, self->nodes[i].http_port);
+    const char *names = regions != NULL ? regions : DEV_DEFAULT_REGIONS;
+    enum status st = self->distance ? check_places(names, err) : STATUS_OK;
+    for (uint32_t i = self->node_count; st == STATUS_OK && i < node_count; i++) {
+        self->nodes[i] = (struct dev_node){.number = i + 1};
+        st = region_of(names, i, self->nodes[i].region, err);
+        if (st == STATUS_OK) { st = dev_ports_assign(self, i, err); }
     }
-    for (uint32_t i = self->node_count; i < node_count; i++) {
-        struct dev_node *node = &self->nodes[i];
-        *node = (struct dev_node){.number = i + 1};
-        enum status st =
-            region_of(regions != NULL ? regions : DEV_DEFAULT_REGIONS, i, node->region, err);
-        if (st != STATUS_OK) { return st; }
-        node->rpc_port = take_port(&rpc, DEV_RPC_PORT + DEV_PORTS_TRIED);
-        node->peer_port = take_port(&peer, DEV_PEER_PORT + DEV_PORTS_TRIED);
-        node->http_port = take_port(&http, DEV_HTTP_PORT + DEV_PORTS_TRIED);
-        if (node->rpc_port == 0 || node->peer_port == 0 || node->http_port == 0) {
-            return err_set(err, STATUS_UNAVAILABLE, "no free ports from %d to %d on 127.0.0.1",
-                           DEV_RPC_PORT, DEV_HTTP_PORT + DEV_PORTS_TRIED - 1);
-        }
-    }
+    if (st != STATUS_OK) { return st; }
     self->node_count = node_count;
     return STATUS_OK;
 }

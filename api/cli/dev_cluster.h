@@ -24,14 +24,17 @@ struct dev_node {
     uint32_t id;      // given by the cluster; 0 = not yet known
     uint16_t peer_port;
     uint16_t rpc_port;
-    uint16_t http_port;  // 0 in a cluster that an older release has planned
+    uint16_t http_port;   // 0 in a cluster that an older release has planned
+    uint16_t relay_port;  // stands before peer_port; 0 without distance
     char region[DEV_REGION_SIZE];
 };
 
 struct dev_cluster {
     char dir[DEV_PATH_SIZE];
-    bool exists;       // read-only: the directory held a cluster when it was opened
-    bool initialized;  // `cluster init` was done
+    bool exists;          // read-only: the directory held a cluster when it was opened
+    bool initialized;     // `cluster init` was done
+    bool distance;        // the nodes reach each other through the relay; all regions have places
+    uint16_t first_port;  // as chosen; 0 = free ports are looked for
     uint32_t node_count;
     struct dev_node nodes[DEV_NODES_MAX];
     int lock_fd;  // private
@@ -48,8 +51,8 @@ NODISCARD enum status dev_cluster_open(struct dev_cluster *self, const char *dir
 void dev_cluster_close(struct dev_cluster *self);
 NODISCARD enum status dev_cluster_save(const struct dev_cluster *self, struct err *err);
 
-// Fills in new nodes up to node_count, behind those there are: numbers, regions in turn, free
-// ports.
+// Fills in new nodes up to node_count, behind those there are: numbers, regions in turn, ports.
+// Follows distance and first_port. INVALID_ARGUMENT: a region. UNAVAILABLE: a port.
 NODISCARD enum status dev_cluster_plan(struct dev_cluster *self, uint32_t node_count,
                                        const char *regions, struct err *err);
 // Writes the node's directory and configuration.
@@ -69,11 +72,9 @@ void dev_cluster_path(const struct dev_cluster *self, const struct dev_node *nod
 
 // --- Processes
 
-enum dev_state { DEV_DOWN, DEV_RUNNING, DEV_STOPPED };
-
 enum dev_state dev_cluster_state(const struct dev_cluster *self, const struct dev_node *node,
                                  struct dev_process *out_process);
-// Starts the node's process, unless it runs.
+// Starts the node's process, unless it runs. UNAVAILABLE names a port that is in use.
 NODISCARD enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_node *node,
                                         struct err *err);
 // SIGTERM, and SIGKILL to what is left after timeout_ms, for all nodes. Returns how many needed

@@ -22,7 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { STAT_SIZE = 1024, STAT_FIELD_START_TIME = 22 };
+enum { STAT_SIZE = 1024, STAT_FIELD_START_TIME = 22, KILL_WAIT_MS = 5000 };
 
 // --- /proc
 
@@ -155,6 +155,15 @@ bool dev_process_is_stopped(const struct dev_process *process) {
     return read_stat(process->pid, &state, &start) && start == process->start_ticks && state == 'T';
 }
 
+enum dev_state dev_process_state(const char *pid_path, struct dev_process *out_process) {
+    struct dev_process process;
+    if (dev_process_read(pid_path, &process) != STATUS_OK || !dev_process_is_alive(&process)) {
+        return DEV_DOWN;
+    }
+    if (out_process != NULL) { *out_process = process; }
+    return dev_process_is_stopped(&process) ? DEV_STOPPED : DEV_RUNNING;
+}
+
 enum status dev_process_signal(const struct dev_process *process, int signal) {
     int handle = dev_process_open(process);
     if (handle < 0) { return STATUS_NOT_FOUND; }
@@ -242,4 +251,14 @@ enum status dev_process_spawn(const struct dev_spawn *spawn, struct dev_process 
     enum status st = start(spawn, log_fd, out, err);
     (void)close(log_fd);
     return st;
+}
+
+enum status dev_process_spawn_noted(const struct dev_spawn *spawn, const char *pid_path,
+                                    struct dev_process *out, struct err *err) {
+    enum status st = dev_process_spawn(spawn, out, err);
+    if (st != STATUS_OK || dev_process_write(pid_path, out) == STATUS_OK) { return st; }
+    int reason = errno;
+    (void)!dev_process_signal(out, SIGKILL);
+    (void)dev_process_wait(out, KILL_WAIT_MS);
+    return err_set(err, STATUS_IO, "%.150s: %s", pid_path, strerror(reason));
 }

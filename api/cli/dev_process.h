@@ -34,6 +34,14 @@ NODISCARD enum status dev_process_spawn(const struct dev_spawn *spawn, struct de
                                         struct err *err);
 // The process that has this pid now; NOT_FOUND when there is none or it has ended.
 NODISCARD enum status dev_process_of(pid_t pid, struct dev_process *out);
+// Spawns it and writes its pid file; without that file it is killed again.
+NODISCARD enum status dev_process_spawn_noted(const struct dev_spawn *spawn, const char *pid_path,
+                                              struct dev_process *out, struct err *err);
+
+enum dev_state { DEV_DOWN, DEV_RUNNING, DEV_STOPPED };
+
+// Looks at the process of a pid file. Sets out_process (may be NULL) unless it is down.
+enum dev_state dev_process_state(const char *pid_path, struct dev_process *out_process);
 
 // Pid files. NOT_FOUND: no file. CORRUPT: no pid file of ours.
 NODISCARD enum status dev_process_read(const char *path, struct dev_process *out);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The processes behind a development cluster: found by pid files, started, stopped, wiped.
 #include "api/cli/dev_cluster.h"
+#include "api/cli/dev_ports.h"
+#include "api/cli/dev_relay.h"
 #include "dataplane/base/assert.h"
 
 #include <errno.h>
@@ -21,13 +23,8 @@ enum { DEV_KILL_WAIT_MS = 5000, DEV_WIPE_DEPTH = 16 };
 enum dev_state dev_cluster_state(const struct dev_cluster *self, const struct dev_node *node,
                                  struct dev_process *out_process) {
     char path[DEV_FILE_SIZE];
-    struct dev_process process;
     dev_cluster_path(self, node, "pid", path);
-    if (dev_process_read(path, &process) != STATUS_OK || !dev_process_is_alive(&process)) {
-        return DEV_DOWN;
-    }
-    if (out_process != NULL) { *out_process = process; }
-    return dev_process_is_stopped(&process) ? DEV_STOPPED : DEV_RUNNING;
+    return dev_process_state(path, out_process);
 }
 
 enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_node *node,
@@ -38,6 +35,7 @@ enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_n
     char log[DEV_FILE_SIZE];
     char pid[DEV_FILE_SIZE];
     enum status st = dev_cluster_program(program, err);
+    if (st == STATUS_OK) { st = dev_ports_check_node(node, err); }
     if (st != STATUS_OK) { return st; }
     dev_cluster_path(self, node, "node.yaml", config);
     dev_cluster_path(self, node, "log", log);
@@ -47,16 +45,7 @@ enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_n
     char *argv[] = {name, option, config, NULL};
     struct dev_process process;
     struct dev_spawn spawn = {.program = program, .argv = argv, .log_path = log};
-    st = dev_process_spawn(&spawn, &process, err);
-    if (st != STATUS_OK) { return st; }
-    if (dev_process_write(pid, &process) != STATUS_OK) {
-        // Without a pid file nobody could stop it again.
-        int reason = errno;
-        (void)!dev_process_signal(&process, SIGKILL);
-        (void)dev_process_wait(&process, DEV_KILL_WAIT_MS);
-        return err_set(err, STATUS_IO, "%.150s: %s", pid, strerror(reason));
-    }
-    return STATUS_OK;
+    return dev_process_spawn_noted(&spawn, pid, &process, err);
 }
 
 static uint64_t now_ms(void) {
@@ -159,6 +148,10 @@ enum status dev_cluster_wipe(struct dev_cluster *self, struct err *err) {
             errno != ENOENT) {
             return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
         }
+    }
+    dev_relay_path(self, "log", path);
+    if (self->distance && unlink(path) != 0 && errno != ENOENT) {
+        return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
     }
     // The state file goes last: a wipe that was cut short can be repeated.
     (void)snprintf(path, sizeof(path), "%s/dev.json", self->dir);

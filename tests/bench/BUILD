@@ -46,16 +46,6 @@ lightcone_cc_library(
     hdrs = ["program.h"],
 )
 
-# Time between nodes.
-lightcone_cc_binary(
-    name = "wire_delay",
-    srcs = ["wire_delay.c"],
-    deps = [
-        ":program",
-        "//dataplane/base",
-    ],
-)
-
 # Closed-loop load on Lightcone, the echo server and etcd.
 lightcone_cc_binary(
     name = "load",

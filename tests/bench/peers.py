@@ -15,10 +15,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/clients"))
 BIN = pathlib.Path(os.environ.get("LIGHTCONE_BIN", str(ROOT / "bazel-bin")))
 os.environ.setdefault("LIGHTCONED", str(BIN / "api/daemon/lightconed"))
+os.environ.setdefault("LIGHTCONE", str(BIN / "api/cli/lightcone"))
+from apart import start_wires  # noqa: E402
 from cluster import Cluster, free_ports, get, pb  # noqa: E402,F401
 
 ECHO = str(BIN / "tests/bench/echo_server")
-WIRE_DELAY = str(BIN / "tests/bench/wire_delay")
 KEYS = 100000
 SHARDS = 8
 CPU_TICK = os.sysconf("SC_CLK_TCK")
@@ -107,16 +108,13 @@ class Ours(Peer):
 
     def lay_wire(self, ends):
         """Between any two nodes, and from the clients to all but the first."""
-        pairs = []
+        targets = {}
         for node, (peer, rpc) in zip(self.cluster.nodes, ends):
-            pairs.append(f"{peer}={node.peer}")
+            targets[peer] = node.peer
             if rpc:
-                pairs.append(f"{rpc}={node.rpc}")
-        self.wire = subprocess.Popen([WIRE_DELAY, str(int(1000 * self.apart_ms)), *pairs], stdin=subprocess.DEVNULL,
-                                     stdout=subprocess.PIPE, text=True, start_new_session=True)
+                targets[rpc] = node.rpc
+        self.wire = start_wires(self.apart_ms, targets)
         self.wire_pids = [self.wire.pid]
-        if self.wire.stdout.readline().strip() != "ready":
-            raise SystemExit("compare: wire_delay does not start")
 
     def prepare(self):
         self.cluster.found()

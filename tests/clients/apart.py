@@ -1,24 +1,39 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters whose nodes are apart (tests/bench/wire_delay), and nodes that the log has left behind."""
+"""Clusters whose nodes are apart (`lightcone dev relay`), and nodes that the log has left behind."""
 import contextlib
 import json
 import subprocess
 from typing import Any, Iterator
 
-from cluster import ROOT, Cluster, Node, cli, free_ports, wait
+from cluster import LIGHTCONE, ROOT, Cluster, Node, cli, free_ports, wait
 from stubs import pb
 
 BENCH = ROOT / "bazel-bin/tests/bench"
 ROWS = 70000  # more entries than a log keeps for a replica that is away
 
 
+def start_relay(*words: str) -> subprocess.Popen[bytes]:
+    """Starts `lightcone dev relay`, and returns once it listens. The caller ends it."""
+    relay = subprocess.Popen([LIGHTCONE, "dev", "relay", *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+    assert relay.stdout is not None
+    with relay.stdout:
+        if relay.stdout.readline() != b"ready\n":
+            relay.kill()
+            raise AssertionError(f"the relay did not start: exit code {relay.wait()}")
+    return relay
+
+
+def start_wires(one_way_ms: float, ends: dict[str, str]) -> subprocess.Popen[bytes]:
+    """Starts a relay that forwards each address of 127.0.0.1 to its end, with that delay."""
+    pairs = (f"{near}={far}".replace("127.0.0.1:", "") for near, far in ends.items())
+    return start_relay("--delay", f"{int(1000 * one_way_ms)}us", *pairs)
+
+
 @contextlib.contextmanager
 def wires(one_way_ms: float, ends: dict[str, str]) -> Iterator[None]:
-    """Forwards each address to its end, with that delay."""
-    command = [str(BENCH / "wire_delay"), str(int(1000 * one_way_ms)), *(f"{a}={b}" for a, b in ends.items())]
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as wire:
+    """Runs start_wires for the length of a block."""
+    with start_wires(one_way_ms, ends) as wire:
         try:
-            assert wire.stdout is not None and wire.stdout.readline().strip() == "ready"
             yield
         finally:
             wire.kill()

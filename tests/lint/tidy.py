@@ -54,7 +54,7 @@ SANS_IO_FORBIDDEN = re.compile(
 
 # Third-party headers: prefix of the header -> where it may be included.
 THIRD_PARTY = [
-    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "tests"]),
+    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/relay", "tests"]),
     ("rocksdb/", ["storage/engine", "tests/unit/storage/engine"]),
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("jemalloc/", ["dataplane/base"]),

@@ -3,6 +3,7 @@
 // read by the node's own reader.
 #include "api/cli/dev_cluster.h"
 
+#include "api/cli/dev_region.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
 
@@ -126,7 +127,11 @@ static void test_dev_cluster_load_refuses_other_files(void **state) {
         "{\"version\":1,\"initialized\":true,\"nodes\":[{\"number\":0,\"id\":1,\"peer_port\":1,"
         "\"rpc_port\":1,\"region\":\"a\"}]}",
         "{\"version\":1,\"initialized\":true,\"nodes\":[{\"number\":1,\"id\":1,\"peer_port\":70000,"
-        "\"rpc_port\":1,\"region\":\"a\"}]}"};
+        "\"rpc_port\":1,\"region\":\"a\"}]}",
+        "{\"version\":1,\"initialized\":true,\"distance\":true,\"nodes\":[{\"number\":1,\"id\":1,"
+        "\"peer_port\":1,\"rpc_port\":1,\"region\":\"us-east\"}]}",
+        "{\"version\":1,\"initialized\":true,\"distance\":true,\"nodes\":[{\"number\":1,\"id\":1,"
+        "\"peer_port\":1,\"rpc_port\":1,\"relay_port\":1,\"region\":\"a\"}]}"};
     char path[DEV_FILE_SIZE];
     path_of("dev.json", path);
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
@@ -138,6 +143,35 @@ static void test_dev_cluster_load_refuses_other_files(void **state) {
         struct err err = {0};
         assert_int_equal(dev_cluster_load(&cluster, base_dir, &err), STATUS_CORRUPT);
     }
+}
+
+// Goal: a state file that names neither distance nor a first port is a cluster without them.
+static void test_dev_cluster_load_takes_an_older_state(void **state) {
+    (void)state;
+    char path[DEV_FILE_SIZE];
+    path_of("dev.json", path);
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_true(fputs("{\"version\":1,\"initialized\":true,\"nodes\":[{\"number\":1,\"id\":1,"
+                      "\"peer_port\":7501,\"rpc_port\":7401,\"region\":\"a\"}]}",
+                      file) >= 0);
+    assert_int_equal(fclose(file), 0);
+    struct dev_cluster cluster;
+    assert_int_equal(dev_cluster_load(&cluster, base_dir, NULL), STATUS_OK);
+    assert_true(cluster.exists);
+    assert_false(cluster.distance);
+    assert_int_equal(cluster.first_port, 0);
+}
+
+// Goal: the delay is half as long again as light takes in fibre, both ways, and 0 within a region.
+static void test_dev_region_delay_follows_the_places(void **state) {
+    (void)state;
+    const struct dev_region *dublin = dev_region_find("eu-west", NULL);
+    const struct dev_region *mumbai = dev_region_find("ap-south", NULL);
+    // 7600 km at 200 km a millisecond take 38 ms.
+    assert_in_range(dev_region_delay_us(dublin, mumbai), 56500, 57500);
+    assert_int_equal(dev_region_delay_us(dublin, mumbai), dev_region_delay_us(mumbai, dublin));
+    assert_int_equal(dev_region_delay_us(dublin, dublin), 0);
 }
 
 // Goal: the node's own reader takes the configuration, and finds in it what was planned.
@@ -229,6 +263,8 @@ int main(void) {
         TEST(test_dev_cluster_plan_adds_nodes),
         TEST(test_dev_cluster_plan_refuses_bad_regions),
         TEST(test_dev_cluster_load_refuses_other_files),
+        TEST(test_dev_cluster_load_takes_an_older_state),
+        TEST(test_dev_region_delay_follows_the_places),
         TEST(test_dev_cluster_write_config_is_what_nodes_read),
         TEST(test_dev_cluster_wipe_keeps_what_is_not_ours),
         TEST(test_dev_cluster_directory_follows_the_environment),

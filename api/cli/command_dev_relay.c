@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Wires name ports and no hosts, so the relay can neither be reached from nor reach beyond
+// loopback.
+#include "api/cli/commands.h"
+#include "api/cli/dev_region.h"
+#include "api/cli/text.h"
+#include "api/relay/relay.h"
+
+#include <stdlib.h>
+
+enum { DELAY_S_MAX = 600 };
+
+// Reads a port and moves *text behind it.
+static bool take_port(const char **text, uint16_t *out) {
+    if (**text < '0' || **text > '9') { return false; }
+    char *end = NULL;
+    const unsigned long port = strtoul(*text, &end, 10);
+    *text = end;
+    *out = (uint16_t)port;
+    return port > 0 && port <= UINT16_MAX;
+}
+
+// Reads PORT=TARGET[@REGION].
+static enum cli_exit read_wire(struct cli *cli, const char *text, struct relay_wire *out,
+                               const struct dev_region **out_region) {
+    const char *at = text;
+    bool good = take_port(&at, &out->port) && *at == '=';
+    if (good) {
+        at++;
+        good = take_port(&at, &out->target_port) && (*at == '\0' || *at == '@');
+    }
+    if (!good) {
+        return cli_usage(cli, "\"%.60s\" is not PORT=TARGET[@REGION] with ports from 1 to 65535",
+                         text);
+    }
+    if (*at == '\0') { return CLI_OK; }
+    struct err err = {0};
+    *out_region = dev_region_find(at + 1, &err);
+    out->reads_hello = true;
+    return *out_region != NULL ? CLI_OK : cli_usage(cli, "%s", err.message);
+}
+
+static enum cli_exit read_wires(struct cli *cli, struct relay_config *config) {
+    const struct dev_region *regions[RELAY_WIRES_MAX] = {0};
+    config->wire_count = (uint32_t)cli->args.operand_count;
+    for (uint32_t i = 0; i < config->wire_count; i++) {
+        const enum cli_exit exit =
+            read_wire(cli, args_operand(&cli->args, i), &config->wires[i], &regions[i]);
+        if (exit != CLI_OK) { return exit; }
+    }
+    for (uint32_t to = 0; to < config->wire_count; to++) {
+        struct relay_wire *wire = &config->wires[to];
+        for (uint32_t from = 0; from < config->wire_count; from++) {
+            // A circle of wires would open connections without end.
+            if (wire->target_port == config->wires[from].port) {
+                return cli_usage(cli, "the target %u is a port of the relay itself",
+                                 wire->target_port);
+            }
+            wire->from_us[from] = regions[from] != NULL && regions[to] != NULL
+                                      ? dev_region_delay_us(regions[from], regions[to])
+                                      : config->delay_us;
+        }
+    }
+    return CLI_OK;
+}
+
+static void on_ready(void *ctx) {
+    struct cli *cli = ctx;
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:b}", "ready", 1));
+    } else {
+        (void)fputs("ready\n", cli->out);
+    }
+    (void)fflush(cli->out);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct relay_config config = {.on_ready = on_ready, .ctx = cli};
+    const char *delay = args_text(&cli->args, "delay");
+    if (text_parse_duration(delay, &config.delay_us) != STATUS_OK ||
+        config.delay_us > DELAY_S_MAX * UINT64_C(1000000)) {
+        return cli_usage(cli, "--delay: \"%.40s\" is no time like 250us or 40ms, up to %ds", delay,
+                         DELAY_S_MAX);
+    }
+    const enum cli_exit exit = read_wires(cli, &config);
+    if (exit != CLI_OK) { return exit; }
+    struct err err = {0};
+    return relay_run(&config, &err) == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+static const struct args_option options[] = {
+    {.name = "delay",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIME",
+     .help = "one way, where regions do not set it",
+     .fallback = "0ms"},
+};
+
+const struct cli_command commands_dev_relay = {
+    .noun = "dev",
+    .verb = "relay",
+    .operands = "WIRE...",
+    .summary = "forward ports of this machine with a delay",
+    .details = "A WIRE is PORT=TARGET, two ports of 127.0.0.1. Each byte arrives --delay after "
+               "it was sent, in both directions. PORT=TARGET@REGION stands before the peer port "
+               "of a node that advertises PORT; between two such nodes the delay follows from "
+               "their regions. Prints \"ready\" once it listens, and runs until Ctrl-C. "
+               "`dev up --distance` starts a relay by itself.",
+    .examples = "  lightcone dev relay --delay 40ms 8401=7401   # 80 ms there and back\n"
+                "  lightcone dev relay 7701=7501@us-east 7702=7502@eu-west\n",
+    .operand_min = 1,
+    .operand_max = RELAY_WIRES_MAX,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};
