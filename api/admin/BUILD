@@ -16,6 +16,7 @@ lightcone_cc_library(
         "admin_settings.c",
         "admin_shard.c",
         "admin_skew.c",
+        "admin_split.c",
         "admin_tally.c",
         "admin_topic.c",
         "admin_trace.c",

@@ -59,6 +59,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__shard_place, false},
     {"/lightcone.v1.Admin/ShardCancel", &lightcone__v1__shard_cancel_request__descriptor,
      admin__shard_cancel, false},
+    {"/lightcone.v1.Admin/ShardSplit", &lightcone__v1__shard_split_request__descriptor,
+     admin__shard_split, false},
     {"/lightcone.v1.Admin/ShardTransferLeader",
      &lightcone__v1__shard_transfer_leader_request__descriptor, admin__shard_transfer_leader,
      false},
@@ -118,18 +120,22 @@ void admin__propose(struct admin_call *call,
     router_start(node_core_router(admin__core(call)), &call->router);
 }
 
-void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
-                 void (*done)(struct router_call *, const struct router_result *)) {
+uint64_t admin__deadline_ns(const struct admin_call *call) {
     // A part is kept for the answer: what is waited for may last longer than the client does.
     const uint64_t now = loop_monotonic_ns();
     const uint64_t given = rpc_call_deadline_ns(call->call);
     const uint64_t deadline = given > now ? given - (given - now) / ADMIN_ANSWER_PART : now;
     const uint64_t latest = now + ADMIN_READ_NS;
+    return deadline < latest ? deadline : latest;
+}
+
+void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
+                 void (*done)(struct router_call *, const struct router_result *)) {
     call->router = (struct router_call){
         .kind = kind,
         .key = key,
         .payload = buf_slice(&call->payload),
-        .deadline_ns = deadline < latest ? deadline : latest,
+        .deadline_ns = admin__deadline_ns(call),
         .done = done,
     };
     gateway_start(node_core_gateway(admin__core(call)), &call->router);

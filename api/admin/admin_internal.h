@@ -54,6 +54,8 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));
+// Returns until when the call may wait for a shard.
+uint64_t admin__deadline_ns(const struct admin_call *call);
 // Sends the request that call->payload holds to the shard of the key.
 void admin__read(struct admin_call *call, enum command_kind kind, struct slice key,
                  void (*done)(struct router_call *, const struct router_result *));
@@ -131,6 +133,8 @@ void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);
 void admin__shard_transfer_leader(struct admin_call *call);
 void admin__map_get(struct admin_call *call);
+// admin_split.c
+void admin__shard_split(struct admin_call *call);
 // admin_skew.c
 void admin__node_skew(struct admin_call *call);
 void admin__dev_clock(struct admin_call *call);

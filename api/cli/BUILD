@@ -145,6 +145,7 @@ lightcone_cc_library(
         "command_shard_move.c",
         "command_shard_place.c",
         "command_shard_show.c",
+        "command_shard_split.c",
         "command_shard_transfer.c",
         "command_shard_transfer_leader.c",
         "command_shell.c",

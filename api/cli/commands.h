@@ -71,6 +71,7 @@ bool commands_stands_alone(const char *noun);
     X(shard_place)           \
     X(shard_move)            \
     X(shard_cancel)          \
+    X(shard_split)           \
     X(shard_transfer)        \
     X(shard_transfer_leader) \
     X(kv_get)                \

@@ -40,6 +40,7 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     X(ShardShow, shard_show)                      \
     X(ShardPlace, shard_place)                    \
     X(ShardCancel, shard_cancel)                  \
+    X(ShardSplit, shard_split)                    \
     X(ShardTransferLeader, shard_transfer_leader) \
     X(TxnList, txn_list)                          \
     X(TxnWhy, txn_why)                            \

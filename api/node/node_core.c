@@ -10,7 +10,6 @@
 #include "api/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "storage/mvcc/mvcc.h"
 
 #include <assert.h>
 #include <string.h>
@@ -96,16 +95,7 @@ static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
 // The versions and effects of its keys: what else is kept of a shard is small beside them.
 static uint64_t state_size(void *ctx, struct shard_id shard) {
     const struct node_core *self = ctx;
-    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
-    if (at == NULL || shard_descriptor_is_empty(at)) { return 0; }
-    uint8_t low[MVCC_KEY_SIZE_MAX];
-    uint8_t high[MVCC_KEY_SIZE_MAX];
-    struct slice from = slice_make(low, mvcc_key_encode(bytes_slice(at->start), HLC_MAX, low));
-    struct slice to = slice_make(high, sizeof(high));  // above all keys
-    memset(high, 0xff, sizeof(high));
-    if (at->end->size > 0) { to.size = mvcc_key_encode(bytes_slice(at->end), HLC_MAX, high); }
-    return engine_approximate_size(self->config.data, ENGINE_VERSION, from, to) +
-           engine_approximate_size(self->config.data, ENGINE_EFFECT, from, to);
+    return shard_id_equal(shard, SHARD_CATALOG) ? 0 : apply_size(self->apply, shard);
 }
 
 static void create_table(struct node_core *self) {
@@ -120,6 +110,7 @@ static void create_table(struct node_core *self) {
         .leader_changed = on_leader_changed,
         .members_changed = on_members_changed,
         .wanted = node_core__wanted,
+        .split = node_core__on_split,
         .ctx = self,
         .election_ns_min = config->election_ns_min,
         .resend_ns = config->resend_ns,
@@ -168,6 +159,7 @@ static void create_gateway(struct node_core *self) {
         .served_max = self->config.served_max,
         .attempt_ns = ATTEMPT_NS,
         .recover = on_recover,
+        .may_split = node_core__may_split,
         .ctx = self,
         .tells_waits = self->config.tells_waits,
         .heat = self->heat,
@@ -269,6 +261,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     node_core__sources_create(self);
     create_gateway(self);
     node_core__streams_init(self);
+    node_core__splits_create(self);
     if (self->catalog_machine != NULL) {
         const struct shard_descriptor *descriptor =
             shard_map_by_id(catalog_shard_map(self->catalog), SHARD_CATALOG);
@@ -296,6 +289,7 @@ void node_core_destroy(struct node_core *self) {
     self->router = NULL;
     participant_destroy(self->participant);
     node_core__version_end(self);
+    node_core__splits_destroy(self);
     node_core__sources_destroy(self);
     if (self->table != NULL) { replica_table_destroy(self->table); }
     if (self->catalog_machine != NULL) { catalog_machine_destroy(self->catalog_machine); }
@@ -407,6 +401,7 @@ void node_core_on_time(struct node_core *self) {
     gateway_on_time(self->gateway);
     node_core__skew_turn(self, now >= self->gossip_due_ns);
     if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
+    node_core__splits_begin(self);
     node_core__gossip_on_time(self, now);
     node_core__register_on_time(self, now);
     node_core__members_on_time(self, now);
@@ -452,6 +447,8 @@ bool node_core_flush_begin(struct node_core *self) {
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
     replica_table_flush_done(self->table, flushed);
+    if (self->removal_waits) { node_core__place_again(self); }
+    self->removal_waits = false;
 }
 
 bool node_core_flush_wanted(const struct node_core *self) {

@@ -86,6 +86,9 @@ struct node_core {
 
     bool catalog_dirty;
     uint64_t opened_version;  // catalogue version up to which replicas were opened
+    bool waits_for_catalog;  // a replica was not opened for a gap in it
+    bool removal_waits;  // of a replica, for a flush
+    struct node_splits *splits;
     uint64_t gossip_due_ns;
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
@@ -149,12 +152,29 @@ bool node_core__is_confirmed_current(struct node_core *self);
 void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns);
 enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body);
 
-// node_members.c
+// node_replicas.c
 // Opens, removes and opens anew what the catalogue says about the replicas of this node.
 void node_core__place_replicas(struct node_core *self);
+// Has the next turn do that for all shards.
+void node_core__place_again(struct node_core *self);
 void node_core__describe_shard(struct node_core *self, struct shard_id shard);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);
+
+// node_split.c
+void node_core__splits_create(struct node_core *self);
+// After the router's end.
+void node_core__splits_destroy(struct node_core *self);
+// Begins to look for shards that are too large, once the cluster's version allows splits.
+void node_core__splits_begin(struct node_core *self);
+// Reports right halves that the catalogue lacks. The first leader of one does so at once.
+void node_core__report_splits(struct node_core *self, bool first);
+void node_core__on_split(void *ctx, const struct shard_descriptor *left,
+                         const struct shard_descriptor *right);
+enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
+                                 uint64_t *out_pause_ns, struct err *err);
+
+// node_members.c
 // A shard led here may have something to change or to report.
 void node_core__watch(struct node_core *self, struct shard_id shard);
 const struct node_watch *node_core__watch_find(const struct node_core *self, struct shard_id shard);

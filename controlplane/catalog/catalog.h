@@ -127,7 +127,9 @@ enum catalog_command_kind {
     CATALOG_CREATE_TOPIC,   // from version 3 on
     CATALOG_ALTER_TOPIC,    // from version 4 on
     CATALOG_SET,            // from version 6 on; catalog_settings.h
-    CATALOG_COMMAND_KIND_COUNT
+    CATALOG_COMMAND_KIND_COUNT,
+    CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
+    CATALOG_REPORT_SPLIT,
 };
 
 // state and version of the node are not part of the command.

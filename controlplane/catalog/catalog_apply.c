@@ -297,6 +297,13 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             id = decoded.report_shard.shard.v;
             st = catalog__apply_report(self, &decoded.report_shard, &err);
             break;
+        case CATALOG_TAKE_ID:
+            st = catalog__apply_take_id(self, &id, &err);
+            break;
+        case CATALOG_REPORT_SPLIT:
+            id = decoded.report_split.split.right.v;
+            st = catalog__apply_report_split(self, &decoded.report_split, &err);
+            break;
         case CATALOG_RAISE_VERSION:
             id = decoded.raise_version.cluster_version;
             st = catalog_apply_raise(self, &decoded.raise_version, &err);

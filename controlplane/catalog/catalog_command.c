@@ -95,6 +95,11 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_REPORT_SHARD) {
         out->kind = CATALOG_REPORT_SHARD;
         catalog__report_shard_decode(&r, &out->report_shard);
+    } else if (kind == CATALOG_TAKE_ID) {
+        out->kind = CATALOG_TAKE_ID;
+    } else if (kind == CATALOG_REPORT_SPLIT) {
+        out->kind = CATALOG_REPORT_SPLIT;
+        catalog__report_split_decode(&r, &out->report_split);
     } else if (kind == CATALOG_RAISE_VERSION) {
         out->kind = CATALOG_RAISE_VERSION;
         catalog_raise_version_decode(&r, &out->raise_version);

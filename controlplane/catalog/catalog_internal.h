@@ -9,6 +9,7 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/shard/shard_split.h"
 
 struct catalog__settings {
     uint64_t version;          // of their last change; 0 = there was none, and nothing is encoded
@@ -32,6 +33,7 @@ struct catalog {
     uint32_t shard_capacity;
     struct catalog__settings settings;
     struct shard_map *map;  // derived from shards, plus hints
+    uint64_t shards_version;  // of the newest shard
     bool machine_fed;       // the log is the only source of changes
 };
 
@@ -64,8 +66,13 @@ NODISCARD enum status catalog__keyspace_decode(struct codec_reader *r,
                                                struct catalog_keyspace *out);
 
 // --- Commands (catalog_command.c) ---------------------------------------------------------------
+struct catalog__report_split {
+    uint64_t epoch;
+    struct shard_split split;
+};
 struct catalog__command {
     enum catalog_command_kind kind;
+    struct catalog__report_split report_split;
     struct catalog_register_node register_node;
     struct catalog_create_keyspace create_keyspace;
     struct catalog_place_shard place_shard;
@@ -90,6 +97,14 @@ void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *
 void catalog__set_decode(struct codec_reader *r, struct catalog_set *out);
 NODISCARD enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,
                                          struct err *err);
+
+// --- Splits (catalog_range.c) -------------------------------------------------------------------
+void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out);
+NODISCARD enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id,
+                                             struct err *err);
+NODISCARD enum status catalog__apply_report_split(struct catalog *self,
+                                                  const struct catalog__report_split *command,
+                                                  struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);

@@ -128,6 +128,21 @@
     X(NOT_COMPARED, 45, "a receiver takes any position")                                       \
     X(POSITION_FIRST, 46, "a receiver keeps the position before it has done the work")         \
     X(IDS_FORGOTTEN, 45, "a receiver forgets an id while a copy is on its way")                \
+    X(SPLIT_PREPARED, 51, "a SPLIT counts while a transaction is prepared")                    \
+    X(RECORDS_LEFT, 51, "the right half knows no outcome from before its SPLIT")               \
+    X(HOME_BY_SMALLEST, 51, "the home of a transaction is named by its smallest key")          \
+    X(BATCH_KEY, 51, "a batch of resolutions follows its first anchor over a split")           \
+    X(REROUTE_PREPARE, 48, "a prepare goes on to the shard that has its anchor now")           \
+    X(SPLIT_SERVES, 51, "a leader serves on while its SPLIT is in the log")                    \
+    X(CLOSED_OF_LEFT, 51, "the right half begins with more closed than its SPLIT closed")      \
+    X(CEILING_LOST, 51, "the right half begins without the ceiling of its SPLIT")              \
+    X(EPOCH_UNCHECKED, 48, "an entry counts in another epoch than its own")                    \
+    X(BLANK_MEMBER, 51, "a member of a right half opens whole and empty")                      \
+    X(MUTE, 51, "a right half opens by its SPLIT alone")                                       \
+    X(OPEN_BEFORE_SPLIT, 51, "a right half opens hollow beside the replica that will split")   \
+    X(SNAPSHOT_ANY, 51, "a snapshot takes keys that another replica here holds")               \
+    X(SPLIT_NOT_REPLAYED, 51, "a restart does not know that an applied SPLIT is committed")    \
+    X(MEMBERS_BEFORE_EPOCH, 51, "a replica is removed before a flush covers its SPLIT")        \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

@@ -28,6 +28,8 @@ X(GAUGE, shards_short_of_voters, "Shards led here with a voter away or without a
 X(COUNTER, raft_leader_changes_total, "Leaderships that this node lost.", "reason")                \
 X(COUNTER, raft_elections_total, "Elections that this node stood in.", "result")                   \
 X(COUNTER, digest_mismatches_total, "Comparisons that found replicas to differ.", NULL)            \
+X(COUNTER, range_splits_total, "Splits that ended at this leader.", "result")                      \
+X(HISTOGRAM, range_pause_seconds, "Time for which splits held prepares back.", NULL)               \
 X(COUNTER, snapshots_total, "Snapshots that ended.", "direction", "result")                        \
 X(COUNTER, snapshot_bytes_total, "Bytes of snapshots.", "direction")                               \
 X(GAUGE, replication_lag_entries, "Most entries that a live follower lacks.", NULL)                \

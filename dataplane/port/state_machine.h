@@ -9,7 +9,7 @@
 #pragma once
 
 #include "dataplane/port/log_entry.h"
-#include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_split.h"
 
 struct apply_result {
     enum status status;    // outcome of the command, the same on every replica
@@ -33,6 +33,14 @@ struct state_digest_slice {
     uint64_t size;    // what was walked, see digest_next
     bool last;        // nothing follows
     uint64_t digest;  // of the whole view, with the last slice
+};
+
+// A SPLIT as one replica applies it.
+struct state_split {
+    const struct log_entry *entry;
+    const struct shard_split *split;
+    uint64_t index;     // at which the state of the right half stands
+    struct slice base;  // of the right half, as for ingest_end; empty = it does not live here
 };
 
 struct state_machine {
@@ -98,6 +106,18 @@ struct state_machine {
     enum status (*stage_move)(void *ctx, struct shard_id shard, uint32_t size_max);
     // Drops the stage of a whole shard, if it has one.
     void (*stage_drop)(void *ctx, struct shard_id shard);
+
+    // --- Ranges. All NULL: the machine's shards do not split. ---
+    // Returns the keys that the store holds for the shard. The views live until the next call.
+    struct shard_range (*range)(void *ctx, struct shard_id shard);
+    // Applies a SPLIT in the place of apply. Status OK: the shard ends at the key, and the right
+    // half is whole here or its keys are erased. Any other status: the entry changed nothing.
+    void (*split)(void *ctx, struct shard_id shard, const struct state_split *order,
+                  struct apply_result *out);
+    // Returns whether no other shard of the store holds a key of the range.
+    bool (*is_free)(void *ctx, struct shard_id shard, const struct shard_range *range);
+    // Makes the shard hollow and gives it a free range, for a snapshot of another epoch.
+    void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
 
     // --- Digests: equal on replicas that applied the same ---
     // A view of the shard as of applied(), called right after end(). Later applies do not show in

@@ -208,6 +208,9 @@ static enum status raft_dispatch(struct raft_core *core, const struct raft_event
         return raft__on_persisted(core, event->u.persisted_sequence);
     case RAFT_EVENT_APPLIED:
         return raft__on_applied(core, event->u.applied_index);
+    case RAFT_EVENT_KEEP_COMMIT:
+        raft__persist_commit(core);
+        return STATUS_OK;
     case RAFT_EVENT_LEADER_LOST:
         return raft__on_leader_lost(core, event);
     case RAFT_EVENT_FRONTIER:

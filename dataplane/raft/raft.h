@@ -121,8 +121,9 @@ enum raft_event_type {
     // sealed entries, the first at raft_last_index + 1, all of the current term; leader only
     RAFT_EVENT_PROPOSE,
     RAFT_EVENT_READ,  // confirm leadership by a round (ReadIndex); answered by RAFT_ACTION_READ
-    RAFT_EVENT_PERSISTED,  // everything up to sequence is durable
-    RAFT_EVENT_APPLIED,    // the state machine holds everything up to index
+    RAFT_EVENT_PERSISTED,    // everything up to sequence is durable
+    RAFT_EVENT_APPLIED,      // the state machine holds everything up to index
+    RAFT_EVENT_KEEP_COMMIT,  // write the commit index down: a restart is to apply up to it
     // support of the leader's node lapsed, came back under a new boot, or the leader released us
     RAFT_EVENT_LEADER_LOST,
     RAFT_EVENT_FRONTIER,   // side channel: the leader of term has committed up to index

@@ -67,13 +67,17 @@ struct raft_action *raft__persist(struct raft_core *core) {
     return action;
 }
 
-void raft__persist_hard_state(struct raft_core *core) {
+void raft__persist_commit(struct raft_core *core) {
     struct raft_action *action = raft__persist(core);
     action->u.persist.has_hard_state = true;
     action->u.persist.hard_state = (struct log_hard_state){.term = core->term,
                                                            .vote = core->vote,
                                                            .commit = core->commit,
                                                            .incarnation = core->config.incarnation};
+}
+
+void raft__persist_hard_state(struct raft_core *core) {
+    raft__persist_commit(core);
     core->hard_sequence = core->persist_sequence;
 }
 

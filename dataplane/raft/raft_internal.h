@@ -164,6 +164,8 @@ void raft__send(struct raft_core *core, const struct raft_message *message,
 struct raft_action *raft__persist(struct raft_core *core);
 // Adds term, vote and commit to this step's PERSIST.
 void raft__persist_hard_state(struct raft_core *core);
+// Writes the hard state for its commit index alone: no message waits for that.
+void raft__persist_commit(struct raft_core *core);
 // Sequence to wait for until the hard state is durable; 0 = it is.
 uint64_t raft__hard_state_pending(const struct raft_core *core);
 

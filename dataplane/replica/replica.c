@@ -30,6 +30,10 @@ bool replica_is_leader(const struct replica *self) {
     return raft_is_leader(self->raft);
 }
 
+bool replica_is_in_use(const struct replica *self) {
+    return self->active_place != 0;
+}
+
 bool replica_is_ready(const struct replica *self) {
     return replica__ready(self);
 }

@@ -136,8 +136,11 @@ const struct raft_membership *replica_members(const struct replica *self);
 // Anything but WHOLE: the state is not that of any index, do not read it.
 enum raft_health replica_health(const struct replica *self);
 bool replica_is_leader(const struct replica *self);
-// Leads, and has applied the first entry of its term: proposals and reads are taken.
+// Leads, and has applied the first entry of its term and its latest SPLIT: proposals and reads are
+// taken.
 bool replica_is_ready(const struct replica *self);
+// Leads, and has served a proposal or a read of late.
+bool replica_is_in_use(const struct replica *self);
 // Holds everything that was committed when its leader last spoke to it in this boot.
 bool replica_is_caught_up(const struct replica *self);
 // Known leader and its term; node 0 = unknown.

@@ -10,6 +10,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 #include <string.h>
 
@@ -62,7 +63,9 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
     ASSERT(entry->index == self->applied + 1);
     struct apply_result result = {.status = STATUS_OK, .payload = SLICE_EMPTY};
     if (!MUTANT(LATE_CLOCK)) { hlc_adopt(self->table->config.hlc, entry->timestamp); }
-    self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
+    if (!replica__apply_split(self, entry, &result)) {
+        self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
+    }
     self->applied = entry->index;
     self->timestamp_applied = hlc_larger(self->timestamp_applied, entry->timestamp);
     self->ceiling_committed = hlc_larger(self->ceiling_committed, entry->ceiling);

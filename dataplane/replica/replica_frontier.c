@@ -13,9 +13,11 @@
 #include "dataplane/replica/replica_internal.h"
 
 // A leader may serve and close only once an entry of its own term is applied
-// (docs/protocols/time.md, Leases, last sentence).
+// (docs/protocols/time.md, Leases, last sentence). It pauses while its SPLIT is in the log: other
+// nodes may apply that first, and take writes for the right half.
 bool replica__ready(const struct replica *self) {
     if (MUTANT(SERVE_BEFORE_OWN_TERM)) { return raft_is_leader(self->raft); }
+    if (self->applied < self->split_proposed && !MUTANT(SPLIT_SERVES)) { return false; }
     return raft_is_leader(self->raft) && self->applied >= raft_term_start_index(self->raft);
 }
 

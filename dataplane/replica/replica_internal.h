@@ -92,6 +92,10 @@ struct replica {
     uint64_t snapshot_due_ns;  // leader: none is begun before, since one failed just now
     const struct replica_incoming *installing;  // during the step that installs it
 
+    uint64_t split_proposed;   // leader: index of its latest SPLIT; not ready before it is applied
+    uint64_t split_unflushed;  // index of an applied SPLIT that no flush has covered; 0 = none
+    uint64_t split_flushing;   // that index when the flush under way began
+
     // Digests.
     uint64_t written;             // index of the latest command applied
     uint64_t digest_asked;        // index of the latest digest entry proposed here
@@ -217,6 +221,9 @@ struct replica_table {
     bool sick;
     uint64_t resign_due_ns;  // who was offered and still leads then steps down; 0 = nobody was
 
+    struct replica_halves *halves;  // of this turn's splits, in order
+    bool removal_waits;             // for a flush (replica__may_go)
+
     uint64_t sequence_high;  // largest log sequence of any replica that was removed
 
     // Snapshots.
@@ -284,6 +291,8 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index);
 // replica_apply.c
 void replica__touch_machine(struct replica_table *table, const struct state_machine *machine);
 void replica__apply(struct replica *self);
+// Drives all replicas that something has happened to (replica_table.c).
+void replica__drive_all(struct replica_table *self);
 void replica__tell_outcomes(struct replica_table *table);
 
 // replica_frontier.c

@@ -132,9 +132,18 @@ static void make_hollow(struct recovery *self) {
 
 static void wipe(struct recovery *self) {
     struct replica *replica = self->replica;
+    const struct replica_table_config *config = &replica->table->config;
     MARK("replica.open.leftovers");
     replica->machine->remove(replica->machine->ctx, replica->descriptor.id);
     forget_state(replica);
+    if (replica->descriptor.epoch == 1 && !env_has_version(config->env, CLUSTER_VERSION_6)) {
+        return;
+    }
+    // The owner says anew what an empty replica is: after a split it is hollow.
+    const struct state_machine *machine = config->machine_for(config->ctx, replica->descriptor.id);
+    if (machine->range != NULL && machine->hollow(machine->ctx, replica->descriptor.id)) {
+        self->health = RAFT_HOLLOW;
+    }
 }
 
 // The seal is durable, so the state that it completes is as good as flushed.
@@ -323,8 +332,7 @@ struct replica *replica__wanted(struct replica_table *table, struct shard_id sha
     ASSERT(shard_id_equal(at->id, shard));
     if (replica != NULL) {
         MARK("replica.open.newer_incarnation");
-        enum status removed = replica_table_remove(table, shard);
-        ASSERT(removed == STATUS_OK);
+        if (replica_table_remove(table, shard) != STATUS_OK) { return replica; }
     }
     enum status st = replica_table_open_as(table, at, incarnation, false);
     if (st != STATUS_OK) {

@@ -66,6 +66,11 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     struct raft_message message = {0};
     enum status st = raft_message_decode(&r, owner, &message, table->decode, REPLICA_COLLECT_MAX);
     if (st != STATUS_OK) { return st; }
+    // A vote for a right half may be asked for in one burst with the commit of its SPLIT.
+    if (message.entry_count == 0 && replica_table_find(table, shard) == NULL &&
+        env_has_version(table->config.env, CLUSTER_VERSION_6)) {
+        replica__drive_all(table);
+    }
     struct replica *replica = replica__wanted(table, shard, message.to_incarnation);
     // NULL: the map that places it here has not arrived yet. Raft resends.
     if (replica != NULL && !replica__drops(table, &message)) {

@@ -146,6 +146,7 @@ void replica__fail_all(struct replica *self) {
 // Ends every pending proposal at or above first_index. The list is detached before any callback
 // runs: callbacks may propose again.
 void replica__fail_pending(struct replica *self, uint64_t first_index, enum status status) {
+    if (self->split_proposed >= first_index) { self->split_proposed = 0; }
     struct replica_proposal **link = &self->pending_head;
     struct replica_proposal *kept = NULL;
     while (*link != NULL && (*link)->index < first_index) {

@@ -53,7 +53,8 @@ struct replica_snapshot_message {
     uint64_t to_incarnation;
     uint64_t id;  // drawn by the sender
     struct replica_snapshot_header header;
-    uint64_t number;  // of a chunk or a question, from 1
+    struct slice end;  // of the range, behind a header of an epoch above 1
+    uint64_t number;   // of a chunk or a question, from 1
     bool last;
     struct slice payload;
 };
@@ -102,6 +103,7 @@ struct replica_outgoing {
     uint64_t id;
     struct replica_snapshot_header header;
     struct bytes *membership;  // what header.membership views
+    struct bytes *end;         // of the range in the epoch of the header
     struct state_export *export;
     struct bytes *chunks[REPLICA_CHUNKS_MAX];  // by number, those not acknowledged
     struct bytes *briefs[REPLICA_CHUNKS_MAX];  // of the same chunks, while they are wished for

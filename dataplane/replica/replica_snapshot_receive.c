@@ -41,6 +41,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 // A sender gives up after ten seconds; what is silent for longer than that is not coming back.
 #define SILENCE_NS UINT64_C(20000000000)
@@ -185,7 +186,8 @@ static bool begin_stage(const struct replica *self) {
            machine->stage_begin(machine->ctx, self->descriptor.id);
 }
 
-static void begin(struct replica_incoming *in, const struct replica_incoming *offered) {
+static void begin(struct replica_incoming *in, const struct replica_incoming *offered,
+                  const struct shard_range *range) {
     struct replica *self = offered->replica;
     ASSERT(!raft_is_leader(self->raft));
     if (in->state != REPLICA_INCOMING_FREE) {
@@ -195,11 +197,16 @@ static void begin(struct replica_incoming *in, const struct replica_incoming *of
     *in = *offered;
     in->membership = bytes_copy(in->header.membership);
     in->header.membership = bytes_slice(in->membership);
-    if (begin_stage(self)) {
+    const bool differs = replica__range_differs(self, range->epoch);
+    if (!differs && begin_stage(self)) {
         in->kept = self->applied;
     } else {
         const enum status st = give_state_up(in);
         ASSERT(st == STATUS_OK);  // raft has just wanted it
+        if (differs) {
+            self->machine->rerange(self->machine->ctx, self->descriptor.id, range);
+            replica__follow_range(self);
+        }
         self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
     }
     replica__touch_machine(self->table, self->machine);
@@ -226,7 +233,9 @@ static void on_header(struct replica *self, struct node_id from,
     // What is ingested already becomes the state first: then the newer one may prove unnecessary.
     bool late = in != NULL && in->state != REPLICA_INCOMING_INGESTING;
     if (in == NULL) { in = free_place(self->table); }
-    if (late || in == NULL) {
+    const struct shard_range range = {message->header.shard_epoch,
+                                      bytes_slice(self->descriptor.start), message->end};
+    if (late || in == NULL || !replica__has_place_for(self, &range)) {
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }
@@ -241,7 +250,7 @@ static void on_header(struct replica *self, struct node_id from,
                                              .heard_ns = replica__now(self)};
     enum status st = offer(&offered, true);
     if (st == STATUS_OK) {
-        begin(in, &offered);
+        begin(in, &offered, &range);
     } else if (st == STATUS_ALREADY_EXISTS) {
         bool durable = raft_durable_index(self->raft) >= message->header.index;
         answer(self, &to, durable ? REPLICA_SNAPSHOT_DONE : REPLICA_SNAPSHOT_BUSY,
@@ -561,7 +570,7 @@ bool replica_table_flush_wanted(const struct replica_table *self) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         if (self->incoming[i].state == REPLICA_INCOMING_FLUSHING) { return true; }
     }
-    return false;
+    return self->removal_waits;
 }
 
 // A persist became durable.

@@ -76,6 +76,7 @@ static void outgoing_free(struct replica_outgoing *out) {
         bytes_unref(out->briefs[i]);
     }
     bytes_unref(out->membership);
+    bytes_unref(out->end);
     *out = (struct replica_outgoing){0};
 }
 
@@ -147,6 +148,7 @@ static void send_header(struct replica_outgoing *out) {
     struct replica_snapshot_message message = message_of(out, REPLICA_SNAPSHOT_HEADER);
     out->header.sequence = support_next_sequence(out->replica->table->config.support);
     message.header = out->header;
+    message.end = bytes_slice(out->end);
     post(out, &message);
 }
 
@@ -325,6 +327,7 @@ static void fill_header(struct replica_outgoing *out) {
     ASSERT(w.status == STATUS_OK);
     ASSERT(config_index <= self->applied);
     out->membership = bytes_copy(buf_slice(&table->chunk));
+    out->end = bytes_ref(self->descriptor.end);
     const struct replica_table_config *config = &table->config;
     out->header = (struct replica_snapshot_header){
         .term = raft_term(self->raft),

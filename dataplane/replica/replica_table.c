@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 // The other replicas of a new shard open when the catalogue's change reaches their nodes, a side
 // channel's
@@ -109,6 +110,11 @@ uint32_t replica_table_count(const struct replica_table *self) {
     return self->count;
 }
 
+struct replica *replica_table_at(const struct replica_table *self, uint32_t position) {
+    ASSERT(position < self->count);
+    return self->replicas[position];
+}
+
 void replica_table_each(struct replica_table *self,
                         void (*visit)(void *ctx, struct replica *replica), void *ctx) {
     for (uint32_t i = 0; i < self->count; i++) {
@@ -184,6 +190,7 @@ enum status replica_table_open_as(struct replica_table *self,
         mem_free(replica);
         return st;
     }
+    replica__follow_range(replica);
     table_add(self, replica);
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         replica__add_peer(self, descriptor->replicas[i].node);
@@ -227,6 +234,7 @@ static void table_drop(struct replica_table *self, struct replica *replica) {
 enum status replica_table_remove(struct replica_table *self, struct shard_id shard) {
     struct replica *replica = replica_table_find(self, shard);
     if (replica == NULL) { return STATUS_NOT_FOUND; }
+    if (!replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
     const struct state_machine *machine = replica->machine;
     uint64_t incarnation = replica->incarnation;
     if (replica->sequence_submitted > self->sequence_high) {
@@ -281,7 +289,7 @@ static void drive(struct replica *self) {
     if (self->fence_wanted) { replica__fence(self); }
 }
 
-static void drive_all(struct replica_table *self) {
+void replica__drive_all(struct replica_table *self) {
     for (uint32_t round = 0; self->dirty_head != NULL; round++) {
         ASSERT(round < TABLE_ROUNDS_MAX);
         struct replica *replica = self->dirty_head;
@@ -295,13 +303,14 @@ static void drive_all(struct replica_table *self) {
             replica = next;
         }
         replica__tell_outcomes(self);
+        replica__open_halves(self);
     }
 }
 
 void replica_table_turn(struct replica_table *self) {
     replica__links_serve(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {
-        drive_all(self);
+        replica__drive_all(self);
         replica__snapshots_ended(self);
         replica__snapshots_send(self);  // may append entries, and tells raft what ended
         if (self->dirty_head == NULL) { return; }
@@ -343,7 +352,9 @@ void replica_table_on_time(struct replica_table *self) {
         struct raft_event event = {.type = RAFT_EVENT_TICK};
         if (replica->campaign_ns != 0 && now >= replica->campaign_ns) {
             replica->campaign_ns = 0;
-            if (raft_term(replica->raft) == 0) { event.type = RAFT_EVENT_CAMPAIGN; }
+            // A right half begins in term 1.
+            const uint64_t first_term = replica->descriptor.split_off ? 1 : 0;
+            if (raft_term(replica->raft) == first_term) { event.type = RAFT_EVENT_CAMPAIGN; }
         }
         // A node that may not campaign yet leaves it to the election timeout.
         (void)!replica__step(replica, &event);

@@ -51,6 +51,10 @@ struct replica_table_config {
     // is not placed here (as far as is known). NULL = such messages are dropped.
     const struct shard_descriptor *(*wanted)(void *ctx, struct shard_id shard,
                                              uint64_t incarnation);
+    // A SPLIT was applied here, perhaps again (may be NULL). The right half is open if it lives
+    // here. Not to be answered by opening or closing replicas.
+    void (*split)(void *ctx, const struct shard_descriptor *left,
+                  const struct shard_descriptor *right);
 };
 
 enum {
@@ -79,11 +83,14 @@ NODISCARD enum status replica_table_open_as(struct replica_table *self,
                                             const struct shard_descriptor *descriptor,
                                             uint64_t incarnation, bool first_leader);
 // Closes a replica for good: pending proposals and reads end, snapshots are broken off, its data
-// and its log go, and its incarnation never comes back. STATUS_NOT_FOUND when none is open. Never
+// and its log go, and its incarnation never comes back. STATUS_NOT_FOUND when none is open;
+// STATUS_UNAVAILABLE until a flush has covered its latest SPLIT. Never
 // from a callback of that replica, nor while replica_table_each runs.
 NODISCARD enum status replica_table_remove(struct replica_table *self, struct shard_id shard);
 struct replica *replica_table_find(const struct replica_table *self, struct shard_id shard);
 uint32_t replica_table_count(const struct replica_table *self);
+// In no order; position counts from 0.
+struct replica *replica_table_at(const struct replica_table *self, uint32_t position);
 // Visits every replica; visit must not open or close any.
 void replica_table_each(struct replica_table *self,
                         void (*visit)(void *ctx, struct replica *replica), void *ctx);

@@ -83,10 +83,12 @@ bool replica_table_flush_begin(struct replica_table *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         replica->flush_applied = replica->applied;
+        replica->split_flushing = replica->split_unflushed;
         sum += replica->applied;
     }
     bool worthwhile = sum != self->flush_sum || replica_table_flush_wanted(self);
     self->flush_sum = sum;
+    self->removal_waits = false;
     replica__snapshots_flush_begin(self);
     return worthwhile;
 }
@@ -95,6 +97,7 @@ void replica_table_flush_done(struct replica_table *self, bool flushed) {
     replica__snapshots_flush_done(self, flushed);
     for (uint32_t i = 0; flushed && i < self->count; i++) {
         struct replica *replica = self->replicas[i];
+        if (replica->split_flushing == replica->split_unflushed) { replica->split_unflushed = 0; }
         replica_table_trim(self, replica->descriptor.id, replica->flush_applied);
     }
     if (!flushed) { self->flush_sum = 0; }

@@ -6,10 +6,12 @@ lightcone_cc_library(
     srcs = [
         "shard.c",
         "shard_map.c",
+        "shard_split.c",
     ],
     hdrs = [
         "shard.h",
         "shard_map.h",
+        "shard_split.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -173,6 +173,7 @@ bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard
 
 // Format 1 began with the id, which is never 0; so a 0 there tells that a format follows.
 enum { FORMAT_FIRST = 1, FORMAT_MEMBERS = 2, ROLE_OUTGOING = 0x80 };
+enum { FORMAT_SPLIT_OFF = 0x80 };  // added to the format
 
 static void put_members(struct codec_writer *w, const struct shard_descriptor *self) {
     codec_put_varint(w, self->replica_count);
@@ -193,7 +194,7 @@ static void put_members(struct codec_writer *w, const struct shard_descriptor *s
 void shard_descriptor_encode(struct codec_writer *w, const struct shard_descriptor *self) {
     ASSERT(shard_descriptor_check(self));
     codec_put_varint(w, 0);
-    codec_put_u8(w, FORMAT_MEMBERS);
+    codec_put_u8(w, FORMAT_MEMBERS | (self->split_off ? FORMAT_SPLIT_OFF : 0));
     codec_put_varint(w, self->id.v);
     codec_put_slice(w, start_of(self));
     codec_put_slice(w, end_of(self));
@@ -253,6 +254,8 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
     read.id.v = codec_get_varint(r);
     if (r->status == STATUS_OK && read.id.v == 0) {
         format = codec_get_u8(r);
+        read.split_off = (format & FORMAT_SPLIT_OFF) != 0;
+        format &= (uint8_t)~FORMAT_SPLIT_OFF;
         if (format != FORMAT_MEMBERS) { codec_fail(r); }
         read.id.v = codec_get_varint(r);
     }

@@ -42,6 +42,10 @@ struct snapshot_range {
 // A view of the spans as they are now. meta goes with the first chunk, up to SNAPSHOT_META_SIZE_MAX
 // bytes that the caller understands.
 struct state_export *snapshot_export_open(const struct snapshot_range *range, struct slice meta);
+// The same, but span i is read through cursors[i] where that is not NULL. The export owns those.
+struct state_export *snapshot_export_open_with(const struct snapshot_range *range,
+                                               struct slice meta,
+                                               struct engine_cursor *const *cursors);
 // As state_machine.export_next. STATUS_RESOURCE_EXHAUSTED when the buffer may not grow as needed:
 // the same chunk may be asked for again. After an error of the store, or the last chunk, close.
 NODISCARD enum status snapshot_export_next(struct state_export *self, uint32_t size_max,

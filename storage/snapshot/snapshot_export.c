@@ -57,12 +57,21 @@ uint64_t snapshot__sum(uint64_t before, uint32_t span, struct slice key, struct 
 }
 
 struct state_export *snapshot_export_open(const struct snapshot_range *range, struct slice meta) {
+    struct engine_cursor *const none[SNAPSHOT_SPANS_MAX] = {0};
+    return snapshot_export_open_with(range, meta, none);
+}
+
+struct state_export *snapshot_export_open_with(const struct snapshot_range *range,
+                                               struct slice meta,
+                                               struct engine_cursor *const *cursors) {
     ASSERT(meta.size <= SNAPSHOT_META_SIZE_MAX);
     struct state_export *self = mem_alloc(sizeof(*self));
     snapshot__spans_init(&self->spans, range);
     for (uint32_t i = 0; i < self->spans.count; i++) {
-        self->cursors[i] =
-            engine_cursor_create_below(range->engine, range->spans[i].family, range->spans[i].end);
+        self->cursors[i] = cursors[i] != NULL
+                               ? cursors[i]
+                               : engine_cursor_create_below(range->engine, range->spans[i].family,
+                                                            range->spans[i].end);
         engine_cursor_seek(self->cursors[i], bytes_slice(self->spans.items[i].start));
     }
     self->kind = range->kind;

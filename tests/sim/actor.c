@@ -33,6 +33,12 @@ struct slice sim_load_key(const struct sim_world *world, uint32_t shard, char le
     return slice_make(out, size);
 }
 
+struct slice sim_piece_end(struct sim_world *world, struct slice start, struct slice end) {
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
+    const struct slice border = bytes_slice(shard_map_find(map, start)->end);
+    return slice_compare(border, end) < 0 ? border : end;
+}
+
 struct apply *sim_state_of(struct sim_world *world, struct slice key, struct shard_id *out_shard) {
     const struct shard_descriptor *shard =
         shard_map_find(catalog_shard_map(node_core_catalog(world->nodes[0].core)), key);

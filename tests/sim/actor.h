@@ -52,6 +52,8 @@ struct sim_node *sim_draw_gateway(struct sim_world *world, struct prng *prng);
 // Returns key `number` of the load with this letter in a shard.
 struct slice sim_load_key(const struct sim_world *world, uint32_t shard, char letter,
                           uint16_t number, uint8_t out[SIM_KEY_SIZE]);
+// Returns where [start, end) ends within the shard of its first key. For judges, at the end.
+struct slice sim_piece_end(struct sim_world *world, struct slice start, struct slice end);
 // Returns the state of a whole replica of the key's shard, for audits.
 struct apply *sim_state_of(struct sim_world *world, struct slice key, struct shard_id *out_shard);
 // Reads the newest version of a load's key there.

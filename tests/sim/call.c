@@ -28,8 +28,28 @@ static void on_done(struct router_call *call, const struct router_result *result
     if (self->active && self->started) { finish(self, result); }
 }
 
+// Names the smallest and the largest key of a call that was made for one of the first shards.
+static void span_keys(struct router_call *call) {
+    struct command_read_reader reader;
+    enum status st = STATUS_OK;
+    if (call->kind == COMMAND_COMMIT) {
+        st = command_commit_span(call->payload, &call->key, &call->key_high);
+    }
+    if (call->kind != COMMAND_READ) {
+        ASSERT(st == STATUS_OK);
+        return;
+    }
+    st = command_read_open(&reader, call->payload);
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.key_count; i++) {
+        struct slice key;
+        st = command_read_next(&reader, &key);
+        if (i == 0 || slice_compare(key, call->key) < 0) { call->key = key; }
+        if (i == 0 || slice_compare(key, call->key_high) > 0) { call->key_high = key; }
+    }
+    ASSERT(st == STATUS_OK);
+}
+
 static void on_start(struct sim_world *world, struct sim_event *event) {
-    (void)world;
     struct sim_call *self = (struct sim_call *)((char *)event - offsetof(struct sim_call, start));
     struct sim_node *node = self->node;
     if (!node->up || node->boot != self->node_boot) {
@@ -40,6 +60,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key = buf_slice(&self->key);
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
+    if (world->plan.split_every_ns != 0 && self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
     gateway_start(node_core_gateway(node->core), &self->call);

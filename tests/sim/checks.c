@@ -106,6 +106,7 @@ void sim_checks_replaced(struct sim_checks *self, struct sim_node *node) {
         self->shards[i].incarnations[node->position] = 0;
         self->shards[i].removed[node->position] = 0;
         self->shards[i].removal_count[node->position] = 0;
+        self->shards[i].whole[node->position] = false;
     }
 }
 
@@ -180,6 +181,11 @@ static void walk(struct sim_checks *self, struct sim_shard_record *record,
                  const struct replica_frontiers *f) {
     uint64_t *walked = &record->walked[self->node->position];
     if (*walked < f->trim) { *walked = f->trim; }
+    // The log of a right half begins behind entries that never were.
+    if (record->count == 0 && record->split_off && *walked > 0) {
+        record->count = record->capacity = *walked;
+        record->entries = mem_alloc_array(record->capacity, sizeof(*record->entries));
+    }
     const struct log_store *log = raftlog_store(self->node->log);
     while (*walked < f->applied && !self->world->failed) {
         struct log_entry entries[WALK_MAX];
@@ -271,7 +277,8 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
     const uint64_t versions =
         sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to) +
         sim_engine_digest_range(self->node->data_engine, ENGINE_EFFECT, from, to);
-    const bool drops = self->world->plan.kept_us != 0;
+    // After a split each store has outcomes in spaces of its own; the product's digest has them.
+    const bool drops = self->world->plan.kept_us != 0 || shard->epoch > 1;
     const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node->data_engine, record->id);
     compare_digest(self, record, applied, versions + outcomes);
 }
@@ -351,7 +358,9 @@ static void check_gone(struct sim_checks *self) {
 static void check_whole(struct sim_checks *self, struct sim_shard_record *record,
                         const struct replica_frontiers *f) {
     uint32_t position = self->node->position;
-    if (record->back[position] && record->whole[position] && f->health == RAFT_HOLLOW &&
+    // A right half whose log never reached the disk has promised nothing.
+    const bool unborn = record->split_off && f->last == 0;
+    if (record->back[position] && record->whole[position] && f->health == RAFT_HOLLOW && !unborn &&
         !self->node->damaged) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": node %u was whole before its crash, and has lost its state",
@@ -407,6 +416,7 @@ static void look(void *ctx, struct replica *replica) {
     // A replica that is not whole applies nothing, and its state is that of no index.
     if (f.health != RAFT_WHOLE) { return; }
     bool moved = record->walked[self->node->position] != f.applied || f.snapshot_in;
+    record->split_off = replica_descriptor(replica)->split_off;
     walk(self, record, &f);
     bool catalog = shard_id_equal(record->id, SHARD_CATALOG);
     if (moved && !catalog) { check_sum(self, record, replica, f.applied); }
@@ -517,6 +527,7 @@ void sim_checks_turn(struct sim_checks *self, struct sim_node *node) {
     self->moved = false;
     replica_table_each(node_core_table(node->core), look, self);
     check_gone(self);
+    if (self->moved) { sim_splits_check(node); }
     uint64_t version = catalog_version(node_core_catalog(node->core));
     if (version > self->catalog_version) { self->catalog_version = version; }
     if (self->moved && self->moves++ % CHECK_ONE_OF == 0) {

@@ -9,7 +9,7 @@
 #include "tests/sim/node.h"
 
 enum {
-    SIM_CHECK_SHARDS_MAX = SIM_SHARDS_MAX + 1,
+    SIM_CHECK_SHARDS_MAX = SIM_ALL_SHARDS_MAX,
     SIM_TERMS_MAX = 4096,
     SIM_DIGESTS_MAX = 4096,
     SIM_REPORTS_MAX = 64,
@@ -39,6 +39,7 @@ struct sim_removal {
 
 struct sim_shard_record {
     struct shard_id id;
+    bool split_off;
     struct sim_committed *entries;  // entries[i] has index i + 1
     uint64_t count;
     uint64_t capacity;

@@ -385,7 +385,8 @@ static void take_told(struct sim_client *self, const struct router_result *resul
     if (none) { return; }
     const struct sim_op *op = op_of(self);
     if (result->status == STATUS_NOT_FOUND) {
-        if (self->known) {
+        // A commit over both halves of a split is acknowledged while it is still prepared.
+        if (self->known && result->payload.size == 0) {
             sim_fail(self->world, "op %" PRIu32 ": its outcome was told and is not found later",
                      self->op);
         }

@@ -86,15 +86,15 @@ void sim_counts_audit(struct sim_counts *self) {
     for (const struct sim_count *count = self->counts; count < self->counts + self->count;
          count++) {
         uint64_t rows = 0;
-        for (uint32_t shard = count->first; shard <= count->last; shard++) {
-            uint8_t start[SIM_KEY_SIZE];
-            uint8_t end[SIM_KEY_SIZE];
+        uint8_t keys[2][SIM_KEY_SIZE];
+        const struct slice end = sim_shard_start(world, count->last + 1, keys[1]);
+        struct mvcc_scan scan = {.start = sim_shard_start(world, count->first, keys[0]),
+                                 .ts = count->snapshot,
+                                 .visit = add_row,
+                                 .ctx = &rows};
+        for (; slice_compare(scan.start, end) < 0; scan.start = scan.end) {
             struct shard_id id;
-            const struct mvcc_scan scan = {.start = sim_shard_start(world, shard, start),
-                                           .end = sim_shard_start(world, shard + 1, end),
-                                           .ts = count->snapshot,
-                                           .visit = add_row,
-                                           .ctx = &rows};
+            scan.end = sim_piece_end(world, scan.start, end);
             const enum status st =
                 mvcc_scan(apply_reader(sim_state_of(world, scan.start, &id)), &scan);
             ASSERT(st == STATUS_OK);

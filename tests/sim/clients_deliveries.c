@@ -73,7 +73,11 @@ static bool ask_keeper(struct sim_actor *actor) {
     } else {
         const struct sim_line line = {(uint32_t)prng_below(&actor->prng, world->plan.shard_count),
                                       .topic = TOPIC | COMMAND_TOPIC_DEAD};
-        const struct command_outbox request = sim_effects_request(world, line, keys);
+        struct command_outbox request = sim_effects_request(world, line, keys);
+        if (world->plan.split_every_ns != 0) {  // a page ends at the border of its shard
+            request.from.key = sim_load_key(world, line.shard, 'M',
+                                            (uint16_t)prng_below(&actor->prng, 3), keys[0]);
+        }
         w = sim_call_set(&actor->call, COMMAND_OUTBOX, request.from.key);
         command_outbox_encode(&w, &request);
     }
@@ -245,14 +249,19 @@ void sim_deliveries_start(struct sim_world *world) {
 static bool is_drained(struct sim_world *world) {
     bool drained = true;
     for (uint32_t i = 0; i < world->plan.shard_count && drained; i++) {
-        uint8_t space[SIM_KEY_SIZE];
-        const struct slice key = sim_load_key(world, i, 'M', 0, space);  // above all other effects
-        struct shard_id shard;
-        struct outbox_walk walk;
-        struct apply *state = sim_state_of(world, key, &shard);
-        outbox_walk_open(&walk, apply_effects(state, shard), (struct command_effect){.key = key});
-        drained = outbox_walk_next(&walk) == STATUS_NOT_FOUND;
-        outbox_walk_close(&walk);
+        uint8_t space[2][SIM_KEY_SIZE];
+        const struct slice end = sim_shard_start(world, i + 1, space[1]);
+        // The keys of mails lie above those of all other effects.
+        for (struct slice key = sim_load_key(world, i, 'M', 0, space[0]);
+             drained && slice_compare(key, end) < 0; key = sim_piece_end(world, key, end)) {
+            struct shard_id shard;
+            struct outbox_walk walk;
+            struct apply *state = sim_state_of(world, key, &shard);
+            outbox_walk_open(&walk, apply_effects(state, shard),
+                             (struct command_effect){.key = key});
+            drained = outbox_walk_next(&walk) == STATUS_NOT_FOUND;
+            outbox_walk_close(&walk);
+        }
     }
     return drained;
 }

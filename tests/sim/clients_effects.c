@@ -115,6 +115,9 @@ struct command_outbox sim_effects_request(const struct sim_world *world, struct 
 static void ask_page(struct sim_actor *actor, struct sim_line line, bool ready) {
     uint8_t keys[2][SIM_KEY_SIZE];
     struct command_outbox request = sim_effects_request(actor->call.world, line, keys);
+    if (actor->call.world->plan.split_every_ns != 0) {  // a page ends at the border of its shard
+        request.from.key = key_of(actor->call.world, line, keys[0]);
+    }
     struct codec_writer w = sim_call_set(&actor->call, COMMAND_OUTBOX, request.from.key);
     request.ready = ready;
     command_outbox_encode(&w, &request);
@@ -233,10 +236,11 @@ void sim_effects_start(struct sim_world *world) {
 }
 
 bool sim_effects_are_resolved(struct sim_world *world) {
-    for (uint32_t shard = 0; shard < world->plan.shard_count && world->plan.effects; shard++) {
-        uint8_t key[SIM_KEY_SIZE];
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
+    for (const struct shard_descriptor *shard = NULL;
+         world->plan.effects && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
         struct shard_id id;
-        struct apply *state = sim_state_of(world, sim_shard_start(world, shard, key), &id);
+        struct apply *state = sim_state_of(world, bytes_slice(shard->start), &id);
         if (lock_table_count(apply_locks(state, id)) > 0) { return false; }
     }
     return true;
@@ -272,9 +276,7 @@ static const char *judge_counter(struct sim_world *world, uint32_t shard) {
 }
 
 // Gives the effects that still wait the end of time as that of their consumption.
-static void judge_waiting(struct sim_world *world, struct sim_line line) {
-    uint8_t keys[2][SIM_KEY_SIZE];
-    const struct command_outbox request = sim_effects_request(world, line, keys);
+static void judge_page(struct sim_world *world, struct command_outbox request) {
     struct shard_id id;
     struct buf page;
     struct codec_writer w;
@@ -291,6 +293,15 @@ static void judge_waiting(struct sim_world *world, struct sim_line line) {
         effect->consumed = HLC_MAX;
     }
     buf_deinit(&page);
+}
+
+static void judge_waiting(struct sim_world *world, struct sim_line line) {
+    uint8_t keys[2][SIM_KEY_SIZE];
+    struct command_outbox request = sim_effects_request(world, line, keys);
+    for (; slice_compare(request.from.key, request.end) < 0;
+         request.from.key = sim_piece_end(world, request.from.key, request.end)) {
+        judge_page(world, request);
+    }
 }
 
 static bool overtakes(const struct sim_effect *a, const struct sim_effect *b) {

@@ -96,11 +96,8 @@ static uint64_t hash_version(struct apply *state, struct slice key, struct hlc_t
 
 // Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.
 static uint64_t history_of(struct sim_world *world, const struct sim_watcher *self,
-                           uint32_t shard) {
-    uint8_t bounds[2][SIM_KEY_SIZE];
+                           struct slice start, struct slice end) {
     uint8_t space[MVCC_KEY_SIZE_MAX];
-    const struct slice start = shard == 0 ? self->start : sim_shard_start(world, shard, bounds[0]);
-    const struct slice end = sim_shard_start(world, shard + 1, bounds[1]);
     struct shard_id id;
     struct apply *state = sim_state_of(world, start, &id);
     struct engine_cursor *cursor =
@@ -126,8 +123,10 @@ static void judge(struct sim_world *world) {
     for (uint32_t i = 0; i < SIM_WATCHERS && !world->failed; i++) {
         const struct sim_watcher *self = &world->watches.watchers[i];
         uint64_t sum = 0;
-        for (uint32_t shard = 0; shard < world->plan.shard_count; shard++) {
-            sum += history_of(world, self, shard);
+        for (struct slice start = self->start; slice_compare(start, self->end) < 0;) {
+            const struct slice border = sim_piece_end(world, start, self->end);
+            sum += history_of(world, self, start, border);
+            start = border;
         }
         if (sum != self->sum) { sim_fail(world, "watch: stream %u differs from the versions", i); }
     }

@@ -134,7 +134,11 @@ static bool audit_absent(struct sim_audit *self, uint32_t at) {
                     " was reported as not written, but it is there",
                     at, item->value, item->key);
     }
-    if (op->outcome != SIM_CONDITION_FAILED) { return true; }
+    // Over several shards the timestamp is that of the abort, which comes after the condition
+    // failed.
+    if (op->outcome != SIM_CONDITION_FAILED || (self->splits && op->item_count > 1)) {
+        return true;
+    }
     if (value_at(&self->versions[op->items[0].key], op->ts) == op->expected) {
         return fail(self, "op %" PRIu32 ": the condition on key %" PRIu32 " = %" PRIu64 " did hold",
                     at, op->items[0].key, op->expected);
@@ -314,7 +318,7 @@ static bool order_holds(struct sim_audit *self, uint32_t at, const struct reache
     }
     bool later =
         op->term > before->term || (op->term == before->term && op->index >= before->index);
-    if (!later) {
+    if (!later && !self->splits) {
         return fail(self,
                     "op %" PRIu32 ": its certificate runs backwards, term %" PRIu64
                     " index %" PRIu64 " after term %" PRIu64 " index %" PRIu64,
@@ -333,6 +337,11 @@ static void reach(struct reached *self, const struct sim_op *op) {
     if (op->term == self->term && op->index > self->index) { self->index = op->index; }
 }
 
+// Timestamps are ordered within a shard; where shards split, within a key.
+static uint32_t place_of(const struct sim_audit *self, const struct sim_op *op) {
+    return self->splits ? op->items[0].key : op->shard;
+}
+
 bool sim_audit_order(struct sim_audit *self) {
     const struct sim_history *history = self->history;
     struct moment *moments = mem_alloc_array(2 * (size_t)history->count, sizeof(*moments));
@@ -341,21 +350,21 @@ bool sim_audit_order(struct sim_audit *self) {
     uint32_t count = 0;
     for (uint32_t at = 0; at < history->count; at++) {
         const struct sim_op *op = &history->ops[at];
-        if (op->shard >= shard_count) { shard_count = op->shard + 1; }
-        if (!has_timestamp(op)) { continue; }
+        if (!has_timestamp(op) || (self->splits && op->item_count != 1)) { continue; }
+        if (place_of(self, op) >= shard_count) { shard_count = place_of(self, op) + 1; }
         moments[count++] = (struct moment){op->invoke_ns, at, false};
         moments[count++] = (struct moment){op->return_ns, at, true};
     }
     qsort(moments, count, sizeof(*moments), by_moment);
-    struct reached *now = mem_alloc_array(shard_count, sizeof(*now));
+    struct reached *now = mem_alloc_array(shard_count + 1, sizeof(*now));
     bool good = true;
     for (uint32_t i = 0; good && i < count; i++) {
         const struct sim_op *op = &history->ops[moments[i].op];
         if (moments[i].is_return) {
             good = order_holds(self, moments[i].op, &before[moments[i].op]);
-            reach(&now[op->shard], op);
+            reach(&now[place_of(self, op)], op);
         } else {
-            before[moments[i].op] = now[op->shard];
+            before[moments[i].op] = now[place_of(self, op)];
         }
     }
     mem_free(now);

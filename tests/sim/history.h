@@ -74,6 +74,7 @@ struct sim_audit {
     uint32_t key_count;
     const struct sim_versions *versions;  // by key; NULL = not known, only what clients saw counts
     uint64_t steps_max;                   // of the search per key
+    bool splits;                          // keys may have changed their shard
     uint32_t undecided;                   // out: keys whose search was cut off
     char failure[256];                    // out: empty when all is well
     // private

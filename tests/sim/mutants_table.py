@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What tests/sim/mutants expects: of each mutant its classic bug, within how many seeds from 1 on
+"""What tests/sim/mutants expects: of each mutant its classic bug, within how many seeds
 the random simulator has to catch it, the seeds known to (tried first), and its directed test.
 
 What a seed means changes with the plan: when the known ones no longer catch,
@@ -18,6 +18,7 @@ class Mutant(NamedTuple):
     # A hole: not caught, or so rarely that its seeds may not last; and what is known of why. Its
     # directed test stands in.
     open: str = ""
+    first: int = 1  # seed at which the search begins: worlds below it cannot reach the mutant
 
 
 RAFT = "tests/unit/dataplane/raft/"
@@ -28,6 +29,7 @@ PARTICIPANT = "tests/unit/txn/participant/"
 TXN = "tests/unit/txn/"
 SUPPORT = "tests/unit/dataplane/support/"
 HLC = "tests/unit/dataplane/hlc/"
+SPLITS = 40000000
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),

@@ -371,6 +371,15 @@ static void draw_actors(struct sim_plan *self) {
     if (self->sleeper) { self->drift_ppm = 0; }  // else no two clocks would agree afterwards
 }
 
+// Splits come in bursts, or all along the faults.
+static void draw_splits(struct sim_plan *self) {
+    struct prng prng;
+    prng_init(&prng, self->seed ^ UINT64_C(0x73706c697473));
+    if (self->seed < SIM_SEED_SPLITS) { return; }
+    self->split_every_ns = prng_chance(&prng, 1, 4) ? 200 * MS : self->fault_ns / 6 + 1;
+    self->halves = !self->effects && self->txn_client_count == 0;  // else scans need more pages
+}
+
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
@@ -387,6 +396,7 @@ void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed
     draw_links(self);
     draw_ids(self);
     draw_actors(self);
+    draw_splits(self);
     self->faults &= faults_allowed;
     clear_absent(self);
 }

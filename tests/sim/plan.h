@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 enum { SIM_NODES_MAX = 5, SIM_SHARDS_MAX = 6, SIM_KEYS_PER_SHARD_MAX = 6, SIM_CLIENTS_MAX = 8 };
+enum { SIM_SPLITS_MAX = 14, SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + 1 };
 
 enum sim_fault {
     SIM_FAULT_DROP,        // messages are lost, at random, all the time
@@ -146,6 +147,9 @@ struct sim_plan {
     bool traces;                 // each time under another trace
     bool streams;                // and some keep streams open
     bool sleeper;                // a leader stands still for an hour before the faults begin
+
+    uint64_t split_every_ns;  // at most, between two splits; 0 = none
+    bool halves;              // some leave the key to the leader
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

@@ -40,6 +40,7 @@ static void run_child(const struct sim_runner *self, const struct sim_plan *plan
         }
     }
     first.clock_steps = mark_count("node.clock.stepped");
+    first.split_paths = sim_splits_paths_reached();
     (void)fflush(NULL);
     ssize_t written = write(out, &first, sizeof(first));
     _exit(written == (ssize_t)sizeof(first) ? 0 : 1);
@@ -98,11 +99,13 @@ void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report
     self->leader_changes += result->leader_changes;
     self->restarts += result->restarts;
     self->upgrades += result->upgrades;
+    self->splits += result->splits;
     self->events += result->events;
     self->faults += result->faults;
     self->virtual_ns += result->virtual_ns;
     self->undecided += result->undecided;
     self->clock_steps += result->clock_steps;
+    self->split_paths |= result->split_paths;
     sim_txn_stats_add(&self->txns, &result->txns);
 }
 
@@ -113,6 +116,7 @@ void sim_totals_print(const struct sim_totals *self, double cpu_seconds) {
                  ", events %" PRIu64 ", undecided keys %" PRIu64 "\n",
                  self->ops, self->committed_ok, self->unknown, self->refused, self->leader_changes,
                  self->restarts, self->upgrades, self->events, self->undecided);
+    if (self->splits > 0) { (void)printf("splits %" PRIu64 "\n", self->splits); }
     const struct sim_txn_stats *txns = &self->txns;
     (void)printf("transactions: ok %" PRIu64 " (%" PRIu64 " over several shards), aborted %" PRIu64
                  ", unknown %" PRIu64 "; reads %" PRIu64 " (%" PRIu64

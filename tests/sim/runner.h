@@ -40,11 +40,13 @@ struct sim_totals {
     uint64_t leader_changes;
     uint64_t restarts;
     uint64_t upgrades;
+    uint64_t splits;
     uint64_t events;
     uint64_t faults;
     uint64_t virtual_ns;
     uint64_t undecided;
     uint64_t clock_steps;
+    uint32_t split_paths;
     struct sim_txn_stats txns;
 };
 void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report);

@@ -43,9 +43,12 @@ static bool run_regressions(const char *path, struct sim_totals *totals) {
 // What a swarm of some size must have come to, lest it proves nothing about it.
 static bool reached_all(const struct sim_range *range, const struct sim_totals *totals) {
     enum { SWARM_MIN = 100 };
-    if (range->last - range->first + 1 < SWARM_MIN || totals->clock_steps > 0) { return true; }
-    (void)printf("FAILED: no node noticed a step of its clock\n");
-    return false;
+    if (range->last - range->first + 1 < SWARM_MIN) { return true; }
+    // The seeds of regressions.txt reach the rarest.
+    const char *missed = totals->clock_steps == 0 ? "node.clock.stepped"
+                                                  : sim_splits_path_missed(totals->split_paths);
+    if (missed != NULL) { (void)printf("FAILED: no world reached %s\n", missed); }
+    return missed == NULL;
 }
 
 int main(int argc, char **argv) {
@@ -59,6 +62,10 @@ int main(int argc, char **argv) {
     if (argc > 1 && !run_regressions(argv[1], &totals)) { totals.failed++; }
     for (uint64_t seed = range.first; seed <= range.last; seed++) {
         run(seed, &totals);
+    }
+    // A quarter as many worlds in which shards split.
+    for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 4; i++) {
+        run(SIM_SEED_SPLITS + (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS), &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);

@@ -167,6 +167,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_checks_init(&self->checks, self);
     sim_waits_init(&self->waits, self);
     sim_operator_init(&self->operator, self);
+    sim_splits_init(&self->splits, self);
     sim_storm_init(&self->storm, self);
     sim_upgrade_init(&self->upgrade, self);
     sim_history_init(&self->history);
@@ -207,6 +208,7 @@ static void world_deinit(struct sim_world *self) {
     sim_actor_deinit(&self->counts.actor);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
+    sim_splits_deinit(&self->splits);
     sim_upgrade_deinit(&self->upgrade);
     while (heap_peek(&self->heap) != NULL) {
         struct sim_event *event = (struct sim_event *)heap_peek(&self->heap);
@@ -400,6 +402,7 @@ static void load(struct sim_world *self) {
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
     sim_faults_start(&self->faults);
     sim_operator_start(&self->operator);
+    sim_splits_start(&self->splits);
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
     (void)sim_world_until(self, self->plan.fault_ns, never);
@@ -475,7 +478,7 @@ static bool settle_majority(struct sim_world *self) {
 }
 
 static bool is_at_rest(struct sim_world *self) {
-    return converged(self) && sim_effects_are_resolved(self);
+    return converged(self) && sim_splits_are_settled(self) && sim_effects_are_resolved(self);
 }
 
 static void settle(struct sim_world *self) {
@@ -544,6 +547,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     struct sim_audit audit = {.history = &self->history,
                               .key_count = keys,
                               .versions = versions,
+                              .splits = self->plan.split_every_ns != 0,
                               .steps_max = LINEAR_STEPS_MAX};
     if (!sim_audit(&audit)) { sim_fail(self, "%s", audit.failure); }
     out->undecided = audit.undecided;
@@ -572,6 +576,9 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->txns = self->txns.stats;
     out->restarts = self->restarts;
     out->upgrades = self->upgrade.raised;
+    for (uint32_t i = 0; i < self->checks.shard_count; i++) {
+        out->splits += self->checks.shards[i].split_off;
+    }
     out->applied = self->checks.applied;
     out->digests = self->checks.digests;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {

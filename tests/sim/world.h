@@ -21,6 +21,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/splits.h"
 #include "tests/sim/storm.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/upgrade.h"
@@ -40,6 +41,7 @@ struct sim_world {
     struct sim_node nodes[SIM_NODES_MAX];
     struct sim_faults faults;
     struct sim_operator operator;
+    struct sim_splits splits;
     struct sim_storm_state storm;
     struct sim_upgrade upgrade;
     struct sim_checks checks;
@@ -79,11 +81,13 @@ struct sim_result {
     struct sim_txn_stats txns;
     uint64_t leader_changes;
     uint64_t restarts;
+    uint64_t splits;
     uint64_t upgrades;  // of the cluster's version
     uint64_t applied;
     uint64_t digests;
     uint32_t undecided;
     uint64_t clock_steps;  // noticed by nodes
+    uint32_t split_paths;  // sim_splits_paths_reached
 };
 
 enum { SIM_TIMELINE_LINES = 120 };

@@ -255,6 +255,29 @@ class UpgradeTest(unittest.TestCase):
             node.data_service.Commit(pb.CommitRequest(keyspace="some", mutations=news), timeout=10)
             self.assertEqual((get(node, "some", b"n"), get(node, "some", b"\xff\xff1")), (b"7", b"high"))
 
+    def test_shards_of_version_5_split_after_the_upgrade(self):
+        with begin([str(FORMER[5] / "lightconed")] * 3) as cluster:
+            cluster.found().create("some", 2, splits=[b"m"])
+            first, away = cluster.nodes[0], cluster.nodes[2]
+            puts = [pb.Mutation(put=pb.Put(key=key, value=b"old")) for key in (b"a", b"g")]
+            request = pb.CommitRequest(keyspace="some", txn_id=bytes(range(16)), mutations=puts)
+            committed = first.data_service.Commit(request, timeout=10).timestamp
+            for node in cluster.nodes:
+                restart(cluster, node, NEW)
+            shard = str(Cluster.shards("some", first)[0].id)
+            self.assertIn("cluster upgrade", cli("shard", "split", shard, "f", address=first.rpc, check=False).stderr)
+            cli("cluster", "upgrade", address=first.rpc)
+            away.stop()
+            cluster.wait_until_whole()
+            wait(lambda: cli("shard", "split", shard, "f", address=first.rpc, check=False).returncode == 0)
+            # This node finds a catalogue that has split, and a store that has not.
+            away.start()
+            cluster.wait_until_whole()
+            first.stop()
+            self.assertEqual(away.data_service.Commit(request, timeout=30).timestamp, committed)
+            self.assertEqual(get(away, "some", b"g", timeout=30), b"old")
+            self.assertNotIn("replica.snapshot.receive", away.log_text())
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
             with begin(programs) as cluster:

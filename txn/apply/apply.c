@@ -141,12 +141,15 @@ struct apply *apply_create(struct engine *engine) {
                                         .unresolved = port_unresolved};
     apply__snapshot_port(&self->port);
     apply__digest_port(&self->port);
+    apply__range_port(&self->port);
+    apply__ranges_load(self);
     return self;
 }
 
 void apply_destroy(struct apply *self) {
     if (self == NULL) { return; }
     apply__shards_destroy(self);
+    mem_free(self->ranged);
     apply_touched_deinit(&self->touched);
     apply_decided_deinit(&self->decided);
     apply_merged_clear(&self->merged);
@@ -166,9 +169,8 @@ const struct state_machine *apply_machine(struct apply *self) {
 void apply_set_epoch(struct apply *self, struct shard_id shard, uint64_t epoch) {
     ASSERT(epoch != 0);
     struct apply_shard *state = apply__shard(self, shard);
+    if (state->ranged) { return; }
     ASSERT(epoch >= state->epoch);
-    // LIMIT: a split entry must keep the epoch with the applied index, because entries that are
-    // replayed after a restart count under the epoch of their time. Nothing changes epochs yet.
     state->epoch = epoch;
 }
 

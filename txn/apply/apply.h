@@ -46,14 +46,31 @@ void apply_destroy(struct apply *self);
 // a snapshot gives the store's error back instead: the shard is hollow then anyway.)
 // ingest_end() before the last chunk was taken changes nothing: hollow() still says so.
 const struct state_machine *apply_machine(struct apply *self);
-// The epoch under which entries of the shard are valid (set when a replica opens; later by split
-// entries). Must be known before a command of the shard is applied.
+// Tells the epoch under which entries of the shard count, before a command of it is applied. This
+// and apply_set_range have no effect on a shard whose range the store records.
 void apply_set_epoch(struct apply *self, struct shard_id shard, uint64_t epoch);
 // The keys of the shard; both are copied, an empty end is unbounded. Must be known before a
 // snapshot of the shard is exported or taken in.
 // LIMIT: without this, remove() drops what is kept by shard id, and the versions stay in the store.
 void apply_set_range(struct apply *self, struct shard_id shard, struct slice start,
                      struct slice end);
+// Returns the keys that the store holds for the shard; views live until the range changes.
+struct shard_range apply_range(struct apply *self, struct shard_id shard);
+// Returns whether the store records the shard's range, as it does from its first split on.
+bool apply_is_ranged(const struct apply *self, struct shard_id shard);
+// Returns such shards in no order; id 0 behind the last. A removal moves the last into its place.
+struct shard_id apply_ranged_at(const struct apply *self, uint32_t position);
+// Returns whether no other shard holds a key of the range here.
+bool apply_is_free(const struct apply *self, struct shard_id shard,
+                   const struct shard_range *range);
+// Returns whether a whole shard holds the key, and keys below it.
+bool apply_awaits_split(const struct apply *self, struct slice key);
+// Makes a shard without a recorded range hollow. It holds no keys until a snapshot brings them.
+void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start);
+// Returns about how many bytes of the store's files the shard's versions and effects take.
+uint64_t apply_size(struct apply *self, struct shard_id id);
+// Returns the key that halves the shard's size best; NULL when it has fewer than two keys.
+struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
 // Reader of the same store, refreshed to include everything applied (also what the turn in progress
 // has gathered: that is written out first). Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);

@@ -431,7 +431,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
                     struct apply_result *out) {
     ASSERT(shard->epoch != 0);
     ASSERT(hlc_before(shard->timestamp, entry->timestamp));
-    if (entry->shard_epoch != shard->epoch) {
+    if (entry->shard_epoch != shard->epoch && !MUTANT(EPOCH_UNCHECKED)) {
         MARK("apply.other_epoch");
         out->status = STATUS_STALE_SHARD_MAP;
         return;

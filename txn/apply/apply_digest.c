@@ -44,8 +44,11 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     shard->digest = state;
     state->shard = shard;
     state->timestamp = shard->timestamp;
+    state->cursors[APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME);
+    state->cursors[APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN);
     for (uint32_t i = 0; i < state->spans.count; i++) {
         const struct snapshot_span *span = &state->spans.items[i];
+        if (state->cursors[i] != NULL) { continue; }
         state->cursors[i] = engine_cursor_create_below(self->engine, span->family, span->end);
     }
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
@@ -61,8 +64,9 @@ static bool counts(const struct apply *self, const struct state_digest *state, s
     struct command_outcome outcome;
     struct apply_record record;
     if (state->span == APPLY_SPAN_TXNS) {
-        return apply__record_decode(value, &record) != STATUS_OK ||
-               !apply__record_is_dead(self, &record, state->timestamp);
+        if (apply__record_decode(value, &record) != STATUS_OK) { return true; }
+        apply__record_place(state->shard, &record);
+        return !apply__record_is_dead(self, &record, state->timestamp);
     }
     return state->span != APPLY_SPAN_OUTCOMES ||
            apply__outcome_decode(value, &outcome) != STATUS_OK ||

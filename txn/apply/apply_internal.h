@@ -27,6 +27,7 @@ enum {
     APPLY_LOCAL_TXN = 0x14,     // what became of an attempt of a transaction over several shards
     APPLY_LOCAL_SEAL = 0x15,    // there while a complete stage is moved into place
     APPLY_LOCAL_STAGE = 0x16,   // a snapshot beside the state
+    APPLY_LOCAL_RANGE = 0x18,   // of a shard that has met a split
     APPLY_LOCAL_FORMAT = 1,     // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
@@ -47,11 +48,13 @@ struct apply {
     struct apply_merged merged;
     struct apply_shard *shards;      // uthash by id
     struct apply_shard *last_shard;  // found last: entries of a shard come in runs
-    struct apply_shard *dirty;       // shards whose applied index moved since the last write
-    struct buf scratch;              // values read from ENGINE_LOCAL
-    struct buf outcomes;             // of the gathered entries: key, then value with its size
-    struct buf result;               // payload of the last apply()
-    struct buf resolved;             // shard and id of each whose locks went in this turn
+    struct apply_shard **ranged;     // those with a record of their range
+    uint32_t ranged_count;
+    struct apply_shard *dirty;  // shards whose applied index moved since the last write
+    struct buf scratch;         // values read from ENGINE_LOCAL
+    struct buf outcomes;        // of the gathered entries: key, then value with its size
+    struct buf result;          // payload of the last apply()
+    struct buf resolved;        // shard and id of each whose locks went in this turn
     void (*on_resolved)(void *ctx, struct shard_id shard, struct txn_id txn);
     void *on_resolved_ctx;
     apply_effect_fn on_effect;
@@ -68,10 +71,22 @@ struct apply {
     struct hlc_ts largest;        // timestamp of any shard
 };
 
+// A space of outcomes and records that a SPLIT has closed, as one shard lists it.
+struct apply_space {
+    uint64_t name;
+    struct txn_id largest;
+    bool needed;  // the pass of apply_collect under way has found something that counts
+};
+
 // What is known of one shard. Loaded from the store at first contact, kept from then on.
 struct apply_shard {
     struct shard_id id;
-    uint64_t epoch;  // 0 = not told yet
+    uint64_t epoch;  // 0 = not told yet, or it holds no keys
+    bool ranged;     // the store has a record of its range, which nothing told overrides
+    bool removed;    // and has not been told its range since
+    uint64_t space;  // name of the open space, which its outcomes and records are written to
+    struct apply_space *closed;  // the newest first
+    uint32_t closed_count;
     uint64_t applied;
     uint64_t written;           // applied index that the store holds
     struct hlc_ts timestamp;    // largest of its applied commands
@@ -93,6 +108,12 @@ struct apply_shard {
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
+// Returns NULL for a shard that has not been loaded.
+struct apply_shard *apply__find(const struct apply *self, struct shard_id id);
+// Returns the shard after `before` in no order, the first one for NULL.
+struct apply_shard *apply__next(const struct apply *self, const struct apply_shard *before);
+void apply__change_range(struct apply *self, struct apply_shard *shard, struct slice start,
+                         struct slice end);
 // Drops what memory holds of a shard's records, which change in another way than by entries.
 void apply__forget(struct apply *self, struct apply_shard *shard);
 void apply__shards_destroy(struct apply *self);
@@ -144,6 +165,52 @@ struct snapshot_stage apply__stage(const struct apply *self, struct shard_id sha
 void apply__drop(struct apply *self, struct apply_shard *shard);
 // Fills in the part of the port that is about snapshots.
 void apply__snapshot_port(struct state_machine *port);
+
+// Removes the stage and the records of index, base and hollowness, in the batch.
+void apply__forget_state(struct apply *self, struct apply_shard *shard);
+void apply__forget_stage(struct apply *self, struct apply_shard *shard);
+void apply__put_base(struct apply *self, struct shard_id id, struct slice base);
+// Writes the batch, with the mark.
+void apply__become_hollow(struct apply *self, struct apply_shard *shard);
+// Removes the versions and effects of [start, end), in the batch.
+void apply__erase(struct apply *self, struct slice start, struct slice end);
+
+// --- Ranges and splits (apply_range.c) ---
+
+void apply__range_port(struct state_machine *port);
+// Loads the shards that have a record of their range.
+void apply__ranges_load(struct apply *self);
+void apply__range_load(struct apply *self, struct apply_shard *shard);
+// Adds the record of the range to the batch, or its removal.
+void apply__range_put(struct apply *self, struct apply_shard *shard);
+void apply__range_remove(struct apply *self, struct apply_shard *shard);
+
+// --- Spaces of outcomes and records (apply_space.c) ---
+
+uint64_t apply__space_name(struct shard_id shard, uint64_t epoch);
+struct shard_id apply__space_shard(uint64_t name);
+struct slice apply__space_key(uint8_t kind, uint64_t name, struct txn_id txn,
+                              uint8_t out[APPLY_OUTCOME_KEY_SIZE]);
+// Where a shard looks for an outcome or a record. Place 0 is its open space, i the closed one i -
+// 1.
+struct apply__lookup {
+    uint8_t kind;
+    struct txn_id txn;
+    uint32_t place;  // in: the first to look in; out: the one that has it
+};
+// Reads the newest. STATUS_NOT_FOUND; a store that fails ends the process.
+NODISCARD enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
+                                       struct apply__lookup *lookup, struct buf *out);
+// Closes the open space, and lists it unless it is empty.
+void apply__space_close(struct apply *self, struct apply_shard *shard);
+// Removes what a space holds, in the batch.
+void apply__space_clear(struct apply *self, uint64_t name);
+// Empties the list of closed spaces, and clears those that no other shard lists.
+void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
+// Returns a cursor that shows the newest record of each id as if it lay in the open space; NULL
+// when the shard lists no closed space. It moves forward only.
+struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
+                                          uint8_t kind);
 
 // --- Digests (apply_digest.c) ---
 
@@ -230,6 +297,7 @@ struct apply_record {
     struct hlc_ts ended;   // timestamp of the entry that resolved it
     bool forgotten;        // every participant has resolved it
     struct slice prepare;  // PREPARED: the encoded command_prepare
+    struct slice anchor;   // COMMITTED in a shard that has met a split, until it is forgotten
 };
 // STATUS_CORRUPT.
 NODISCARD enum status apply__record_decode(struct slice value, struct apply_record *out);
@@ -243,6 +311,8 @@ bool apply__record_touched(const struct apply *self, struct shard_id shard, stru
 void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id txn);
 void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                        const struct apply_record *record);
+// Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
+void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
 // True when no later entry of the shard can count it.
 bool apply__record_is_dead(const struct apply *self, const struct apply_record *record,
                            struct hlc_ts now);

@@ -2,7 +2,7 @@
 // Records of transactions over several shards: one per id and shard, of the latest attempt.
 //
 //   u8 format | u8 state | u64 number, u32 tag | u64 begin | u64 p | u64 c | u64 ended
-//   | u8 forgotten | the encoded prepare, while PREPARED
+//   | u8 forgotten | the encoded prepare, while PREPARED; or the anchor (struct apply_record)
 //
 // A prepare is one record, not one lock per key in the store: its keys come out of it, and the lock
 // table in memory is made of the records (decisions/0009). So preparing writes once, resolving once
@@ -16,13 +16,6 @@
 #include <string.h>
 
 enum { SPACE_RECORD = 3, RECORD_HEAD_SIZE_MAX = 64 };
-
-static struct slice record_key(struct shard_id shard, struct txn_id txn,
-                               uint8_t out[APPLY_OUTCOME_KEY_SIZE]) {
-    (void)apply__shard_key(APPLY_LOCAL_TXN, shard, out);
-    memcpy(out + APPLY_SHARD_KEY_SIZE, txn.v, sizeof(txn.v));
-    return slice_make(out, APPLY_OUTCOME_KEY_SIZE);
-}
 
 enum status apply__record_decode(struct slice value, struct apply_record *out) {
     struct codec_reader r;
@@ -40,6 +33,11 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
     record.forgotten = codec_get_u8(&r) != 0;
     record.prepare = codec_get_raw(&r, codec_remaining(&r));
     if (r.status != STATUS_OK) { return STATUS_CORRUPT; }
+    if (state == COMMAND_TXN_COMMITTED && !record.forgotten &&
+        record.prepare.size <= SHARD_KEY_SIZE_MAX) {
+        record.anchor = record.prepare;
+        record.prepare = SLICE_EMPTY;
+    }
     struct command_prepare_view view;
     const bool prepared = state == COMMAND_TXN_PREPARED;
     const bool known = prepared || state == COMMAND_TXN_COMMITTED || state == COMMAND_TXN_ABORTED;
@@ -52,6 +50,13 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
     }
     *out = record;
     return STATUS_OK;
+}
+
+void apply__record_place(const struct apply_shard *shard, struct apply_record *record) {
+    if (record->anchor.size == 0 || shard->range_start == NULL) { return; }
+    const struct slice end = bytes_slice(shard->range_end);
+    record->forgotten = slice_compare(record->anchor, bytes_slice(shard->range_start)) < 0 ||
+                        (end.size > 0 && slice_compare(record->anchor, end) >= 0);
 }
 
 bool apply__record_is_dead(const struct apply *self, const struct apply_record *record,
@@ -68,18 +73,19 @@ bool apply__record_touched(const struct apply *self, struct shard_id shard, stru
                              slice_make(txn.v, sizeof(txn.v)));
 }
 
-static enum status record_get(struct apply *self, struct shard_id shard, struct txn_id txn,
-                              struct apply_record *out) {
-    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+static enum status record_get(struct apply *self, const struct apply_shard *shard,
+                              struct txn_id txn, struct apply_record *out) {
+    struct apply__lookup lookup = {APPLY_LOCAL_TXN, txn, 0};
     struct buf value;
     buf_init(&value, (size_t)COMMAND_PAYLOAD_SIZE_MAX + RECORD_HEAD_SIZE_MAX);
-    enum status st = engine_get(self->engine, ENGINE_LOCAL, record_key(shard, txn, key), &value);
+    enum status st = apply__space_get(self, shard, &lookup, &value);
     if (st == STATUS_OK) { st = apply__record_decode(buf_slice(&value), out); }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("shard %llu: the record of a transaction cannot be read: %s",
-              (unsigned long long)shard.v, status_text(st));
+              (unsigned long long)shard->id.v, status_text(st));
     }
-    out->prepare = SLICE_EMPTY;
+    apply__record_place(shard, out);
+    out->prepare = out->anchor = SLICE_EMPTY;
     buf_deinit(&value);
     return st;
 }
@@ -94,7 +100,7 @@ enum status apply__record_find(struct apply *self, struct apply_shard *shard, st
     struct apply_record record = {0};
     enum status st = STATUS_OK;
     if (!touched || !apply_decided_record(&self->decided, txn, &record)) {
-        st = record_get(self, shard->id, txn, &record);
+        st = record_get(self, shard, txn, &record);
     }
     if (st == STATUS_OK && apply__record_is_dead(self, &record, now)) {
         MARK("apply.record_too_old");
@@ -121,11 +127,14 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
     codec_put_u64(&w, record->ended.v);
     codec_put_u8(&w, record->forgotten ? 1 : 0);
     ASSERT(w.status == STATUS_OK);
-    engine_put_parts(self->batch, ENGINE_LOCAL, record_key(shard->id, txn, key),
-                     buf_slice(&self->scratch), record->prepare);
+    engine_put_parts(
+        self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
+        buf_slice(&self->scratch), record->prepare.size > 0 ? record->prepare : record->anchor);
     apply_touched_add(&self->touched, hash64_u64(shard->id.v) + SPACE_RECORD,
                       slice_make(txn.v, sizeof(txn.v)));
-    apply_decided_put_record(&self->decided, txn, record);
+    struct apply_record decided = *record;
+    decided.anchor = SLICE_EMPTY;  // it lies in the lock, which goes
+    apply_decided_put_record(&self->decided, txn, &decided);
 }
 
 void apply__locks_clear(struct apply_shard *shard) {
@@ -153,7 +162,8 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
 void apply__locks_load(struct apply *self, struct apply_shard *shard) {
     ASSERT(lock_table_count(shard->locks) == 0);
     uint8_t low[APPLY_SHARD_KEY_SIZE];
-    const struct slice from = apply__shard_key(APPLY_LOCAL_TXN, shard->id, low);
+    const struct slice from =
+        apply__shard_key(APPLY_LOCAL_TXN, (struct shard_id){shard->space}, low);
     struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
     for (engine_cursor_seek(cursor, from); engine_cursor_valid(cursor);
          engine_cursor_next(cursor)) {

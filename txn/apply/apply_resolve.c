@@ -61,11 +61,25 @@ static void keep_refusal(struct resolving *self) {
     keep_outcome(self, &outcome);
 }
 
+static struct slice anchor_of(const struct lock_holder *holder) {
+    struct command_prepare_view prepare;
+    struct slice anchor = SLICE_EMPTY;
+    const enum status st = command_prepare_decode(holder->prepare, &prepare);
+    ASSERT(st == STATUS_OK);
+    for (uint32_t i = 0; i <= prepare.self; i++) {
+        const bool found = command_anchors_next(&prepare.participants, &anchor);
+        ASSERT(found);
+    }
+    return anchor;
+}
+
 // Ends what is prepared: the record says how, the locks go.
 static void end_prepared(struct resolving *self, enum command_txn_state state,
                          struct hlc_ts commit) {
     const struct lock_holder *holder = self->holder;
+    const bool anchored = state == COMMAND_TXN_COMMITTED && self->shard->ranged;
     const struct apply_record record = {.state = state,
+                                        .anchor = anchored ? anchor_of(holder) : SLICE_EMPTY,
                                         .attempt = holder->attempt,
                                         .begin = holder->begin,
                                         .prepared = holder->prepared,

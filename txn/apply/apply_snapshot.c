@@ -39,18 +39,19 @@ static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
 }
 
 void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
+    const struct shard_id space = {shard->space};
     memset(out->outcomes_high, 0xFF, sizeof(out->outcomes_high));
-    (void)apply__shard_key(APPLY_LOCAL_OUTCOME, shard->id, out->outcomes_high);
+    (void)apply__shard_key(APPLY_LOCAL_OUTCOME, space, out->outcomes_high);
     out->items[APPLY_SPAN_OUTCOMES] = (struct snapshot_span){
         .family = ENGINE_LOCAL,
-        .start = apply__shard_key(APPLY_LOCAL_OUTCOME, shard->id, out->outcomes_low),
+        .start = apply__shard_key(APPLY_LOCAL_OUTCOME, space, out->outcomes_low),
         .end = slice_make(out->outcomes_high, sizeof(out->outcomes_high)),
     };
     memset(out->txns_high, 0xFF, sizeof(out->txns_high));
-    (void)apply__shard_key(APPLY_LOCAL_TXN, shard->id, out->txns_high);
+    (void)apply__shard_key(APPLY_LOCAL_TXN, space, out->txns_high);
     out->items[APPLY_SPAN_TXNS] = (struct snapshot_span){
         .family = ENGINE_LOCAL,
-        .start = apply__shard_key(APPLY_LOCAL_TXN, shard->id, out->txns_low),
+        .start = apply__shard_key(APPLY_LOCAL_TXN, space, out->txns_low),
         .end = slice_make(out->txns_high, sizeof(out->txns_high)),
     };
     out->count = APPLY_SPAN_VERSIONS;
@@ -65,6 +66,16 @@ void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
     out->items[APPLY_SPAN_VERSIONS] = (struct snapshot_span){ENGINE_VERSION, low, high};
     out->items[APPLY_SPAN_EFFECTS] = (struct snapshot_span){ENGINE_EFFECT, low, high};
     out->count = APPLY_SPAN_COUNT;
+}
+
+void apply__erase(struct apply *self, struct slice start, struct slice end) {
+    uint8_t low[MVCC_KEY_SIZE_MAX];
+    uint8_t high[MVCC_KEY_SIZE_MAX];
+    memset(high, 0xFF, sizeof(high));
+    const struct slice from = slice_make(low, bound(start, low));
+    const struct slice to = slice_make(high, end.size > 0 ? bound(end, high) : sizeof(high));
+    engine_clear(self->engine, self->batch, ENGINE_VERSION, from, to);
+    engine_clear(self->engine, self->batch, ENGINE_EFFECT, from, to);
 }
 
 static void forget_index(struct apply *self, const struct apply_shard *shard) {
@@ -82,7 +93,7 @@ struct snapshot_stage apply__stage(const struct apply *self, struct shard_id sha
     return stage;
 }
 
-static void forget_stage(struct apply *self, struct apply_shard *shard) {
+void apply__forget_stage(struct apply *self, struct apply_shard *shard) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     const struct snapshot_stage stage = apply__stage(self, shard->id);
     if (shard->staged) { snapshot_stage_clear(&stage, self->batch); }
@@ -93,10 +104,14 @@ static void forget_stage(struct apply *self, struct apply_shard *shard) {
     shard->sealed = 0;
 }
 
+void apply__forget_state(struct apply *self, struct apply_shard *shard) {
+    apply__forget_stage(self, shard);
+    forget_index(self, shard);
+}
+
 void apply__drop(struct apply *self, struct apply_shard *shard) {
     struct apply__spans spans;
-    forget_stage(self, shard);
-    forget_index(self, shard);
+    apply__forget_state(self, shard);
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < spans.count; i++) {
         const struct snapshot_span *span = &spans.items[i];
@@ -131,7 +146,10 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
         spans.count--;
     }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
-    return snapshot_export_open(&range, slice_make(meta, sizeof(meta)));
+    struct engine_cursor *const cursors[APPLY_SPAN_COUNT] = {
+        [APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME),
+        [APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN)};
+    return snapshot_export_open_with(&range, slice_make(meta, sizeof(meta)), cursors);
 }
 
 static enum status port_export_next(void *ctx, struct state_export *state, uint32_t size_max,
@@ -213,11 +231,14 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     }
 }
 
-// Writes the batch, with the mark.
-static void become_hollow(struct apply *self, struct apply_shard *shard) {
+void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     static const uint8_t mark[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     ASSERT(shard->digest == NULL);
+    if (shard->closed_count > 0) {
+        apply__spaces_leave(self, shard);
+        apply__range_put(self, shard);
+    }
     engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key),
                slice_make(mark, sizeof(mark)));
     apply__write_batch(self);
@@ -244,10 +265,9 @@ static void port_ingest_begin(void *ctx, struct shard_id id) {
     if (shard->spoiled) {
         apply__drop(self, shard);
     } else {
-        forget_stage(self, shard);
-        forget_index(self, shard);
+        apply__forget_state(self, shard);
     }
-    become_hollow(self, shard);
+    apply__become_hollow(self, shard);
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
     set_ingest(shard, &range);
     if (shard->spoiled) { snapshot_ingest_on_empty(shard->ingest); }
@@ -283,7 +303,7 @@ static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice
     return st;
 }
 
-static void put_base(struct apply *self, struct shard_id id, struct slice base) {
+void apply__put_base(struct apply *self, struct shard_id id, struct slice base) {
     static const uint8_t format[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     ASSERT(base.size < BASE_SIZE_MAX);
@@ -309,7 +329,7 @@ static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t
     shard->written = index;
     shard->timestamp = timestamp;
     apply__put_applied(self, shard);
-    forget_stage(self, shard);
+    apply__forget_stage(self, shard);
     engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key));
     apply__write_batch(self);
     self->largest = hlc_larger(self->largest, timestamp);
@@ -325,7 +345,7 @@ static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struc
     struct hlc_ts timestamp;
     if (!is_complete(shard, &timestamp)) { return; }
     apply__write(self);
-    put_base(self, id, base);
+    apply__put_base(self, id, base);
     if (MUTANT(BASE_APART)) { apply__write_batch(self); }
     become_whole(self, shard, index, timestamp);
 }
@@ -353,8 +373,8 @@ static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struc
     shard->sealed = index;
     forget_index(self, shard);
     apply__put_seal(self, shard);
-    put_base(self, id, base);
-    become_hollow(self, shard);
+    apply__put_base(self, id, base);
+    apply__become_hollow(self, shard);
     return true;
 }
 
@@ -377,7 +397,7 @@ static void port_stage_drop(void *ctx, struct shard_id id) {
     if (!shard->staged) { return; }
     apply__write(self);
     set_ingest(shard, NULL);
-    forget_stage(self, shard);
+    apply__forget_stage(self, shard);
     apply__write_batch(self);
 }
 

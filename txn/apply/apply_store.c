@@ -2,12 +2,13 @@
 // What is kept in ENGINE_LOCAL: per shard the applied index, per transaction its outcome.
 //
 //   0x10 | be64 shard             -> u8 format | u64 applied index | u64 largest command timestamp
-//   0x11 | be64 shard | id        -> u8 format | outcome
+//   0x11 | be64 space | id        -> u8 format | outcome; spaces: apply_space.c
 //   0x12 | be64 shard             -> u8 format                 while hollow (apply_snapshot.c)
 //   0x13 | be64 shard             -> u8 format | base of the latest snapshot taken in
-//   0x14 | be64 shard | id        -> record of a transaction (apply_record.c)
+//   0x14 | be64 space | id        -> record of a transaction (apply_record.c)
 //   0x15 | be64 shard             -> as 0x10, of the snapshot that the stage completes
 //   0x16 | be64 shard | ...       -> the stage (storage/snapshot)
+//   0x18 | be64 shard             -> its range (apply_range.c)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any
@@ -27,7 +28,7 @@
 
 #include <string.h>
 
-enum { SPACE_TXN = 2, COLLECT_DISTANCE_US = 60000000 };
+enum { SPACE_TXN = 2 };
 
 // A uthash handle cannot live in the struct that the internal header shows without the header
 // including uthash everywhere.
@@ -42,13 +43,6 @@ struct slice apply__shard_key(uint8_t kind, struct shard_id id, uint8_t *out) {
         out[1 + i] = (uint8_t)(id.v >> (8 * (sizeof(id.v) - 1 - i)));
     }
     return slice_make(out, APPLY_SHARD_KEY_SIZE);
-}
-
-static struct slice outcome_key(struct shard_id shard, struct txn_id txn,
-                                uint8_t out[APPLY_OUTCOME_KEY_SIZE]) {
-    (void)apply__shard_key(APPLY_LOCAL_OUTCOME, shard, out);
-    memcpy(out + APPLY_SHARD_KEY_SIZE, txn.v, sizeof(txn.v));
-    return slice_make(out, APPLY_OUTCOME_KEY_SIZE);
 }
 
 // Reads one record into scratch and opens a reader behind its format byte. Anything but OK and
@@ -81,6 +75,7 @@ static void load(struct apply *self, struct apply_shard *shard) {
     struct codec_reader r;
     const struct snapshot_stage stage = apply__stage(self, shard->id);
     shard->staged = !snapshot_stage_is_empty(&stage);
+    apply__range_load(self, shard);
     // The mark first: what stands beside it is a part of something.
     if (local_get(self, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key), &r) == STATUS_OK) {
         shard->hollow = true;
@@ -98,6 +93,14 @@ static struct shard_node *find_node(const struct apply *self, struct shard_id id
     struct shard_node *node = NULL;
     HASH_FIND(hh, head, &id, sizeof(id), node);
     return node;
+}
+
+struct apply_shard *apply__find(const struct apply *self, struct shard_id id) {
+    return (struct apply_shard *)find_node(self, id);
+}
+
+struct apply_shard *apply__next(const struct apply *self, const struct apply_shard *before) {
+    return before == NULL ? self->shards : ((const struct shard_node *)before)->hh.next;
 }
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id) {
@@ -128,6 +131,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.range_start);
     bytes_unref(node->shard.range_end);
     bytes_unref(node->shard.move_next);
+    mem_free(node->shard.closed);
     snapshot_ingest_destroy(node->shard.ingest);
     lock_table_destroy(node->shard.locks);
     apply__forget(self, &node->shard);
@@ -141,20 +145,27 @@ void apply__shards_destroy(struct apply *self) {
     }
 }
 
+void apply__change_range(struct apply *self, struct apply_shard *shard, struct slice start,
+                         struct slice end) {
+    ASSERT(end.size == 0 || slice_compare(start, end) <= 0);
+    const bool same = shard->range_start != NULL &&
+                      slice_equal(bytes_slice(shard->range_start), start) &&
+                      slice_equal(bytes_slice(shard->range_end), end);
+    if (same) { return; }
+    apply__forget(self, shard);
+    if (shard->digest != NULL) { apply__digest_stale(shard->digest); }
+    struct bytes *before[] = {shard->range_start, shard->range_end};  // the arguments may view them
+    shard->range_start = bytes_copy(start);
+    shard->range_end = bytes_copy(end);
+    bytes_unref(before[0]);
+    bytes_unref(before[1]);
+}
+
 void apply_set_range(struct apply *self, struct shard_id shard, struct slice start,
                      struct slice end) {
-    ASSERT(end.size == 0 || slice_compare(start, end) <= 0);
     struct apply_shard *state = apply__shard(self, shard);
-    const bool same = state->range_start != NULL &&
-                      slice_equal(bytes_slice(state->range_start), start) &&
-                      slice_equal(bytes_slice(state->range_end), end);
-    if (same) { return; }
-    apply__forget(self, state);
-    if (state->digest != NULL) { apply__digest_stale(state->digest); }
-    bytes_unref(state->range_start);
-    bytes_unref(state->range_end);
-    state->range_start = bytes_copy(start);
-    state->range_end = bytes_copy(end);
+    state->removed = false;
+    if (!state->ranged) { apply__change_range(self, state, start, end); }
 }
 
 void apply__mark_dirty(struct apply *self, struct apply_shard *shard) {
@@ -248,11 +259,11 @@ bool apply__is_old(const struct apply *self, struct hlc_ts ended, struct hlc_ts 
 
 static enum status outcome_get(struct apply *self, struct shard_id shard, struct txn_id txn,
                                struct command_outcome *out) {
-    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    struct codec_reader r;
-    const enum status st = local_get(self, outcome_key(shard, txn, key), &r);
+    struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, txn, 0};
+    const enum status st =
+        apply__space_get(self, apply__shard(self, shard), &lookup, &self->scratch);
     if (st != STATUS_OK) { return st; }
-    if (command_outcome_decode(&r, out) != STATUS_OK || codec_finish(&r) != STATUS_OK) {
+    if (apply__outcome_decode(buf_slice(&self->scratch), out) != STATUS_OK) {
         FATAL("shard %llu: an outcome does not decode", (unsigned long long)shard.v);
     }
     return STATUS_OK;
@@ -285,6 +296,7 @@ enum status apply__outcome_find(struct apply *self, struct shard_id shard, struc
 void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id txn,
                         const struct command_outcome *outcome) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    const uint64_t space = apply__shard(self, shard)->space;
     buf_reset(&self->scratch);
     struct codec_writer w;
     codec_writer_init(&w, &self->scratch);
@@ -292,7 +304,7 @@ void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);
     codec_writer_init(&w, &self->outcomes);
-    codec_put_raw(&w, outcome_key(shard, txn, key));
+    codec_put_raw(&w, apply__space_key(APPLY_LOCAL_OUTCOME, space, txn, key));
     codec_put_slice(&w, buf_slice(&self->scratch));
     ASSERT(w.status == STATUS_OK);  // the touched set bounds how many gather
     apply_touched_add(&self->touched, hash64_u64(shard.v) + SPACE_TXN,
@@ -329,82 +341,12 @@ enum status apply__outcome_decode(struct slice value, struct command_outcome *ou
     return st == STATUS_OK ? codec_finish(&r) : st;
 }
 
-// True when what the cursor is at counts for no later entry of its shard.
-static bool collectable(struct apply *self, const struct engine_cursor *cursor) {
-    const struct slice key = engine_cursor_key(cursor);
-    ASSERT(key.size == APPLY_OUTCOME_KEY_SIZE);
-    struct shard_id shard = {0};
-    for (unsigned i = 0; i < sizeof(shard.v); i++) {
-        shard.v = shard.v << 8 | key.data[1 + i];
-    }
-    const struct hlc_ts now = apply__shard(self, shard)->timestamp;
-    const struct slice value = engine_cursor_value(cursor);
-    struct hlc_ts ended = HLC_MAX;
-    if (key.data[0] == APPLY_LOCAL_TXN) {
-        struct apply_record record;
-        if (apply__record_decode(value, &record) != STATUS_OK) { return false; }
-        if (apply__record_is_dead(self, &record, now)) { return true; }
-        if (record.state != COMMAND_TXN_PREPARED) { ended = record.ended; }
-    } else {
-        struct command_outcome outcome;
-        if (apply__outcome_decode(value, &outcome) != STATUS_OK) { return false; }
-        if (apply__is_old(self, outcome.timestamp, now)) { return true; }
-        ended = outcome.timestamp;
-    }
-    if (hlc_before(ended, self->collect_least)) { self->collect_least = ended; }
-    return false;
-}
-
-// A whole pass is over: the next one is worth its reads when the oldest outcome that it kept, or
-// one written since, can be too old. Shards that stand still keep theirs, hence the least distance.
-static void collect_later(struct apply *self) {
-    const struct hlc_ts oldest =
-        hlc_before(self->collect_least, self->largest) ? self->collect_least : self->largest;
-    self->collect_due = hlc_larger(hlc_add_us(oldest, self->kept_us),
-                                   hlc_add_us(self->largest, COLLECT_DISTANCE_US));
-}
-
-uint32_t apply_collect(struct apply *self, uint32_t count_max) {
-    ASSERT(count_max > 0);
-    apply__write(self);
-    static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
-    const bool resumed = self->collect_after.size > 0;
-    if (!resumed && hlc_before(self->largest, self->collect_due)) {
-        MARK("apply.nothing_to_collect");
-        return 0;
-    }
-    if (!resumed) { self->collect_least = HLC_MAX; }
-    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
-    engine_cursor_seek(cursor, resumed ? self->collect_after : slice_make(first, sizeof(first)));
-    uint32_t seen = 0;
-    uint32_t removed = 0;
-    self->collect_after = SLICE_EMPTY;
-    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
-        const struct slice key = engine_cursor_key(cursor);
-        const bool mine = key.data[0] == APPLY_LOCAL_OUTCOME || key.data[0] == APPLY_LOCAL_TXN;
-        if (key.data[0] > APPLY_LOCAL_TXN) { break; }
-        if (!mine || key.size != APPLY_OUTCOME_KEY_SIZE) { continue; }
-        if (seen++ == count_max) {
-            memcpy(self->collect_key, key.data, key.size);
-            self->collect_after = slice_make(self->collect_key, key.size);
-            break;
-        }
-        if (collectable(self, cursor)) {
-            engine_remove(self->batch, ENGINE_LOCAL, key);
-            removed++;
-        }
-    }
-    engine_cursor_destroy(cursor);
-    if (removed > 0) { apply__write_batch(self); }
-    if (self->collect_after.size == 0) { collect_later(self); }
-    return removed;
-}
-
 void apply__remove_shard(struct apply *self, struct shard_id id) {
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
     ASSERT(shard->digest == NULL);
     apply__drop(self, shard);
+    apply__range_remove(self, shard);
     apply__write_batch(self);
     snapshot_ingest_destroy(shard->ingest);
     apply__locks_clear(shard);
@@ -413,6 +355,8 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     // before this one went, may be opened next.
     *shard = (struct apply_shard){.id = id,
                                   .epoch = shard->epoch,
+                                  .removed = true,
+                                  .space = id.v,
                                   .range_start = shard->range_start,
                                   .range_end = shard->range_end,
                                   .locks = shard->locks};

@@ -42,11 +42,22 @@ static struct replica *replica_of(const struct changes *self, struct shard_id id
 
 // --- Notes ---
 
+// Spares waiting feeds their time-out: after a split they ask both halves.
+static void refuse_readers(struct changes *self, const struct changes_shard *shard) {
+    for (const struct changes_reader *it = shard->readers; it != NULL; it = it->hh.next) {
+        if (!it->waits) { continue; }
+        changes__send(self, (struct node_id){(uint32_t)it->name[0]},
+                      &(struct command_changes){it->request.feed, it->request.number,
+                                                .state = COMMAND_CHANGES_REFUSED});
+    }
+}
+
 static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts) {
     struct changes *self = ctx;
     struct changes_shard *shard = find_shard(self, id);
     if (shard == NULL) { return; }
     if (key.size == 0) {
+        if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
         if (!MUTANT(NOTES_OUTLIVE_STATE)) { shard_destroy(self, shard); }
         return;
     }

@@ -31,6 +31,7 @@ enum command_kind {
     COMMAND_ACTS,    // payload: acts on effects; answered by a status byte for each that was logged
     COMMAND_TALLY,   // payload: command_outbox; answered by a command_tally
     COMMAND_RENEW,   // no payload; has an idle shard close up to the sender's clock
+    COMMAND_SPLIT,   // payload and answer: command_split; a repeat changes nothing
     COMMAND_KIND_COUNT
 };
 
@@ -84,6 +85,8 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){.mutates = true, .version = CLUSTER_VERSION_4};
     case COMMAND_RENEW:
         return (struct command_traits){.version = CLUSTER_VERSION_4};
+    case COMMAND_SPLIT:
+        return (struct command_traits){.version = CLUSTER_VERSION_6};
     case COMMAND_CATALOG:
     case COMMAND_PREPARE:
     case COMMAND_PREPARE_ALONE:

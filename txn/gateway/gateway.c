@@ -78,7 +78,9 @@ void gateway_destroy(struct gateway *self) {
 // --- Calls ---
 
 void gateway__end_call(struct router_call *call, enum status st, const char *text) {
-    const struct router_result result = {.status = st, .detail = slice_from_string(text)};
+    const struct router_result result = {
+        .status = router_route_give_up(call->kind, call->maybe_applied, st),
+        .detail = slice_from_string(text)};
     call->id = 0;
     call->done(call, &result);
 }
@@ -122,7 +124,18 @@ static void fit_trace(const struct gateway *self, struct router_call *call) {
     }
 }
 
+static void recut(void *ctx, struct router_call *call) {
+    gateway__start(ctx, call);
+}
+
 void gateway_start(struct gateway *self, struct router_call *call) {
+    call->recut = recut;
+    call->recut_ctx = self;
+    call->maybe_applied = false;
+    gateway__start(self, call);
+}
+
+void gateway__start(struct gateway *self, struct router_call *call) {
     ASSERT(call->done != NULL);
     ASSERT(call->kind >= COMMAND_COMMIT && call->kind < COMMAND_KIND_COUNT);
     const bool before = self->may_start;

@@ -62,7 +62,7 @@ bool gateway__admit_turn(struct gateway *self) {
     bool any = false;
     while (admit->first < admit->end &&
            self->config.may_coordinate(self->config.ctx, text) != GATEWAY_WAIT) {
-        gateway_start(self, take_first(admit));
+        gateway__start(self, take_first(admit));
         any = true;
     }
     return any;

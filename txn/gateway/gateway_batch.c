@@ -3,11 +3,12 @@
 // takes what a turn has for it. That makes thousands of leftovers of one gateway cost a handful of
 // entries, and FORGET, which is in no hurry, costs none where something else goes out anyway.
 //
-// An entry that ends in silence is silence for each resolution in it; each is sent again by whoever
-// wants it, to where its anchor lies then.
+// An entry that ends in silence, or meets a split, is silence for each resolution in it; each is
+// sent again by whoever wants it, to where its anchor lies then.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>
@@ -70,12 +71,12 @@ static bool names(const struct gateway_batch *batch, struct txn_id txn) {
 
 // The batch that gathers for the shard, or a new one. An entry says one thing of an id: what one
 // attempt is told must not depend on what the same entry does to another.
-static struct gateway_batch *open_batch(struct gateway *self, struct shard_id shard,
+static struct gateway_batch *open_batch(struct gateway *self, const struct shard_descriptor *shard,
                                         struct txn_id txn, struct slice anchor) {
-    struct gateway_batch **head = bucket(self, shard);
+    struct gateway_batch **head = bucket(self, shard->id);
     for (struct gateway_batch *at = *head; at != NULL; at = at->next) {
-        if (shard_id_equal(at->shard, shard) && at->count < COMMAND_RESOLUTIONS_MAX &&
-            !names(at, txn)) {
+        if (shard_id_equal(at->shard, shard->id) && at->epoch == shard->epoch &&
+            at->count < COMMAND_RESOLUTIONS_MAX && !names(at, txn)) {
             return at;
         }
     }
@@ -84,7 +85,8 @@ static struct gateway_batch *open_batch(struct gateway *self, struct shard_id sh
         give_batch(batch);
         return NULL;
     }
-    batch->shard = shard;
+    batch->shard = shard->id;
+    batch->epoch = shard->epoch;
     batch->next = *head;
     *head = batch;
     return batch;
@@ -173,7 +175,7 @@ bool gateway__batch_add(struct gateway_txn *txn, uint32_t member, enum coordinat
     const struct slice anchor = txn->members[member].anchor;
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, anchor);
     if (descriptor == NULL) { return false; }
-    struct gateway_batch *batch = open_batch(self, descriptor->id, txn->txn, anchor);
+    struct gateway_batch *batch = open_batch(self, descriptor, txn->txn, anchor);
     if (batch == NULL) { return false; }
     const struct command_resolution resolution = make_resolution(txn, member, send);
     const size_t before = batch->items.size;
@@ -255,6 +257,7 @@ static void send_batch(struct gateway_batch *batch, uint64_t now_ns) {
         .payload = buf_slice(&batch->payload),
         .deadline_ns = now_ns + GATEWAY_RESOLVE_NS,
         .done = batch_done,
+        .epoch = MUTANT(BATCH_KEY) ? 0 : batch->epoch,
     };
     link_sent(batch);
     self->stats.batches++;

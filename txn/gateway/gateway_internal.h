@@ -36,6 +36,7 @@ struct gateway_member {
     struct gateway_txn *txn;
     bool calling;
     enum coordinator_send batched;  // in a batch, or sent with one
+    uint64_t epoch;                 // of the shard that the part was cut for
     struct slice anchor;            // in txn->anchors
     struct slice prepare;           // in txn->prepares
     uint64_t at_ns;                 // nothing is sent before
@@ -151,6 +152,7 @@ struct gateway_batch {
     struct router_call call;
     struct gateway *gateway;
     struct shard_id shard;
+    uint64_t epoch;
     struct heap_node timer;      // while it gathers
     struct gateway_batch *next;  // free list, or bucket of those that gather
     struct gateway_batch *sent_next;
@@ -189,6 +191,7 @@ struct gateway_read_part {
     bool calling;
     bool has_rows;  // this round wants no more of it
     struct shard_id shard;
+    uint64_t epoch;
     uint32_t key_count;
     uint32_t key_at;                // first of its keys, grouped by part
     struct buf request;             // of this round
@@ -228,6 +231,7 @@ struct gateway_read {
     struct hlc_ts r;
     struct hlc_ts raise;  // largest uncertain of this round
     bool changed;         // the validation met another version
+    bool stale;           // a shard has been split: the read is cut anew after this round
     bool starting;        // the round is not complete until all have been asked
     uint32_t rounds;
     uint32_t waits;
@@ -242,7 +246,8 @@ struct gateway_read {
     uint32_t part_capacity;
 };
 
-struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, struct shard_id shard);
+struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,
+                                                 const struct shard_descriptor *shard);
 void gateway__read_start(struct gateway *self, struct router_call *call);
 struct gateway_read *gateway__read_of_call(const struct gateway *self,
                                            const struct router_call *call);
@@ -328,5 +333,7 @@ static inline struct hlc_ts gateway__clock(struct gateway *self) {
 }
 // 2 ms to 100 ms, as the router waits.
 uint64_t gateway__backoff_ns(struct gateway *self, uint32_t waits);
+// Starts a call that may have been with the router before.
+void gateway__start(struct gateway *self, struct router_call *call);
 void gateway__end_call(struct router_call *call, enum status st, const char *text);
 void gateway__buf_trim(struct buf *buf);

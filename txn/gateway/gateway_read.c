@@ -138,7 +138,8 @@ static void begin_round(struct gateway_read *read, enum gateway_read_round round
 
 // --- Parts ---
 
-struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, struct shard_id shard) {
+struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,
+                                                 const struct shard_descriptor *shard) {
     if (read->part_count == read->part_capacity) {
         const uint32_t capacity = read->part_capacity == 0 ? 4 : 2 * read->part_capacity;
         struct gateway_read_part *parts = mem_alloc_array(capacity, sizeof(parts[0]));
@@ -157,7 +158,8 @@ struct gateway_read_part *gateway__read_add_part(struct gateway_read *read, stru
     const struct buf request = part->request;
     const struct buf rows = part->rows;
     *part = (struct gateway_read_part){.read = read,
-                                       .shard = shard,
+                                       .shard = shard->id,
+                                       .epoch = shard->epoch,
                                        .contact = read->snapshot.contact,
                                        .request = request,
                                        .rows = rows};
@@ -290,6 +292,11 @@ static void choose_closed(struct gateway_read *read) {
 }
 
 static void end_round(struct gateway_read *read) {
+    if (read->stale) {
+        MARK("gateway.read_recut");
+        begin_round(read, GATEWAY_READ_SPLIT);
+        return;
+    }
     for (uint32_t i = 0; i < read->part_count; i++) {
         if (read->parts[i].has_rows) { continue; }
         read->due_ns = gateway__now(read->gateway) + PAGE_PAUSE_NS;
@@ -354,11 +361,13 @@ static void part_done(struct router_call *call, const struct router_result *resu
     read->calling--;
     if (read->call == NULL) { return; }  // cancelled
     story_join(read->call->story, &part->story);
-    if (result->status != STATUS_OK && result->uncertain.v == 0) {
+    const bool stale = result->status == STATUS_STALE_SHARD_MAP;
+    read->stale = read->stale || stale;
+    if (!stale && result->status != STATUS_OK && result->uncertain.v == 0) {
         end(read, result);
         return;
     }
-    const enum status st = take_rows(part, result);
+    const enum status st = stale ? STATUS_OK : take_rows(part, result);
     if (st != STATUS_OK) {
         end_text(read, st,
                  st == STATUS_CORRUPT ? "a shard's rows do not decode" : "no memory for the rows");
@@ -408,6 +417,8 @@ static void ask_part(struct gateway_read_part *part) {
     codec_writer_init(&w, &part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
     part->call.story = story_fork(read->call->story, &part->story);
+    // Pages at a final snapshot go on at their key, in whichever shard.
+    if (!read->shape->pins || read->round != GATEWAY_READ_ROWS) { part->call.epoch = part->epoch; }
     read->shape->encode(part, &snapshot, &w);
     if (w.status != STATUS_OK) {
         end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
@@ -479,6 +490,7 @@ static void begin(struct gateway_read *read) {
 static void split_and_begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
     read->part_count = 0;
+    read->stale = false;
     const enum status st = read->shape->split(read);
     if (st == STATUS_UNAVAILABLE) {
         story_turn(read->call->story, gateway__now(self), COMMAND_WAIT_LEADER);

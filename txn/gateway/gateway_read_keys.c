@@ -5,9 +5,9 @@
 #include "dataplane/base/mem.h"
 #include "txn/gateway/gateway_internal.h"
 
-static uint32_t part_of(struct gateway_read *read, struct shard_id shard) {
+static uint32_t part_of(struct gateway_read *read, const struct shard_descriptor *shard) {
     for (uint32_t i = 0; i < read->part_count; i++) {
-        if (shard_id_equal(read->parts[i].shard, shard)) { return i; }
+        if (shard_id_equal(read->parts[i].shard, shard->id)) { return i; }
     }
     (void)gateway__read_add_part(read, shard);
     return read->part_count - 1;
@@ -41,7 +41,7 @@ static enum status split(struct gateway_read *read) {
         if (st != STATUS_OK) { return st; }
         const struct shard_descriptor *descriptor = shard_map_find(read->gateway->config.map, key);
         if (descriptor == NULL) { return STATUS_UNAVAILABLE; }
-        const uint32_t part = part_of(read, descriptor->id);
+        const uint32_t part = part_of(read, descriptor);
         read->parts[part].key_count++;
         read->key_parts[i] = (uint16_t)part;
     }

@@ -38,7 +38,7 @@ static enum status split(struct gateway_read *read) {
         more = border.size > 0 && (end.size == 0 || slice_compare(border, end) < 0);
         piece.end = more ? border : end;
         st = command_scan_check(&piece, NULL);
-        if (st == STATUS_OK) { st = set_piece(gateway__read_add_part(read, shard->id), &piece); }
+        if (st == STATUS_OK) { st = set_piece(gateway__read_add_part(read, shard), &piece); }
     }
     return st;
 }

@@ -107,6 +107,7 @@ static bool next_key(struct gateway_settling *self, struct asked *asked) {
         }
         memcpy(asked->key, self->at, self->at_size);
         asked->call.key = slice_make(asked->key, self->at_size);
+        asked->call.epoch = shard->epoch;
         uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
         const struct slice last = command_keyspace_end(self->call->key, end);
         const struct slice border = bytes_slice(shard->end);
@@ -130,7 +131,14 @@ static void on_answer(struct router_call *call, const struct router_result *resu
     self->running--;
     codec_reader_init(&r, result->payload);
     const bool certified = result->certificate.method != COMMAND_METHOD_NONE;
-    if (certified && result->status == STATUS_NOT_FOUND) {
+    if (result->status == STATUS_STALE_SHARD_MAP) {
+        // The shard has been split: the walk goes back to its first key.
+        if (self->at_size == 0 ||
+            slice_compare(call->key, slice_make(self->at, self->at_size)) < 0) {
+            self->at_size = call->key.size;
+            memcpy(self->at, call->key.data, call->key.size);
+        }
+    } else if (certified && result->status == STATUS_NOT_FOUND) {
         self->pending = self->pending || result->payload.size > 0;
     } else if (!certified || result->status != STATUS_OK ||
                command_outcome_decode(&r, &outcome) != STATUS_OK) {

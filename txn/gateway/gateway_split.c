@@ -72,6 +72,7 @@ static enum status take(struct walk *walk, const struct shard_descriptor *descri
                         struct slice key, struct gateway_part **out) {
     struct gateway_part *part = part_of(walk, descriptor->id);
     if (part == NULL || ++walk->pieces > GATEWAY_OPS_MAX) { return too_many(walk->err); }
+    part->epoch = descriptor->epoch;
     if (part->anchor.size == 0 || slice_compare(key, part->anchor) < 0) { part->anchor = key; }
     *out = part;
     return STATUS_OK;
@@ -168,14 +169,17 @@ static enum status walk_mutation(struct walk *walk, const struct command_mutatio
 // The home is the first part that the counting walk makes of writes, else of emits and consumes,
 // else of conditions, else of reads; it is put first afterwards.
 struct homes {
-    struct shard_id read;
-    struct shard_id condition;
-    struct shard_id effect;
-    struct shard_id mutation;
+    struct slice read;
+    struct slice condition;
+    struct slice effect;
+    struct slice mutation;
 };
 
-static struct shard_id last_shard(const struct gateway_split *self) {
-    return self->parts[self->last].shard;
+static struct slice home_key(const struct homes *homes) {
+    return homes->mutation.size > 0    ? homes->mutation
+           : homes->effect.size > 0    ? homes->effect
+           : homes->condition.size > 0 ? homes->condition
+                                       : homes->read;
 }
 
 static enum status walk_all(struct walk *walk, struct slice encoded, struct homes *homes) {
@@ -189,23 +193,21 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
     for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
         struct command_span span = {0};
         st = command_commit_next_read(&reader, &span);
-        const struct shard_descriptor *first = shard_map_find(walk->map, span.start);
-        if (st == STATUS_OK && i == 0 && first != NULL) { homes->read = first->id; }
+        if (i == 0) { homes->read = span.start; }
         if (st == STATUS_OK) { st = walk_read(walk, &span); }
     }
     for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
         struct command_condition condition = {0};
         st = command_commit_next_condition(&reader, &condition);
         if (st == STATUS_OK) { st = walk_condition(walk, i, &condition); }
-        if (st == STATUS_OK && i == 0) { homes->condition = last_shard(self); }
+        if (i == 0) { homes->condition = condition.key; }
     }
     for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
         struct command_mutation mutation = {0};
         st = command_commit_next_mutation(&reader, &mutation);
-        const struct shard_descriptor *first = shard_map_find(walk->map, mutation.key);
-        struct shard_id *home =
+        struct slice *home =
             command_is_of_effect(mutation.kind) ? &homes->effect : &homes->mutation;
-        if (st == STATUS_OK && home->v == 0 && first != NULL) { *home = first->id; }
+        if (home->size == 0) { *home = mutation.key; }
         if (st == STATUS_OK) { st = walk_mutation(walk, &mutation); }
     }
     return st;
@@ -213,11 +215,7 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
 
 // --- Between the walks ---
 
-static void home_first(struct gateway_split *self, const struct homes *homes) {
-    const struct shard_id home = homes->mutation.v != 0    ? homes->mutation
-                                 : homes->effect.v != 0    ? homes->effect
-                                 : homes->condition.v != 0 ? homes->condition
-                                                           : homes->read;
+static void home_first(struct gateway_split *self, struct shard_id home) {
     for (uint32_t i = 0; i < self->part_count; i++) {
         if (!shard_id_equal(self->parts[i].shard, home)) { continue; }
         const struct gateway_part part = self->parts[i];
@@ -286,7 +284,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     enum status st = walk_all(&walk, encoded, &homes);
     if (st != STATUS_OK) { return st; }
     ASSERT(self->part_count > 0);
-    home_first(self, &homes);
+    home_first(self, shard_map_find(map, home_key(&homes))->id);
     if (self->part_count == 1) { return STATUS_OK; }
     self->trace = command_trace_of(encoded);
     if (!lay_out(self)) {
@@ -297,6 +295,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     self->last = 0;
     st = walk_all(&walk, encoded, &homes);
     ASSERT(st == STATUS_OK);
+    if (self->home_by_first_key) { self->parts[0].anchor = home_key(&homes); }
     return st;
 }
 

@@ -44,6 +44,11 @@ static void end(struct gateway_txn *txn, const struct router_result *result) {
     ASSERT(call != NULL);
     txn->call = NULL;
     call->id = 0;
+    // The commit went to one shard before that was split: only a shard can say that it failed.
+    const struct router_result doubt = {.status = STATUS_UNKNOWN_OUTCOME, .detail = result->detail};
+    if (call->maybe_applied && result->certificate.method == COMMAND_METHOD_NONE) {
+        result = &doubt;
+    }
     const bool committed = result->status == STATUS_OK;
     const bool unknown = result->status == STATUS_UNKNOWN_OUTCOME;
     self->stats.committed += committed ? 1 : 0;

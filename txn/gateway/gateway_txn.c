@@ -16,6 +16,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
@@ -205,6 +206,7 @@ static enum status take_anchors(struct gateway_txn *txn, const struct gateway_sp
     for (uint32_t i = 0; i < split->part_count; i++) {
         const size_t size = split->parts[i].anchor.size;
         txn->members[i].anchor = slice_make(txn->anchors.data + at, size);
+        txn->members[i].epoch = split->parts[i].epoch;
         at += size;
     }
     return STATUS_OK;
@@ -341,18 +343,21 @@ static void begin_by_split(struct gateway_txn *txn, enum status st, const struct
     }
 }
 
+static enum status cut(struct gateway *self, const struct router_call *call, struct err *err) {
+    self->split.home_by_first_key =
+        env_has_version(self->config.env, CLUSTER_VERSION_6) && !MUTANT(HOME_BY_SMALLEST);
+    return gateway_split_commit(&self->split, self->config.map, call->payload, err);
+}
+
 static void split_and_begin(struct gateway_txn *txn) {
-    struct gateway *self = txn->gateway;
     struct err err = {0};
-    const enum status st =
-        gateway_split_commit(&self->split, self->config.map, txn->call->payload, &err);
+    const enum status st = cut(txn->gateway, txn->call, &err);
     begin_by_split(txn, st, &err);
 }
 
 void gateway__txn_start(struct gateway *self, struct router_call *call) {
     struct err err = {0};
-    const enum status st =
-        gateway_split_commit(&self->split, self->config.map, call->payload, &err);
+    const enum status st = cut(self, call, &err);
     if (st == STATUS_OK && self->split.part_count == 1) {
         self->stats.one_phase++;
         router_start(self->config.router, call);
@@ -437,7 +442,7 @@ static void take_answer(struct gateway_txn *txn, uint32_t i, enum coordinator_se
 // An operating error that the router is sure of: the same would be told without other shards.
 static bool is_refusal(enum status st) {
     return st != STATUS_UNKNOWN_OUTCOME && st != STATUS_DEADLINE_EXCEEDED &&
-           st != STATUS_CANCELLED && st != STATUS_OK;
+           st != STATUS_CANCELLED && st != STATUS_STALE_SHARD_MAP && st != STATUS_OK;
 }
 
 static void note_refusal(struct gateway_txn *txn, const struct router_result *result) {
@@ -515,6 +520,7 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
         .payload = member->prepare,
         .deadline_ns = txn->deadline_ns,
         .done = prepare_done,
+        .epoch = MUTANT(REROUTE_PREPARE) ? 0 : member->epoch,
         .story = story_fork(story_of(txn), &member->story),
     };
     router_start(txn->gateway->config.router, &member->call);

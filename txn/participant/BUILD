@@ -16,6 +16,7 @@ lightcone_cc_library(
         "participant_read.c",
         "participant_rows.c",
         "participant_serve.c",
+        "participant_split.c",
         "participant_versions.c",
         "participant_window.c",
     ],

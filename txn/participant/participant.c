@@ -33,6 +33,7 @@ static void free_if_closed(struct participant *self) {
         buf_deinit(&self->spares[i]);
     }
     participant_windows_deinit(&self->windows);
+    participant__end_pauses(self);
     participant_claims_deinit(&self->claims);
     participant_latches_deinit(&self->latches);
     buf_deinit(&self->message);
@@ -82,6 +83,13 @@ void participant_on_leader(struct participant *self, struct shard_id shard, stru
     } else if (!shard_id_equal(shard, SHARD_CATALOG)) {
         waitroom_note(self->room, shard);
     }
+}
+
+void participant_on_split(struct participant *self, struct shard_id shard) {
+    if (self->closing) { return; }
+    participant__end_pause(self, shard);
+    dispatch_forget(self->config.dispatch, shard);
+    waitroom_wake_shard(self->room, shard);
 }
 
 struct participant_stats participant_stats(const struct participant *self) {

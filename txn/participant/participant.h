@@ -9,6 +9,7 @@
 // See:        txn/participant/README.md; tests/unit/txn/participant
 #pragma once
 
+#include "dataplane/base/err.h"
 #include "dataplane/port/env.h"
 #include "dataplane/replica/replica_table.h"
 #include "dataplane/shard/shard_map.h"
@@ -22,7 +23,11 @@
 
 struct participant;
 
-enum { PARTICIPANT_WAITS_MAX = 4096, PARTICIPANT_RECOVERY_AFTER_US = 500000 };
+enum {
+    PARTICIPANT_WAITS_MAX = 4096,
+    PARTICIPANT_RECOVERY_AFTER_US = 500000,
+    PARTICIPANT_PAUSE_NS = 100000000
+};
 
 struct participant_config {
     struct node_id self;
@@ -36,6 +41,10 @@ struct participant_config {
     uint64_t attempt_ns;          // as in router_config: such a request waits for half of it
     // A prepared transaction of a shard led here is silent or in a request's way (may be NULL).
     void (*recover)(void *ctx, struct shard_id shard, const struct lock_holder *holder);
+    // Judges a split by what the catalogue says (may be NULL), and may set for how long prepares
+    // are held back. UNAVAILABLE: ask again soon.
+    enum status (*may_split)(void *ctx, const struct shard_descriptor *shard,
+                             uint64_t *out_pause_ns, struct err *err);
     void *ctx;
     uint64_t recovery_after_us;  // 0 = PARTICIPANT_RECOVERY_AFTER_US
     uint32_t waits_max;          // requests in the waiting room; 0 = PARTICIPANT_WAITS_MAX
@@ -128,6 +137,8 @@ uint64_t participant_deadline_ns(const struct participant *self);
 void participant_on_time(struct participant *self);
 // The table heard of a leader. May be called in the middle of a turn of the table.
 void participant_on_leader(struct participant *self, struct shard_id shard, struct node_id leader);
+// The table applied a SPLIT of the shard: requests that wait there look again.
+void participant_on_split(struct participant *self, struct shard_id shard);
 
 struct participant_stats {
     uint64_t served;      // requests of other nodes now

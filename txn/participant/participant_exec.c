@@ -10,6 +10,8 @@
 #define AGAIN_NS UINT64_C(1000000)   // the leader cannot serve yet: look again after this
 #define READY_NS UINT64_C(50000000)  // for so long and a round trip; then the gateway backs off
 
+enum { STALE_DESCRIPTORS_MAX = 65 };  // 64 splits by one command
+
 void participant__refuse(struct command_response *out, enum status status, const char *detail) {
     out->status = status;
     out->detail = slice_from_string(detail);
@@ -22,16 +24,26 @@ static void answer_not_leader(const struct replica *replica, struct command_resp
     out->leader = replica_leader(replica, &out->leader_term);
 }
 
-// A delta of one descriptor. It carries no version of the map: it says nothing about other shards.
-static void answer_stale(struct participant *self, const struct shard_descriptor *descriptor,
-                         struct command_response *out) {
+// Answers with a delta of the shard and of what has been split off it since the request's epoch.
+// The delta carries no version of the map: it says nothing about other shards.
+static void answer_stale(const struct participant_exec *exec,
+                         const struct shard_descriptor *descriptor, struct command_response *out) {
+    struct participant *self = exec->participant;
+    const struct shard_descriptor *told[STALE_DESCRIPTORS_MAX] = {descriptor};
+    uint32_t count = 1;
+    for (; count < STALE_DESCRIPTORS_MAX && descriptor->epoch > exec->epoch; count++) {
+        told[count] = shard_map_find(self->config.map, bytes_slice(told[count - 1]->end));
+        if (told[count] == NULL || !told[count]->split_off) { break; }
+    }
     out->status = STATUS_STALE_SHARD_MAP;
     buf_reset(&self->descriptors);
     struct codec_writer w;
     codec_writer_init(&w, &self->descriptors);
     codec_put_varint(&w, 0);
-    codec_put_varint(&w, 1);
-    shard_descriptor_encode(&w, descriptor);
+    codec_put_varint(&w, count);
+    for (uint32_t i = 0; i < count; i++) {
+        shard_descriptor_encode(&w, told[i]);
+    }
     if (w.status == STATUS_OK) { out->descriptors = buf_slice(&self->descriptors); }
 }
 
@@ -41,7 +53,7 @@ static void answer_elsewhere(const struct participant_exec *self, struct command
     struct participant *participant = self->participant;
     const struct shard_descriptor *known = shard_map_by_id(participant->config.map, self->shard);
     if (self->kind != COMMAND_CATALOG && known != NULL && known->epoch > self->epoch) {
-        answer_stale(participant, known, out);
+        answer_stale(self, known, out);
         return;
     }
     out->status = STATUS_NOT_LEADER;
@@ -57,9 +69,7 @@ void participant__answer_route(struct participant_exec *self, enum status status
     out->status = status;
     if (replica == NULL) { return; }
     if (status == STATUS_NOT_LEADER) { answer_not_leader(replica, out); }
-    if (status == STATUS_STALE_SHARD_MAP) {
-        answer_stale(self->participant, replica_descriptor(replica), out);
-    }
+    if (status == STATUS_STALE_SHARD_MAP) { answer_stale(self, replica_descriptor(replica), out); }
     if (status == STATUS_NO_SPACE) {
         out->detail = slice_from_string(replica_table_room_text(self->participant->config.table));
     }
@@ -80,7 +90,7 @@ uint64_t participant__ready_until_ns(const struct participant_exec *self) {
     return self->arrived_ns + READY_NS + participant__farthest_ns(self->participant, self->shard);
 }
 
-// A new leader takes no write before a majority has its first entry: a round trip away.
+// A leader takes no write before a majority has its first entry, or its SPLIT: a round trip away.
 static bool awaits_first_entry(struct participant_exec *self, const struct replica *replica) {
     return !command_only_reads(self->kind) && !replica_is_ready(replica) &&
            participant__park_for(self, AGAIN_NS, participant__ready_until_ns(self));
@@ -100,7 +110,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     }
     if (self->kind == COMMAND_CATALOG) { return participant__propose(self, replica, out); }
     if (self->epoch != replica_descriptor(replica)->epoch) {
-        answer_stale(self->participant, replica_descriptor(replica), out);
+        answer_stale(self, replica_descriptor(replica), out);
         return true;
     }
     if (awaits_first_entry(self, replica)) { return false; }
@@ -109,6 +119,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     if (self->kind == COMMAND_RESOLVE) { return participant__exec_resolve(self, replica, out); }
     if (self->kind == COMMAND_ACTS) { return participant__exec_acts(self, replica, out); }
     if (self->kind == COMMAND_CLAIM) { return participant__exec_claim(self, replica, out); }
+    if (self->kind == COMMAND_SPLIT) { return participant__exec_split(self, replica, out); }
     if (self->kind == COMMAND_RENEW) {  // as a strong read does
         participant__answer_route(self, replica_read_begin(replica, &(struct replica_read){0}),
                                   out);

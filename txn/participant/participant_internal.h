@@ -41,7 +41,8 @@ struct participant {
     struct waitroom *room;
     struct participant_claims claims;
     struct participant_latches latches;
-    size_t kept_bytes;  // payloads of requests that wait
+    struct participant_pause *pauses;  // of shards that are about to split
+    size_t kept_bytes;                 // payloads of requests that wait
     bool closing;
     struct participant_stats stats;
 };
@@ -82,6 +83,8 @@ void participant__note_pending(const struct participant_exec *self);
 
 // --- participant_propose.c: what goes through the log ---
 
+// Notes that the table of replicas holds the proposal.
+void participant__note_proposed(struct participant_exec *self);
 // Proposes `entry`, or without one the payload.
 NODISCARD bool participant__propose(struct participant_exec *self, struct replica *replica,
                                     struct command_response *out);
@@ -169,3 +172,14 @@ NODISCARD enum status participant__effect_rows(struct participant_exec *self,
                                                const char **out_detail);
 bool participant__effects_blocked(struct participant_exec *self, const struct lock_table *locks,
                                   struct hlc_ts limit, struct lock_conflict *out);
+
+// --- participant_split.c ---
+
+NODISCARD bool participant__exec_split(struct participant_exec *self, struct replica *replica,
+                                       struct command_response *out);
+// Holds a new prepare back while its shard is about to split, and returns whether it did.
+// *out_ended: it was answered instead, to come again.
+NODISCARD bool participant__waits_for_split(struct participant_exec *self, struct txn_id txn,
+                                            struct command_response *out, bool *out_ended);
+void participant__end_pause(struct participant *self, struct shard_id shard);
+void participant__end_pauses(struct participant *self);

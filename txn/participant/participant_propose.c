@@ -164,6 +164,14 @@ static bool makes_room(const struct participant_exec *self) {
     return reader.mutation_count > 0;
 }
 
+void participant__note_proposed(struct participant_exec *self) {
+    self->pending = true;
+    self->participant->pending++;
+    story_blame(self->story, COMMAND_WAIT_REPLICATION);
+    // The sender still has the payload; here it is gone with this turn.
+    if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
+}
+
 bool participant__propose(struct participant_exec *self, struct replica *replica,
                           struct command_response *out) {
     const char *too_new = env_has_version(self->participant->config.env, CLUSTER_VERSION_5)
@@ -185,11 +193,7 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
         participant__answer_route(self, st, out);
         return true;
     }
-    self->pending = true;
-    self->participant->pending++;
-    story_blame(self->story, COMMAND_WAIT_REPLICATION);
-    // The sender still has the payload; here it is gone with this turn.
-    if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
+    participant__note_proposed(self);
     return false;
 }
 
@@ -306,6 +310,8 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     if (!prepare.relays && participant__refuses_emits(self, prepare.txn, prepare.part, out)) {
         return true;
     }
+    bool ended = false;
+    if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
     struct lock_conflict conflict;
     const bool blocked = conflicts(self, prepare.txn, prepare.part, &conflict);
     if (blocked &&
@@ -317,7 +323,6 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
         self->begin = prepare.begin;
         return participant__park(self, conflict.holder->txn, out);
     }
-    bool ended = false;
     if (participant__waits_for_claim(self, prepare.txn, prepare.part, out, &ended)) {
         return ended;
     }

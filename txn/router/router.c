@@ -82,7 +82,9 @@ static bool may_go_anywhere(const struct router_call *call) {
 }
 
 static void end_unstarted(struct router_call *call, enum status status, const char *detail) {
-    const struct router_result result = {.status = status, .detail = slice_from_string(detail)};
+    const struct router_result result = {
+        .status = router_route_give_up(call->kind, call->maybe_applied, status),
+        .detail = slice_from_string(detail)};
     call->done(call, &result);
 }
 
@@ -110,6 +112,7 @@ void router_start(struct router *self, struct router_call *call) {
                                  .state = ROUTER_SLOT_LOCAL,
                                  .generation = slot->generation + 1,
                                  .anywhere = may_go_anywhere(call),
+                                 .maybe_applied = call->maybe_applied,
                                  .last_status = STATUS_OK};
     if (call->kind == COMMAND_COMMIT) { slot->started_ns = router__now(self); }
     if (call->kind == COMMAND_TXN_STATUS) {

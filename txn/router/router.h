@@ -66,8 +66,7 @@ struct router_call {
     // Full key that selects the shard. Ignored for COMMAND_CATALOG, and for COMMAND_SCAN, whose
     // payload says where it starts: a page ends at the border of the shard, with more = true.
     struct slice key;
-    // Largest key touched (command_commit_span); outside the shard of `key`: NOT_SUPPORTED, unless
-    // only the end of a delete_range lies there. Empty = key.
+    // Largest key touched (command_commit_span); may be the excluded end of a range. Empty = key.
     struct slice key_high;
     // Encoded command_commit / command_read / command_scan / id / catalogue command /
     // command_prepare / resolutions / command_versions, checked before (command_*_check).
@@ -78,7 +77,14 @@ struct router_call {
     uint64_t deadline_ns;  // monotonic
     void (*done)(struct router_call *self, const struct router_result *result);
     struct story *story;  // goes on with what the call waits for; may be NULL
-    uint64_t id;          // private
+    // The epoch of the shard that the call was cut for; 0 = any will do. The call ends
+    // STALE_SHARD_MAP when `key` lies in another epoch, whatever became of its attempts.
+    uint64_t epoch;
+    // Takes back a call whose keys lie in several shards now. NULL: it ends STALE_SHARD_MAP.
+    void (*recut)(void *ctx, struct router_call *self);
+    void *recut_ctx;
+    bool maybe_applied;  // by an attempt from before it was taken back
+    uint64_t id;         // private
 };
 
 struct router *router_create(const struct router_config *config);

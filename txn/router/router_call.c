@@ -113,27 +113,19 @@ void router__trace_commit(const struct router_slot *slot, struct trace_event eve
     trace_note(trace, &reader.txn, event);
 }
 
-void router__finish(struct router_slot *slot, const struct router_result *result) {
+// Parts the slot from its call. Returns the rows, in which a result may lie while the slot already
+// serves the next call.
+static struct buf release(struct router_slot *slot) {
     struct router *self = slot->router;
-    struct router_call *call = slot->call;
-    ASSERT(call != NULL);
     leave_waiters(slot);
     heap_remove(&self->timers, &slot->timer);
-    router__trace_commit(slot, (struct trace_event){.kind = TRACE_TOLD,
-                                                    .state = (uint8_t)result->status,
-                                                    .shard = result->certificate.shard.v,
-                                                    .value = result->certificate.timestamp.v});
-    if (call->kind == COMMAND_COMMIT) {
-        router_count_commit("one", result->status, router__now(self) - slot->started_ns);
-    }
+    slot->call->id = 0;
     slot->call = NULL;
     slot->maybe_applied = false;
     slot->state = ROUTER_SLOT_ENDED;
     ASSERT(self->stats.in_flight > 0);
     self->stats.in_flight--;
-    // The result may lie in the slot's rows: they are kept until done has seen them, while the slot
-    // may already serve the call that done starts.
-    struct buf rows = participant_release(&slot->exec);
+    const struct buf rows = participant_release(&slot->exec);
     if (slot->exec.pending) {
         self->ended++;
     } else {
@@ -141,9 +133,39 @@ void router__finish(struct router_slot *slot, const struct router_result *result
         slot->next = self->slots_free;
         self->slots_free = slot;
     }
-    call->id = 0;
+    return rows;
+}
+
+void router__finish(struct router_slot *slot, const struct router_result *result) {
+    struct router *self = slot->router;
+    struct router_call *call = slot->call;
+    ASSERT(call != NULL);
+    router__trace_commit(slot, (struct trace_event){.kind = TRACE_TOLD,
+                                                    .state = (uint8_t)result->status,
+                                                    .shard = result->certificate.shard.v,
+                                                    .value = result->certificate.timestamp.v});
+    if (call->kind == COMMAND_COMMIT) {
+        router_count_commit("one", result->status, router__now(self) - slot->started_ns);
+    }
+    struct buf rows = release(slot);
     call->done(call, result);
     participant_recycle(self->config.participant, &rows);
+}
+
+void router__give_back(struct router_slot *slot) {
+    struct router_call *call = slot->call;
+    struct participant *participant = slot->router->config.participant;
+    if (call->recut == NULL) {
+        router__finish_text(
+            slot, router_route_give_up(call->kind, slot->maybe_applied, STATUS_STALE_SHARD_MAP),
+            "the keys of the request lie in several shards");
+        return;
+    }
+    MARK("router.given_back");
+    call->maybe_applied = slot->maybe_applied;
+    struct buf rows = release(slot);
+    participant_recycle(participant, &rows);
+    call->recut(call->recut_ctx, call);
 }
 
 void router__finish_text(struct router_slot *slot, enum status status, const char *detail) {

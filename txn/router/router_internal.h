@@ -112,7 +112,9 @@ void router__trace_commit(const struct router_slot *slot, struct trace_event eve
 void router__drive(struct router_slot *slot);
 // Ends the call; the slot is free, or ENDED while its execution is pending.
 void router__finish(struct router_slot *slot, const struct router_result *result);
-// The same without anything that a shard said.
+// Ends a call whose keys lie in several shards, or gives it back to its caller.
+void router__give_back(struct router_slot *slot);
+// Ends the call without anything that a shard said.
 void router__finish_text(struct router_slot *slot, enum status status, const char *detail);
 // The deadline passed or the caller went away: `otherwise`, or UNKNOWN_OUTCOME.
 void router__give_up(struct router_slot *slot, enum status otherwise);

@@ -9,10 +9,6 @@
 #include "txn/command/command_reach.h"
 #include "txn/router/router_internal.h"
 
-#include <stdio.h>
-
-enum { DETAIL_SIZE = 200 };
-
 // Nodes are equally near when they are this close together: reads spread over them.
 #define NEAR_NS UINT64_C(10000000)
 
@@ -180,26 +176,6 @@ static bool holds_all(const struct router_call *call, const struct shard_descrip
     return call->kind == COMMAND_COMMIT && command_commit_fits(call->payload, descriptor);
 }
 
-static void finish_many_shards(struct router_slot *slot) {
-    const struct router *self = slot->router;
-    const struct shard_descriptor *high = shard_map_find(self->config.map, slot->call->key_high);
-    char detail[DETAIL_SIZE];
-    const char *what = slot->call->kind == COMMAND_READ ? "reads" : "transactions";
-    if (high != NULL) {
-        (void)snprintf(detail, sizeof(detail),
-                       "touches shards %llu and %llu; %s over several shards are not available yet",
-                       (unsigned long long)slot->shard.v, (unsigned long long)high->id.v, what);
-    } else {
-        (void)snprintf(detail, sizeof(detail),
-                       "touches shard %llu and keys of no shard; %s over several shards are not "
-                       "available yet",
-                       (unsigned long long)slot->shard.v, what);
-    }
-    router__finish_text(
-        slot, router_route_give_up(slot->call->kind, slot->maybe_applied, STATUS_NOT_SUPPORTED),
-        detail);
-}
-
 bool router__route(struct router_slot *slot) {
     struct router *self = slot->router;
     slot->target = (struct node_id){0};
@@ -218,8 +194,13 @@ bool router__route(struct router_slot *slot) {
     if (descriptor == NULL) { return true; }
     slot->shard = descriptor->id;
     slot->epoch = descriptor->epoch;
+    if (slot->call->epoch != 0 && slot->call->epoch != descriptor->epoch) {
+        MARK("router.epoch_ended");
+        router__finish_text(slot, STATUS_STALE_SHARD_MAP, "the shard has been split");
+        return false;
+    }
     if (!holds_all(slot->call, descriptor)) {
-        finish_many_shards(slot);
+        router__give_back(slot);
         return false;
     }
     if (slot->anywhere) {

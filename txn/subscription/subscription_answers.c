@@ -14,6 +14,7 @@ struct batch {
     struct subscription_outlet *outlet;
     struct batch *prev, *next;
     struct buf acts;
+    uint64_t epoch;  // of the shard that they were gathered for
     uint32_t count;
 };
 
@@ -26,7 +27,9 @@ struct subscription_outlet {
 };
 
 // Returns the batch that takes the next answer for a shard.
-static struct batch *batch_for(struct subscription_answers *self, struct shard_id shard) {
+static struct batch *batch_for(struct subscription_answers *self,
+                               const struct shard_descriptor *at) {
+    const struct shard_id shard = at->id;
     struct subscription_outlet *outlet;
     HASH_FIND(hh, self->outlets, &shard, sizeof(shard), outlet);
     if (outlet == NULL) {
@@ -34,9 +37,10 @@ static struct batch *batch_for(struct subscription_answers *self, struct shard_i
         outlet->shard = shard;
         HASH_ADD(hh, self->outlets, shard, sizeof(shard), outlet);
     }
-    if (outlet->gathered == NULL || outlet->gathered->prev->count == COMMAND_ACTS_MAX) {
+    if (outlet->gathered == NULL || outlet->gathered->prev->count == COMMAND_ACTS_MAX ||
+        outlet->gathered->prev->epoch != at->epoch) {
         struct batch *batch = mem_alloc(sizeof(*batch));
-        *batch = (struct batch){.answers = self, .outlet = outlet};
+        *batch = (struct batch){.answers = self, .outlet = outlet, .epoch = at->epoch};
         buf_init(&batch->acts, COMMAND_PAYLOAD_SIZE_MAX);
         DL_APPEND(outlet->gathered, batch);
     }
@@ -53,7 +57,7 @@ static void batch_destroy(struct batch **list, struct batch *batch) {
 void subscription_answers_add(struct subscription_answers *self, const struct command_act *act) {
     const struct shard_descriptor *shard = shard_map_find(self->table->map, act->effect.key);
     struct batch *batch =
-        shard != NULL && self->size < SIZE_MAX_OF_ALL ? batch_for(self, shard->id) : NULL;
+        shard != NULL && self->size < SIZE_MAX_OF_ALL ? batch_for(self, shard) : NULL;
     timer_by(self->table->timers, self->wake, TIMER_AT_ONCE);
     if (batch == NULL || buf_reserve(&batch->acts, act->effect.key.size + act->reason.size +
                                                        ACT_OVERHEAD) != STATUS_OK) {
@@ -71,7 +75,14 @@ void subscription_answers_add(struct subscription_answers *self, const struct co
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct batch *batch = (struct batch *)call;
     struct subscription_answers *self = batch->answers;
-    if (result->status != STATUS_OK) { self->lost = true; }
+    if (result->status == STATUS_STALE_SHARD_MAP) {
+        struct codec_reader r = command_acts_open(buf_slice(&batch->acts));
+        for (struct command_act act; command_acts_next(&r, &act);) {
+            subscription_answers_add(self, &act);
+        }
+    } else if (result->status != STATUS_OK) {
+        self->lost = true;
+    }
     batch->outlet->sent_count--;
     batch_destroy(&batch->outlet->sent, batch);
     timer_by(self->table->timers, self->wake, TIMER_AT_ONCE);
@@ -88,9 +99,12 @@ static void send_first(struct subscription_outlet *outlet, const struct subscrip
     DL_DELETE(outlet->gathered, batch);
     DL_APPEND(outlet->sent, batch);
     outlet->sent_count++;
-    batch->call =
-        (struct router_call){COMMAND_ACTS, first.effect.key, .payload = buf_slice(&batch->acts),
-                             .deadline_ns = env_now(table->env) + CALL_NS, .done = on_done};
+    batch->call = (struct router_call){COMMAND_ACTS,
+                                       first.effect.key,
+                                       .payload = buf_slice(&batch->acts),
+                                       .deadline_ns = env_now(table->env) + CALL_NS,
+                                       .done = on_done,
+                                       .epoch = batch->epoch};
     router_start(table->router, &batch->call);
 }
 

@@ -1202,6 +1202,26 @@ class ShardShowResponse(_message.Message):
     shard: Shard
     def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., members: _Optional[_Union[ShardMembers, _Mapping]] = ...) -> None: ...
 
+class ShardSplitRequest(_message.Message):
+    __slots__ = ["key", "shard"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., key: _Optional[bytes] = ...) -> None: ...
+
+class ShardSplitResponse(_message.Message):
+    __slots__ = ["key", "paused_us", "right", "was_border"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_US_FIELD_NUMBER: _ClassVar[int]
+    RIGHT_FIELD_NUMBER: _ClassVar[int]
+    WAS_BORDER_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    paused_us: int
+    right: int
+    was_border: bool
+    def __init__(self, right: _Optional[int] = ..., key: _Optional[bytes] = ..., was_border: bool = ..., paused_us: _Optional[int] = ...) -> None: ...
+
 class ShardTransferLeaderRequest(_message.Message):
     __slots__ = ["shard", "target_node"]
     SHARD_FIELD_NUMBER: _ClassVar[int]

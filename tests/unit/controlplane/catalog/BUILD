@@ -25,6 +25,7 @@ lightcone_cc_library(
 ) for name in [
     "catalog_command_test",
     "catalog_delta_test",
+    "catalog_range_test",
     "catalog_settings_test",
     "catalog_shard_test",
     "catalog_test",

@@ -20,3 +20,12 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "participant_versions_test",
     "participant_window_test",
 ]]
+
+lightcone_cc_test(
+    name = "participant_split_test",
+    srcs = ["participant_split_test.c"],
+    deps = [
+        "//tests/unit/txn/router:router_world",
+        "//txn/gateway",
+    ],
+)

@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "txn/command/command_split.h"
 #include "txn/command/command_versions.h"
 
 #include <stdio.h>
@@ -93,6 +94,14 @@ static void leader_changed(void *ctx, struct shard_id shard, struct node_id lead
     }
 }
 
+static void on_split(void *ctx, const struct shard_descriptor *left,
+                     const struct shard_descriptor *right) {
+    const struct world_node *node = ctx;
+    (void)shard_map_put(node->map, left);
+    (void)shard_map_put(node->map, right);
+    participant_on_split(node->participant, left->id);
+}
+
 static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
     const struct world_node *node = ctx;
     const uint32_t count = node->world->only_member ? 1 : WORLD_REPLICAS;
@@ -169,6 +178,7 @@ static void create_table(struct world_node *node) {
         .hlc = &node->hlc,
         .machine_for = machine_for,
         .leader_changed = leader_changed,
+        .split = on_split,
         .ctx = node,
         .election_ns_min = 150000000,
         .resend_ns = 100000000,
@@ -578,6 +588,13 @@ void world_txn_status(struct world_node *node, struct world_call *call, uint64_t
     struct codec_writer w = prepare(node, call, COMMAND_TXN_STATUS, DEADLINE_MS);
     const struct txn_id txn = world_txn_id(id);
     codec_put_raw(&w, slice_make(txn.v, sizeof(txn.v)));
+    call->call.key = key;
+    start(node, call);
+}
+
+void world_split(struct world_node *node, struct world_call *call, struct slice key) {
+    struct codec_writer w = prepare(node, call, COMMAND_SPLIT, DEADLINE_MS);
+    command_split_encode(&w, &(struct command_split){WORLD_HALF, .key = key});
     call->call.key = key;
     start(node, call);
 }

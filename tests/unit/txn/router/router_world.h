@@ -22,6 +22,7 @@ enum { WORLD_NODES = 4, WORLD_REPLICAS = 3, WORLD_QUEUE_MAX = 8192, WORLD_EPOCH 
 // Keys below "m" of keyspace 1, and the rest of everything.
 #define WORLD_LEFT  ((struct shard_id){16})
 #define WORLD_RIGHT ((struct shard_id){17})
+#define WORLD_HALF  ((struct shard_id){18})
 #define KEY(text)   SLICE_LITERAL("\0\0\0\1" text)
 
 struct world;
@@ -153,6 +154,8 @@ void world_claim(struct world_node *node, struct world_call *call, const struct 
 struct command_txn_answer world_answer(const struct world_call *call);
 void world_txn_status(struct world_node *node, struct world_call *call, uint64_t id,
                       struct slice key);
+// Has the shard of the key split there; WORLD_HALF is the right half.
+void world_split(struct world_node *node, struct world_call *call, struct slice key);
 void world_catalog(struct world_node *node, struct world_call *call, struct slice payload);
 void world_act(struct world_node *node, struct world_call *call, const struct command_act *act);
 void world_call_deinit(struct world_call *call);

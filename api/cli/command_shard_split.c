@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keys are cut from the right, so that the shard that was named holds all that are still to come.
+#include "api/cli/commands.h"
+#include "api/cli/session.h"
+#include "api/cli/table.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+
+enum { KEYS_MAX = 64, TRIES_MAX = 5, PAUSE_MS = 300 };
+
+struct splits {
+    uint64_t shard;
+    size_t count;
+    struct buf keys[KEYS_MAX];  // ascending; one empty key = the middle
+    Lightcone__V1__ShardSplitResponse *answers[KEYS_MAX];
+};
+
+static int compare_keys(const void *a, const void *b) {
+    return slice_compare(buf_slice(a), buf_slice(b));
+}
+
+static enum cli_exit read_keys(struct cli *cli, struct splits *self) {
+    enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &self->shard);
+    self->count = cli->args.operand_count > 1 ? cli->args.operand_count - 1 : 1;
+    for (size_t i = 0; i + 1 < cli->args.operand_count && exit == CLI_OK; i++) {
+        buf_init(&self->keys[i], SIZE_MAX / 2);
+        exit = session_key(cli, cli->args.operands[i + 1], args_flag(&cli->args, "literal"),
+                           &self->keys[i]);
+        if (exit == CLI_OK && self->keys[i].size == 0) {
+            exit = cli_usage(cli, "a split at the empty key cuts nothing");
+        }
+    }
+    qsort(self->keys, self->count, sizeof(self->keys[0]), compare_keys);
+    return exit;
+}
+
+static enum status split(struct lc_client *client, struct splits *self, size_t i, struct err *err) {
+    Lightcone__V1__ShardSplitRequest request = LIGHTCONE__V1__SHARD_SPLIT_REQUEST__INIT;
+    request.shard = self->shard;
+    request.key = (ProtobufCBinaryData){self->keys[i].size, self->keys[i].data};
+    enum status st = STATUS_ABORTED_RETRY;
+    for (int tries = 0; st == STATUS_ABORTED_RETRY && tries < TRIES_MAX; tries++) {
+        (void)poll(NULL, 0, tries * PAUSE_MS);
+        st = lc_admin_shard_split(client, 0, &request, &self->answers[i], err);
+    }
+    return st;
+}
+
+static void print_table(struct cli *cli, const struct splits *self) {
+    static const struct table_column columns[] = {
+        {.title = "SHARD"}, {.title = "BEGINS AT"}, {.title = "PAUSE"}};
+    struct table table;
+    char text[TEXT_SIZE];
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < self->count; i++) {
+        const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
+        if (it == NULL) { continue; }
+        table_cell(&table, "%" PRIu64, it->right);
+        table_cell_bytes(&table, slice_make(it->key.data, it->key.len));
+        table_cell(&table, "%s",
+                   it->was_border ? "was a border"
+                                  : text_format_duration(it->paused_us * 1000, text));
+    }
+    table_print(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+}
+
+static void print_json(struct cli *cli, const struct splits *self) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < self->count; i++) {
+        const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
+        if (it == NULL) { continue; }
+        json_t *object = json_object();
+        cli_json_u64(object, "shard", it->right);
+        cli_json_bytes(object, "start", slice_make(it->key.data, it->key.len));
+        cli_json_bool(object, "was_border", it->was_border);
+        cli_json_u64(object, "paused_us", it->paused_us);
+        (void)json_array_append_new(list, object);
+    }
+    cli_print_json(cli, json_pack("{s:o}", "splits", list));
+}
+
+static enum cli_exit split_all(struct cli *cli, struct splits *self) {
+    struct session session;
+    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    struct err err = {0};
+    enum status st = STATUS_OK;
+    for (size_t i = self->count; i-- > 0 && st == STATUS_OK;) {
+        st = split(session.client, self, i, &err);
+    }
+    session_close(&session);
+    if (self->answers[self->count - 1] != NULL && (st == STATUS_OK || cli->format != CLI_JSON)) {
+        (cli->format == CLI_JSON ? print_json : print_table)(cli, self);
+    }
+    return st == STATUS_OK ? CLI_OK
+                           : cli_fail_err(cli, &err, "lightcone shard list shows the ranges");
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct splits self = {0};
+    enum cli_exit exit = read_keys(cli, &self);
+    if (exit == CLI_OK) { exit = split_all(cli, &self); }
+    for (size_t i = 0; i < self.count; i++) {
+        buf_deinit(&self.keys[i]);
+        lightcone__v1__shard_split_response__free_unpacked(self.answers[i], NULL);
+    }
+    return exit;
+}
+
+static const struct args_option options[] = {SESSION_OPTION_LITERAL};
+
+const struct cli_command commands_shard_split = {
+    .noun = "shard",
+    .verb = "split",
+    .operands = "SHARD [KEY...]",
+    .summary = "split a shard in the middle, or at up to 64 keys",
+    .details = "No data move: each new shard begins at its key, on the same nodes. A key that\n"
+               "is a border already is done, so the command with keys may be repeated. Shards\n"
+               "also split by themselves, above the setting ranges.size_max_mb.",
+    .examples = "  lightcone shard split 17\n"
+                "  lightcone shard split 17 user/2 user/4 user/6\n",
+    .operand_min = 1,
+    .operand_max = 1 + KEYS_MAX,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// A shard's own log decides its splits; the catalogue gives out ids and indexes what happened.
+//
+//   TAKE_ID       u8 kind
+//   REPORT_SPLIT  u8 kind | varint epoch | the right half as in the entry SPLIT
+#include "controlplane/catalog/catalog_range.h"
+
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+
+void catalog_take_id_encode(struct codec_writer *w) {
+    codec_put_u8(w, CATALOG_TAKE_ID);
+}
+
+void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
+                                 uint64_t epoch) {
+    codec_put_u8(w, CATALOG_REPORT_SPLIT);
+    codec_put_varint(w, epoch);
+    shard_split_encode(w, split);
+}
+
+void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out) {
+    out->epoch = codec_get_varint(r);
+    if (shard_split_decode(codec_get_raw(r, codec_remaining(r)), &out->split) != STATUS_OK) {
+        codec_fail(r);
+    }
+}
+
+static enum status check_version(const struct catalog *self, struct err *err) {
+    if (self->cluster_version >= CLUSTER_VERSION_6) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "splits need cluster version 6: run `lightcone cluster upgrade`");
+}
+
+enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {
+    const enum status st = check_version(self, err);
+    if (st != STATUS_OK) { return st; }
+    if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_SPLIT_ID_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                       "%u of %d shards: the rest is kept for reports", self->shard_count,
+                       CATALOG_SHARDS_MAX);
+    }
+    self->version++;
+    shard_map_note_version(self->map, self->version);
+    *out_id = self->next_shard++;
+    return STATUS_OK;
+}
+
+// The routing map may be ahead of the catalogue, so the catalogue's own list is searched.
+static const struct shard_descriptor *find_left(const struct catalog *self, struct slice key) {
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        const struct shard_range range = shard_range_of(&self->shards[i]);
+        if (shard_range_splits_at(&range, key)) { return &self->shards[i]; }
+    }
+    return NULL;
+}
+
+enum status catalog__apply_report_split(struct catalog *self,
+                                        const struct catalog__report_split *command,
+                                        struct err *err) {
+    const struct shard_split *split = &command->split;
+    enum status st = check_version(self, err);
+    if (st != STATUS_OK) { return st; }
+    if (catalog_shard(self, split->right) != NULL) {
+        MARK("catalog.split.repeated");
+        return STATUS_OK;
+    }
+    const struct shard_descriptor *held = find_left(self, split->key);
+    if (held == NULL || held->epoch + 1 != command->epoch || split->right.v >= self->next_shard ||
+        split->right.v < CATALOG_FIRST_DATA_SHARD) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "split: no shard holds the key in the epoch before, or the id was not given out");
+    }
+    if (self->shard_count == CATALOG_SHARDS_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "shards: at most %d in a cluster",
+                       CATALOG_SHARDS_MAX);
+    }
+    struct shard_descriptor halves[2] = {0};
+    shard_descriptor_copy(&halves[0], held);
+    shard_split_describe(split, command->epoch, bytes_slice(held->end), &halves[1]);
+    bytes_unref(halves[0].end);
+    halves[0].end = bytes_ref(halves[1].start);
+    halves[0].epoch = command->epoch;
+    self->version++;
+    for (size_t i = 0; i < 2; i++) {
+        halves[i].map_version = self->version;
+        st = catalog__put_shard(self, &halves[i]);
+        ASSERT(st == STATUS_OK);
+        shard_descriptor_deinit(&halves[i]);
+    }
+    return STATUS_OK;
+}
+
+bool catalog_has_gap(const struct catalog *self) {
+    return self->shards_version > self->version;
+}
+
+// The first shards of a keyspace have consecutive ids in the order of their keys, and keep their
+// first keys.
+struct shard_range catalog_first_range(const struct catalog *self,
+                                       const struct shard_descriptor *shard,
+                                       uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE]) {
+    ASSERT(!shard->split_off);
+    struct shard_range range = shard_range_of(shard);
+    if (shard->epoch == 1) { return range; }
+    const uint32_t keyspace = shard_keyspace_of(range.start);
+    const struct shard_descriptor *next = catalog_shard(self, (struct shard_id){shard->id.v + 1});
+    shard_keyspace_prefix(keyspace + 1, end);
+    const bool follows =
+        next != NULL && !next->split_off && shard_keyspace_of(bytes_slice(next->start)) == keyspace;
+    range.epoch = 1;
+    range.end = follows ? bytes_slice(next->start) : slice_make(end, SHARD_KEYSPACE_PREFIX_SIZE);
+    return range;
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// catalog_range.h - the commands by which the catalogue takes part in a split: before it, and
+// after.
+// Invariants: the ranges of a keyspace have no hole and no overlap after any command; splits of one
+//             shard are taken in their order.
+// Ownership:  values; keys are views.
+// Thread:     as in catalog.h.
+// See:        docs/protocols/splits.md; tests/unit/controlplane/catalog/catalog_range_test.c
+#pragma once
+
+#include "controlplane/catalog/catalog.h"
+#include "dataplane/shard/shard_split.h"
+
+// Beyond this no id is given out: the rest is kept for splits that are under way.
+enum { CATALOG_SPLIT_SHARDS_MAX = CATALOG_SHARDS_MAX / 10 * 9 };
+
+// The command TAKE_ID, from cluster version 6 on. Its result is an id for a right half.
+void catalog_take_id_encode(struct codec_writer *w);
+// The command REPORT_SPLIT: a right half exists, since that epoch. A repeat changes nothing.
+void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
+                                 uint64_t epoch);
+
+// Returns whether a delta was lost and a later one taken: some shards are then newer than others.
+bool catalog_has_gap(const struct catalog *self);
+// Returns the range that a shard had when its keyspace was created. The shard must not be split
+// off, and the catalogue must have no gap.
+struct shard_range catalog_first_range(const struct catalog *self,
+                                       const struct shard_descriptor *shard,
+                                       uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE]);

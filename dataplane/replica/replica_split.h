@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_split.h - a leader proposes that its shard becomes two.
+// Invariants: from the moment it appends a SPLIT until it has applied it, the leader is not ready:
+//             it serves no read, takes no proposal and changes no members.
+// Ownership:  as in replica.h.
+// Thread:     confined to the shard loop.
+// See:        docs/protocols/splits.md; tests/unit/txn/participant/participant_split_test.c
+#pragma once
+
+#include "dataplane/base/err.h"
+#include "dataplane/replica/replica.h"
+
+// Checks the members of a shard that this replica leads. FAILED_PRECONDITION while they change.
+// ABORTED_RETRY while a voter that is alive lags: it would need a snapshot of each half.
+NODISCARD enum status replica_may_split(const struct replica *self, struct err *err);
+// Proposes the SPLIT; the payload of the proposal is ignored. Errors as replica_may_split and
+// replica_propose.
+NODISCARD enum status replica_propose_split(struct replica *self, struct shard_id right,
+                                            struct slice key, struct replica_proposal *proposal);

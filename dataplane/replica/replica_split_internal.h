@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_split_internal.h - what the other files of a replica ask of replica_split.c.
+// Invariants: the right halves of a turn open after its entries are in the store.
+// Ownership:  the table owns the halves that wait.
+// Thread:     confined to the shard loop.
+// See:        docs/protocols/splits.md
+#pragma once
+
+#include "dataplane/replica/replica_internal.h"
+
+// Takes range and epoch of the descriptor from the store.
+void replica__follow_range(struct replica *self);
+// Applies the entry if it is a SPLIT, and returns whether it is one.
+bool replica__apply_split(struct replica *self, const struct log_entry *entry,
+                          struct apply_result *out);
+void replica__open_halves(struct replica_table *table);
+// Applies what is committed, and returns whether the log is no longer needed for a right half.
+bool replica__may_go(struct replica *self);
+bool replica__range_differs(const struct replica *self, uint64_t epoch);
+bool replica__has_place_for(const struct replica *self, const struct shard_range *range);

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// shard_split.h - the entry that makes two shards of one, and the range that a replica holds.
+// Invariants: a shard keeps its first key for ever; each split raises its epoch by one, and gives
+//             the right half the same epoch.
+// Ownership:  values; keys are views.
+// Thread:     pure.
+// See:        docs/protocols/splits.md; tests/unit/txn/apply/apply_range_test.c
+#pragma once
+
+#include "dataplane/shard/shard.h"
+
+// The keys [start, end) of a shard in one epoch. Epoch 0: the replica holds no keys.
+struct shard_range {
+    uint64_t epoch;
+    struct slice start;
+    struct slice end;  // empty = unbounded
+};
+
+// Ids and epochs of shards that split stay below these: together they name a space of outcomes.
+#define SHARD_SPLIT_ID_MAX    (UINT64_C(1) << 40)
+#define SHARD_SPLIT_EPOCH_MAX (UINT64_C(1) << 23)
+
+// The right half of a split.
+struct shard_split {
+    struct shard_id right;
+    struct slice key;             // its first key
+    struct node_id first_leader;  // campaigns at once
+    uint32_t member_count;
+    struct shard_target members[SHARD_REPLICAS_MAX];
+};
+
+// Returns whether the payload of a command entry is a split.
+bool shard_is_split(struct slice payload);
+void shard_split_encode(struct codec_writer *w, const struct shard_split *self);
+// STATUS_CORRUPT, also for members that no shard can have.
+NODISCARD enum status shard_split_decode(struct slice payload, struct shard_split *out);
+// Makes the first descriptor of the right half, which the caller then owns.
+void shard_split_describe(const struct shard_split *self, uint64_t epoch, struct slice end,
+                          struct shard_descriptor *out);
+// Takes the members of the right half from a descriptor. Returns false while two configurations
+// overlap.
+bool shard_split_take_members(struct shard_split *self, const struct shard_descriptor *from);
+
+bool shard_range_overlaps(const struct shard_range *a, const struct shard_range *b);
+// Returns whether a split at the key leaves keys on both sides.
+bool shard_range_splits_at(const struct shard_range *self, struct slice key);
+static inline struct shard_range shard_range_of(const struct shard_descriptor *descriptor) {
+    return (struct shard_range){descriptor->epoch, bytes_slice(descriptor->start),
+                                bytes_slice(descriptor->end)};
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// Splits in the catalogue: ids, reports in and out of order, and the first range of a shard.
+#include "controlplane/catalog/catalog_range.h"
+
+#include "dataplane/base/mark.h"
+#include "tests/unit/controlplane/catalog/catalog_kit.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
+
+static struct catalog *catalog;
+static struct buf bytes;
+
+// Shards 16 and 17 meet at 0x80.
+static int setup(void **state) {
+    (void)state;
+    struct catalog_create_keyspace keyspace = kit_keyspace("some", 2);
+    keyspace.split_count = 1;
+    keyspace.splits = (const struct slice[]){SLICE_LITERAL("\x80")};
+    catalog = kit_cluster(3);
+    buf_init(&bytes, 1 << 16);
+    return kit_create(catalog, &keyspace).status != STATUS_OK;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    catalog_check(catalog);
+    catalog_destroy(catalog);
+    buf_deinit(&bytes);
+    return 0;
+}
+
+static struct codec_writer writer(void) {
+    struct codec_writer w;
+    buf_reset(&bytes);
+    codec_writer_init(&w, &bytes);
+    return w;
+}
+
+static struct kit_answer take_id(void) {
+    struct codec_writer w = writer();
+    catalog_take_id_encode(&w);
+    return kit_apply(catalog, buf_slice(&bytes));
+}
+
+static enum status report(uint64_t right, struct slice key, uint64_t epoch) {
+    struct codec_writer w = writer();
+    catalog_report_split_encode(
+        &w, &(struct shard_split){{right}, key, {2}, 1, {{{2}, SHARD_VOTER}}}, epoch);
+    return kit_apply(catalog, buf_slice(&bytes)).status;
+}
+
+static void begin_with_ids(void) {
+    assert_int_equal(take_id().status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 3).status, STATUS_OK);
+    assert_int_equal(take_id().id, 18);
+    assert_int_equal(take_id().id, 19);
+}
+
+static void test_reports_count_once_and_in_their_order(void **state) {
+    (void)state;
+    begin_with_ids();
+    assert_int_equal(report(20, KEY("m"), 2), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(report(19, KEY("t"), 3), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(report(18, KEY("\x80"), 2), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(report(18, KEY("m"), 2), STATUS_OK);
+    assert_int_equal(report(19, KEY("t"), 3), STATUS_OK);
+    const uint64_t version = catalog_version(catalog);
+    assert_int_equal(report(18, KEY("m"), 2), STATUS_OK);
+    assert_int_equal(catalog_version(catalog), version);
+    assert_int_equal(mark_count("catalog.split.repeated"), 1);
+    const uint64_t wanted[][2] = {{16, 2}, {18, 3}, {19, 3}, {17, 1}};
+    const struct shard_descriptor *shard = NULL;
+    for (size_t i = 0; i < 4; i++) {
+        shard = shard_map_next_of(catalog_shard_map(catalog), 1, shard);
+        assert_int_equal(shard->id.v, wanted[i][0]);
+        assert_int_equal(shard->epoch, wanted[i][1]);
+    }
+}
+
+static void test_a_copy_knows_the_first_ranges(void **state) {
+    (void)state;
+    begin_with_ids();
+    assert_int_equal(report(18, KEY("\xc0"), 2), STATUS_OK);
+    const uint64_t between = catalog_version(catalog);
+    assert_int_equal(report(19, KEY("m"), 2), STATUS_OK);
+    struct catalog *copy = catalog_create();
+    for (uint64_t since = between;; since = 0) {
+        struct codec_writer w = writer();
+        catalog_encode_delta(catalog, since, &w);
+        assert_int_equal(catalog_apply_delta(copy, buf_slice(&bytes)), STATUS_OK);
+        assert_int_equal(catalog_has_gap(copy), since != 0);
+        if (since == 0) { break; }
+    }
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    assert_true(catalog_shard(copy, (struct shard_id){18})->split_off);
+    assert_true(
+        slice_equal(catalog_first_range(copy, catalog_shard(copy, (struct shard_id){16}), end).end,
+                    KEY("\x80")));
+    assert_true(
+        slice_equal(catalog_first_range(copy, catalog_shard(copy, (struct shard_id){17}), end).end,
+                    SLICE_LITERAL("\0\0\0\2")));
+    catalog_destroy(copy);
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(test_reports_count_once_and_in_their_order),
+        TEST(test_a_copy_knows_the_first_ranges),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

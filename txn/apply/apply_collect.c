@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// Removes outcomes and records that no shard of this store needs any more, a few at a time.
+//
+// A shard needs the newest record of an id while that counts, and while it hides an older one. At
+// the end of a pass each shard drops the closed spaces from its list in which it needed nothing.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+enum { COLLECT_DISTANCE_US = 60000000 };
+
+// The record at which the pass stands.
+struct found {
+    uint8_t kind;
+    uint64_t space;
+    struct txn_id txn;
+    struct slice value;
+};
+
+// Returns whether it counts for a later entry of the shard.
+static bool counts(struct apply *self, const struct apply_shard *shard, const struct found *found) {
+    struct hlc_ts ended = HLC_MAX;
+    if (found->kind == APPLY_LOCAL_TXN) {
+        struct apply_record record;
+        if (apply__record_decode(found->value, &record) != STATUS_OK) { return true; }
+        apply__record_place(shard, &record);
+        if (apply__record_is_dead(self, &record, shard->timestamp)) { return false; }
+        if (record.state != COMMAND_TXN_PREPARED) { ended = record.ended; }
+    } else {
+        struct command_outcome outcome;
+        if (apply__outcome_decode(found->value, &outcome) != STATUS_OK) { return true; }
+        if (apply__is_old(self, outcome.timestamp, shard->timestamp)) { return false; }
+        ended = outcome.timestamp;
+    }
+    if (hlc_before(ended, self->collect_least)) { self->collect_least = ended; }
+    return true;
+}
+
+// Returns the first place from `first` on at which the shard has the id; behind all: none.
+static uint32_t place_of(struct apply *self, const struct apply_shard *shard,
+                         const struct found *found, uint32_t first) {
+    struct apply__lookup lookup = {found->kind, found->txn, first};
+    struct buf value;
+    buf_init(&value, (size_t)2 * COMMAND_PAYLOAD_SIZE_MAX);
+    (void)!apply__space_get(self, shard, &lookup, &value);
+    buf_deinit(&value);
+    return lookup.place;
+}
+
+static bool needs(struct apply *self, const struct apply_shard *shard, const struct found *found,
+                  uint32_t place) {
+    if (!counts(self, shard, found)) {
+        return place_of(self, shard, found, place + 1) <= shard->closed_count;
+    }
+    // Only a committed record that waits for its FORGET would count for ever behind a newer one.
+    return place == 0 || found->kind != APPLY_LOCAL_TXN || place_of(self, shard, found, 0) == place;
+}
+
+static bool is_needed(struct apply *self, const struct found *found) {
+    bool listed = false;
+    bool needed = false;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        struct apply_shard *shard = self->ranged[i];
+        for (uint32_t k = 0; k < shard->closed_count; k++) {
+            if (shard->closed[k].name != found->space) { continue; }
+            listed = true;
+            if (needs(self, shard, found, k + 1)) { needed = shard->closed[k].needed = true; }
+        }
+    }
+    if (listed) { return needed; }
+    const struct apply_shard *owner = apply__shard(self, apply__space_shard(found->space));
+    return owner->space == found->space && needs(self, owner, found, 0);
+}
+
+static bool is_needed_at(struct apply *self, const struct engine_cursor *cursor) {
+    const struct slice key = engine_cursor_key(cursor);
+    struct found found = {.kind = key.data[0],
+                          .space = __builtin_bswap64(codec_load_u64(key.data + 1)),
+                          .value = engine_cursor_value(cursor)};
+    memcpy(found.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(found.txn.v));
+    return is_needed(self, &found);
+}
+
+static void begin_pass(struct apply *self) {
+    self->collect_least = HLC_MAX;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
+            self->ranged[i]->closed[k].needed = false;
+        }
+    }
+}
+
+static void shorten_lists(struct apply *self) {
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        struct apply_shard *shard = self->ranged[i];
+        uint32_t kept = 0;
+        for (uint32_t k = 0; k < shard->closed_count; k++) {
+            if (shard->closed[k].needed) { shard->closed[kept++] = shard->closed[k]; }
+        }
+        if (kept == shard->closed_count) { continue; }
+        MARK("apply.space_left");
+        shard->closed_count = kept;
+        apply__range_put(self, shard);
+    }
+}
+
+// The next pass is worth its reads when the oldest outcome that this one kept, or one written
+// since, can be too old. Shards that stand still keep theirs, hence the least distance.
+static void collect_later(struct apply *self) {
+    const struct hlc_ts oldest = hlc_smaller(self->collect_least, self->largest);
+    self->collect_due = hlc_larger(hlc_add_us(oldest, self->kept_us),
+                                   hlc_add_us(self->largest, COLLECT_DISTANCE_US));
+}
+
+uint32_t apply_collect(struct apply *self, uint32_t count_max) {
+    ASSERT(count_max > 0);
+    apply__write(self);
+    static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
+    const bool resumed = self->collect_after.size > 0;
+    if (!resumed && hlc_before(self->largest, self->collect_due)) {
+        MARK("apply.nothing_to_collect");
+        return 0;
+    }
+    if (!resumed) { begin_pass(self); }
+    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
+    engine_cursor_seek(cursor, resumed ? self->collect_after : slice_make(first, sizeof(first)));
+    uint32_t seen = 0;
+    uint32_t removed = 0;
+    self->collect_after = SLICE_EMPTY;
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        const bool mine = key.data[0] == APPLY_LOCAL_OUTCOME || key.data[0] == APPLY_LOCAL_TXN;
+        if (key.data[0] > APPLY_LOCAL_TXN) { break; }
+        if (!mine || key.size != APPLY_OUTCOME_KEY_SIZE) { continue; }
+        if (seen++ == count_max) {
+            memcpy(self->collect_key, key.data, key.size);
+            self->collect_after = slice_make(self->collect_key, key.size);
+            break;
+        }
+        if (!is_needed_at(self, cursor)) {
+            engine_remove(self->batch, ENGINE_LOCAL, key);
+            removed++;
+        }
+    }
+    const bool readable = engine_cursor_valid(cursor) || engine_cursor_status(cursor) == STATUS_OK;
+    engine_cursor_destroy(cursor);
+    if (self->collect_after.size == 0) {
+        if (readable) { shorten_lists(self); }
+        collect_later(self);
+    }
+    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+    return removed;
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+// The size of a shard, and the key that halves it.
+//
+// A small shard is counted record by record. A large one is bisected by the store's estimates,
+// which leave out what is not flushed. Each bound is moved to a key that exists, so a long common
+// prefix costs no steps.
+#include "dataplane/base/assert.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+enum { COUNTED_MAX = 4096, COUNTED_SIZE_MAX = 4 << 20, STEPS_MAX = 48 };
+
+struct key {
+    size_t size;
+    uint8_t data[SHARD_KEY_SIZE_MAX];
+};
+
+struct search {
+    struct engine *engine;
+    struct engine_cursor *cursor;
+    struct slice low;  // of the shard's versions
+    struct slice high;
+};
+
+static struct slice view(const struct key *key) {
+    return slice_make(key->data, key->size);
+}
+
+static uint64_t size_between(struct engine *engine, struct slice low, struct slice high) {
+    return engine_approximate_size(engine, ENGINE_VERSION, low, high) +
+           engine_approximate_size(engine, ENGINE_EFFECT, low, high);
+}
+
+uint64_t apply_size(struct apply *self, struct shard_id id) {
+    struct apply__spans spans;
+    apply__spans(apply__shard(self, id), &spans);
+    if (spans.count < APPLY_SPAN_COUNT) { return 0; }
+    const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
+    return size_between(self->engine, span->start, span->end);
+}
+
+static bool is_inside(const struct search *self) {
+    return engine_cursor_valid(self->cursor) &&
+           slice_compare(engine_cursor_key(self->cursor), self->low) >= 0 &&
+           slice_compare(engine_cursor_key(self->cursor), self->high) < 0;
+}
+
+// Returns false when the cursor is at no version of the shard.
+static bool take(const struct search *self, struct key *out) {
+    struct hlc_ts ts;
+    return is_inside(self) && mvcc_key_decode(engine_cursor_key(self->cursor), out->data,
+                                              &out->size, &ts) == STATUS_OK;
+}
+
+static uint64_t record_size(const struct search *self) {
+    return engine_cursor_key(self->cursor).size + engine_cursor_value(self->cursor).size;
+}
+
+// Moves the cursor to the record in the middle. Returns false for a shard that is too large for
+// that.
+static bool count_to_middle(const struct search *self) {
+    uint64_t total = 0;
+    engine_cursor_seek(self->cursor, self->low);
+    for (uint32_t count = 0; is_inside(self); count++, engine_cursor_next(self->cursor)) {
+        if (count == COUNTED_MAX || total > COUNTED_SIZE_MAX) { return false; }
+        total += record_size(self);
+    }
+    engine_cursor_seek(self->cursor, self->low);
+    for (uint64_t before = 0; is_inside(self) && 2 * before + record_size(self) < total;
+         engine_cursor_next(self->cursor)) {
+        before += record_size(self);
+    }
+    return true;
+}
+
+// Makes a key above `low` and not above `high`, about halfway.
+static void between(const struct key *low, const struct key *high, struct key *out) {
+    size_t same = 0;
+    while (same < low->size && low->data[same] == high->data[same]) {
+        same++;
+    }
+    ASSERT(same < high->size);
+    memcpy(out->data, high->data, same);
+    const unsigned from = same < low->size ? low->data[same] + 1U : 0;
+    out->data[same] = (uint8_t)((from + high->data[same]) / 2);
+    out->size = same + 1;
+}
+
+static struct slice bound(const struct key *key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
+    return slice_make(out, mvcc_key_encode(view(key), HLC_MAX, out));
+}
+
+// Narrows [low, high] down to the key with the most even sides, into *out.
+static bool bisect(const struct search *self, struct key *low, struct key *high, struct key *out) {
+    const uint64_t total = size_between(self->engine, self->low, self->high);
+    uint64_t best = UINT64_MAX;
+    uint8_t encoded[MVCC_KEY_SIZE_MAX];
+    for (uint32_t step = 0; step < STEPS_MAX && slice_compare(view(low), view(high)) < 0; step++) {
+        struct key middle;
+        struct key above;
+        between(low, high, &middle);
+        engine_cursor_seek(self->cursor, bound(&middle, encoded));
+        if (!take(self, &above)) { break; }
+        const uint64_t twice = 2 * size_between(self->engine, self->low, bound(&above, encoded));
+        const uint64_t uneven = twice > total ? twice - total : total - twice;
+        if (uneven < best) {
+            best = uneven;
+            *out = above;
+        }
+        if (twice <= total) {
+            *low = above;
+            continue;
+        }
+        engine_cursor_seek_for_prev(self->cursor, bound(&middle, encoded));
+        if (!take(self, high)) { break; }
+    }
+    return best != UINT64_MAX;
+}
+
+static bool find_middle(const struct search *self, struct key *out) {
+    struct key first;
+    struct key last;
+    engine_cursor_seek(self->cursor, self->low);
+    if (!take(self, &first)) { return false; }
+    if (count_to_middle(self) && take(self, out) && !slice_equal(view(out), view(&first))) {
+        return true;
+    }
+    engine_cursor_seek_for_prev(self->cursor, self->high);
+    return take(self, &last) && bisect(self, &first, &last, out);
+}
+
+struct bytes *apply_middle_key(struct apply *self, struct shard_id id) {
+    struct apply__spans spans;
+    apply__write(self);
+    apply__spans(apply__shard(self, id), &spans);
+    if (spans.count < APPLY_SPAN_COUNT) { return NULL; }
+    const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
+    const struct search search = {self->engine, engine_cursor_create(self->engine, ENGINE_VERSION),
+                                  span->start, span->end};
+    struct key key;
+    const bool found = find_middle(&search, &key);
+    engine_cursor_destroy(search.cursor);
+    return found ? bytes_copy(view(&key)) : NULL;
+}

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// The range of a shard as the store has it, and the SPLIT that changes it.
+//
+//   0x18 | be64 shard -> u8 format | varint epoch | slice start | slice end | (u64 name, id)*
+//
+// The pairs are the closed spaces with their largest ids (apply_space.c). A shard without the
+// record is in epoch 1, with the range that its keyspace was created with. The record changes in
+// one batch with the applied index, so a replay judges each entry by the epoch of its time.
+//
+// No two shards of a store hold one key. A shard that cannot be given its keys yet holds none: it
+// is hollow, in epoch 0.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+enum { RECORD_SIZE_MAX = 1 << 28, SPACE_SIZE = sizeof(uint64_t) + sizeof(struct txn_id) };
+
+// --- The record ---
+
+static void note_ranged(struct apply *self, struct apply_shard *shard) {
+    if (shard->ranged) { return; }
+    shard->ranged = true;
+    shard->removed = false;
+    self->ranged =
+        mem_realloc(self->ranged, (self->ranged_count + 1) * sizeof(struct apply_shard *));
+    self->ranged[self->ranged_count++] = shard;
+}
+
+void apply__range_put(struct apply *self, struct apply_shard *shard) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, RECORD_SIZE_MAX);
+    codec_writer_init(&w, &value);
+    codec_put_u8(&w, APPLY_LOCAL_FORMAT);
+    codec_put_varint(&w, shard->epoch);
+    codec_put_slice(&w, bytes_slice(shard->range_start));
+    codec_put_slice(&w, bytes_slice(shard->range_end));
+    for (uint32_t i = 0; i < shard->closed_count; i++) {
+        codec_put_u64(&w, shard->closed[i].name);
+        codec_put_raw(&w, slice_make(shard->closed[i].largest.v, sizeof(struct txn_id)));
+    }
+    if (w.status != STATUS_OK) { FATAL("no memory for the range of a shard"); }
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_RANGE, shard->id, key),
+               buf_slice(&value));
+    buf_deinit(&value);
+    note_ranged(self, shard);
+}
+
+void apply__range_remove(struct apply *self, struct apply_shard *shard) {
+    if (!shard->ranged) { return; }
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_RANGE, shard->id, key));
+    apply__spaces_leave(self, shard);
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        if (self->ranged[i] == shard) { self->ranged[i] = self->ranged[--self->ranged_count]; }
+    }
+    bytes_unref(shard->range_start);
+    bytes_unref(shard->range_end);
+    shard->range_start = shard->range_end = NULL;
+    shard->epoch = 0;
+}
+
+static enum status decode(struct apply_shard *shard, struct slice value) {
+    struct codec_reader r;
+    codec_reader_init(&r, value);
+    if (codec_get_u8(&r) != APPLY_LOCAL_FORMAT) { return STATUS_CORRUPT; }
+    shard->epoch = codec_get_varint(&r);
+    shard->space = apply__space_name(shard->id, shard->epoch);
+    shard->range_start = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
+    shard->range_end = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
+    if (r.status != STATUS_OK) { return r.status; }
+    shard->closed_count = (uint32_t)(codec_remaining(&r) / SPACE_SIZE);
+    if (shard->closed_count > 0) {
+        shard->closed = mem_alloc_array(shard->closed_count, sizeof(shard->closed[0]));
+    }
+    for (uint32_t i = 0; i < shard->closed_count; i++) {
+        struct apply_space *space = &shard->closed[i];
+        *space = (struct apply_space){.name = codec_get_u64(&r), .needed = true};
+        memcpy(space->largest.v, codec_get_raw(&r, sizeof(struct txn_id)).data,
+               sizeof(struct txn_id));
+    }
+    return codec_finish(&r);
+}
+
+void apply__range_load(struct apply *self, struct apply_shard *shard) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct buf value;
+    buf_init(&value, RECORD_SIZE_MAX);
+    shard->space = shard->id.v;
+    enum status st = engine_get(self->engine, ENGINE_LOCAL,
+                                apply__shard_key(APPLY_LOCAL_RANGE, shard->id, key), &value);
+    if (st == STATUS_OK) { st = decode(shard, buf_slice(&value)); }
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        FATAL("shard %llu: its range cannot be read: %s", (unsigned long long)shard->id.v,
+              status_text(st));
+    }
+    if (st == STATUS_OK) { note_ranged(self, shard); }
+    buf_deinit(&value);
+}
+
+void apply__ranges_load(struct apply *self) {
+    static const uint8_t bounds[] = {APPLY_LOCAL_RANGE, APPLY_LOCAL_RANGE + 1};
+    struct engine_cursor *cursor =
+        engine_cursor_create_below(self->engine, ENGINE_LOCAL, slice_make(bounds + 1, 1));
+    for (engine_cursor_seek(cursor, slice_make(bounds, 1)); engine_cursor_valid(cursor);
+         engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        if (key.data[0] != APPLY_LOCAL_RANGE) { break; }
+        if (key.size != APPLY_SHARD_KEY_SIZE) { FATAL("a record of a range has a wrong key"); }
+        (void)apply__shard(self,
+                           (struct shard_id){__builtin_bswap64(codec_load_u64(key.data + 1))});
+    }
+    const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
+    if (st != STATUS_OK) { FATAL("the ranges of shards cannot be read: %s", status_text(st)); }
+    engine_cursor_destroy(cursor);
+}
+
+// --- Which shard holds which keys ---
+
+static struct shard_range told_range(const struct apply_shard *shard) {
+    return (struct shard_range){shard->epoch, bytes_slice(shard->range_start),
+                                bytes_slice(shard->range_end)};
+}
+
+static struct shard_range range_of(const struct apply_shard *shard) {
+    return shard->removed || shard->range_start == NULL ? (struct shard_range){0}
+                                                        : told_range(shard);
+}
+
+struct shard_range apply_range(struct apply *self, struct shard_id shard) {
+    return range_of(apply__shard(self, shard));
+}
+
+bool apply_is_ranged(const struct apply *self, struct shard_id shard) {
+    const struct apply_shard *found = apply__find(self, shard);
+    return found != NULL && found->ranged;
+}
+
+struct shard_id apply_ranged_at(const struct apply *self, uint32_t position) {
+    return position < self->ranged_count ? self->ranged[position]->id : (struct shard_id){0};
+}
+
+static bool is_in_the_way(const struct apply_shard *other, struct shard_id shard,
+                          const struct shard_range *range) {
+    const struct shard_range held = range_of(other);
+    return !shard_id_equal(other->id, shard) && shard_range_overlaps(&held, range);
+}
+
+bool apply_is_free(const struct apply *self, struct shard_id shard,
+                   const struct shard_range *range) {
+    // Shards in epoch 1 do not overlap one another.
+    for (uint32_t i = 0; range->epoch == 1 && i < self->ranged_count; i++) {
+        if (is_in_the_way(self->ranged[i], shard, range)) { return false; }
+    }
+    for (const struct apply_shard *it = NULL;
+         range->epoch > 1 && (it = apply__next(self, it)) != NULL;) {
+        if (is_in_the_way(it, shard, range)) { return false; }
+    }
+    return true;
+}
+
+bool apply_awaits_split(const struct apply *self, struct slice key) {
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        const struct shard_range held = range_of(it);
+        if (held.epoch != 0 && !it->hollow && shard_range_splits_at(&held, key)) { return true; }
+    }
+    return false;
+}
+
+static void set_range(struct apply *self, struct apply_shard *shard,
+                      const struct shard_range *range) {
+    shard->epoch = range->epoch;
+    shard->space = apply__space_name(shard->id, range->epoch);
+    apply__change_range(self, shard, range->start, range->end);
+    apply__range_put(self, shard);
+}
+
+void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start) {
+    apply__write(self);
+    struct apply_shard *shard = apply__shard(self, id);
+    ASSERT(!shard->ranged && start.size > 0);
+    apply__forget_state(self, shard);
+    set_range(self, shard, &(struct shard_range){0, start, start});
+    apply__become_hollow(self, shard);
+}
+
+// --- The port ---
+
+static struct shard_range port_range(void *ctx, struct shard_id id) {
+    return told_range(apply__shard(ctx, id));
+}
+
+static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range *range) {
+    return apply_is_free(ctx, id, range);
+}
+
+// The versions that stay in the range are material for the snapshot.
+static void port_rerange(void *ctx, struct shard_id id, const struct shard_range *range) {
+    struct apply *self = ctx;
+    apply__write(self);
+    struct apply_shard *shard = apply__shard(self, id);
+    const struct shard_range held = range_of(shard);
+    if (held.epoch != 0 && range->end.size > 0 && shard_range_splits_at(&held, range->end)) {
+        apply__erase(self, range->end, held.end);
+    }
+    apply__forget_state(self, shard);
+    apply__space_clear(self, shard->space);
+    set_range(self, shard, range);
+    apply__become_hollow(self, shard);
+}
+
+static enum status judge(const struct apply_shard *shard, const struct state_split *order) {
+    const struct shard_range range = told_range(shard);
+    if (order->entry->shard_epoch != shard->epoch) { return STATUS_STALE_SHARD_MAP; }
+    if (!shard_range_splits_at(&range, order->split->key) ||
+        shard_id_equal(order->split->right, shard->id)) {
+        return STATUS_INVALID_ARGUMENT;
+    }
+    // A prepared part has one anchor, and one shard to end it.
+    if (lock_table_count(shard->locks) > 0 && !MUTANT(SPLIT_PREPARED)) {
+        MARK("apply.split_prepared");
+        return STATUS_ABORTED_RETRY;
+    }
+    return STATUS_OK;
+}
+
+static void make_right(struct apply *self, const struct apply_shard *left,
+                       const struct state_split *order) {
+    struct apply_shard *right = apply__shard(self, order->split->right);
+    if (left->closed_count > 0 && !MUTANT(RECORDS_LEFT)) {
+        right->closed_count = left->closed_count;
+        right->closed = mem_alloc_array(left->closed_count, sizeof(left->closed[0]));
+        for (uint32_t i = 0; i < left->closed_count; i++) {
+            right->closed[i] = left->closed[i];
+            right->closed[i].needed = true;
+        }
+    }
+    right->applied = order->index;
+    right->timestamp = left->timestamp;
+    set_range(
+        self, right,
+        &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
+    apply__put_base(self, right->id, order->base);
+    apply__mark_dirty(self, right);
+}
+
+static void port_split(void *ctx, struct shard_id id, const struct state_split *order,
+                       struct apply_result *out) {
+    struct apply *self = ctx;
+    apply__write(self);
+    struct apply_shard *left = apply__shard(self, id);
+    ASSERT(!left->hollow && order->entry->index == left->applied + 1);
+    *out = (struct apply_result){.status = judge(left, order)};
+    left->applied = order->entry->index;
+    left->timestamp = hlc_larger(left->timestamp, order->entry->timestamp);
+    self->largest = hlc_larger(self->largest, left->timestamp);
+    apply__mark_dirty(self, left);
+    if (out->status != STATUS_OK) { return; }
+    const struct slice key = order->split->key;
+    apply__space_close(self, left);
+    // A right half that is here already holds no keys, and takes a snapshot.
+    if (order->base.size > 0 && !apply_is_ranged(self, order->split->right)) {
+        make_right(self, left, order);
+    } else {
+        apply__erase(self, key, bytes_slice(left->range_end));
+    }
+    apply__forget_stage(self, left);
+    set_range(self, left,
+              &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
+    apply__write(self);
+}
+
+void apply__range_port(struct state_machine *port) {
+    port->range = port_range;
+    port->split = port_split;
+    port->is_free = port_is_free;
+    port->rerange = port_rerange;
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outcomes and records lie in spaces: 0x11 or 0x14 | be64 name | id. A shard writes to its open
+// space. A SPLIT closes that one, both halves list it, and nothing is written there afterwards; so
+// a split copies nothing.
+//
+// What a shard knows of an id is the record of the newest space that has one. That alone is state:
+// snapshots and digests show it as if it lay in the open space, and a snapshot leaves it there.
+// Lists are thus each store's own affair.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+static const uint8_t kinds[] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
+
+uint64_t apply__space_name(struct shard_id shard, uint64_t epoch) {
+    return epoch == 1 ? shard.v : shard.v + (epoch + 1) * SHARD_SPLIT_ID_MAX;
+}
+
+struct shard_id apply__space_shard(uint64_t name) {
+    return (struct shard_id){name % SHARD_SPLIT_ID_MAX};
+}
+
+struct slice apply__space_key(uint8_t kind, uint64_t name, struct txn_id txn,
+                              uint8_t out[APPLY_OUTCOME_KEY_SIZE]) {
+    (void)apply__shard_key(kind, (struct shard_id){name}, out);
+    memcpy(out + APPLY_SHARD_KEY_SIZE, txn.v, sizeof(txn.v));
+    return slice_make(out, APPLY_OUTCOME_KEY_SIZE);
+}
+
+static struct slice start_of(uint8_t kind, uint64_t name, uint8_t out[APPLY_SHARD_KEY_SIZE]) {
+    return apply__shard_key(kind, (struct shard_id){name}, out);
+}
+
+enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
+                             struct apply__lookup *lookup, struct buf *out) {
+    for (; lookup->place <= shard->closed_count; lookup->place++) {
+        uint64_t name = shard->space;
+        if (lookup->place > 0) {
+            const struct apply_space *closed = &shard->closed[lookup->place - 1];
+            // Ids that begin with the time pass all closed spaces by.
+            if (memcmp(lookup->txn.v, closed->largest.v, sizeof(lookup->txn.v)) > 0) { continue; }
+            name = closed->name;
+        }
+        uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+        const enum status st =
+            engine_get(self->engine, ENGINE_LOCAL,
+                       apply__space_key(lookup->kind, name, lookup->txn, key), out);
+        if (st == STATUS_OK) { return st; }
+        if (st != STATUS_NOT_FOUND) { FATAL("the data store cannot be read: %s", status_text(st)); }
+    }
+    return STATUS_NOT_FOUND;
+}
+
+// --- Lists ---
+
+// Raises *io_largest to the largest id of that kind. Returns whether the space has one.
+static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
+                         struct txn_id *io_largest) {
+    uint8_t high[APPLY_OUTCOME_KEY_SIZE];
+    memset(high, 0xFF, sizeof(high));
+    const struct slice prefix = start_of(kind, name, high);
+    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
+    engine_cursor_seek_for_prev(cursor, slice_make(high, sizeof(high)));
+    const bool valid = engine_cursor_valid(cursor);
+    if (!valid && engine_cursor_status(cursor) != STATUS_OK) {
+        FATAL("the data store cannot be read: %s", status_text(engine_cursor_status(cursor)));
+    }
+    const struct slice key = valid ? engine_cursor_key(cursor) : SLICE_EMPTY;
+    const bool found = key.size == sizeof(high) && slice_has_prefix(key, prefix);
+    if (found && memcmp(key.data + prefix.size, io_largest->v, sizeof(io_largest->v)) > 0) {
+        memcpy(io_largest->v, key.data + prefix.size, sizeof(io_largest->v));
+    }
+    engine_cursor_destroy(cursor);
+    return found;
+}
+
+void apply__space_close(struct apply *self, struct apply_shard *shard) {
+    struct apply_space space = {.name = shard->space, .needed = true};
+    bool any = false;
+    for (size_t i = 0; i < sizeof(kinds); i++) {
+        any = find_largest(self, kinds[i], space.name, &space.largest) || any;
+    }
+    if (!any) { return; }
+    shard->closed = mem_realloc(shard->closed, (shard->closed_count + 1) * sizeof(space));
+    memmove(shard->closed + 1, shard->closed, shard->closed_count++ * sizeof(space));
+    shard->closed[0] = space;
+}
+
+void apply__space_clear(struct apply *self, uint64_t name) {
+    for (size_t i = 0; i < sizeof(kinds); i++) {
+        uint8_t low[APPLY_SHARD_KEY_SIZE];
+        uint8_t high[APPLY_SHARD_KEY_SIZE];
+        engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kinds[i], name, low),
+                     start_of(kinds[i], name + 1, high));
+    }
+}
+
+static bool is_listed(const struct apply *self, uint64_t name) {
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
+            if (self->ranged[i]->closed[k].name == name) { return true; }
+        }
+    }
+    return false;
+}
+
+void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {
+    while (shard->closed_count > 0) {
+        const uint64_t name = shard->closed[--shard->closed_count].name;
+        if (!is_listed(self, name)) { apply__space_clear(self, name); }
+    }
+    mem_free(shard->closed);
+    shard->closed = NULL;
+}
+
+// --- All spaces as one ---
+
+struct source {
+    struct engine_cursor *cursor;
+    uint8_t prefix[APPLY_SHARD_KEY_SIZE];
+};
+
+struct merged {
+    struct engine_cursor cursor;  // first
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    const struct source *at;  // NULL = behind the last record
+    enum status status;
+    uint32_t count;
+    struct source sources[];  // the newest first
+};
+
+// Returns the id at which the source stands; NULL at its end.
+static const uint8_t *id_of(struct merged *self, const struct source *source) {
+    if (!engine_cursor_valid(source->cursor)) {
+        if (self->status == STATUS_OK) { self->status = engine_cursor_status(source->cursor); }
+        return NULL;
+    }
+    const struct slice key = engine_cursor_key(source->cursor);
+    if (!slice_has_prefix(key, slice_make(source->prefix, sizeof(source->prefix)))) { return NULL; }
+    if (key.size == APPLY_OUTCOME_KEY_SIZE) { return key.data + APPLY_SHARD_KEY_SIZE; }
+    self->status = STATUS_CORRUPT;
+    return NULL;
+}
+
+static void choose(struct merged *self) {
+    uint8_t *chosen = self->key + APPLY_SHARD_KEY_SIZE;
+    self->at = NULL;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const uint8_t *id = id_of(self, &self->sources[i]);
+        if (id == NULL || (self->at != NULL && memcmp(id, chosen, sizeof(struct txn_id)) >= 0)) {
+            continue;
+        }
+        memcpy(chosen, id, sizeof(struct txn_id));
+        self->at = &self->sources[i];
+    }
+    if (self->status != STATUS_OK) { self->at = NULL; }
+}
+
+static void merged_seek(struct engine_cursor *cursor, struct slice key) {
+    struct merged *self = (struct merged *)cursor;
+    uint8_t own[APPLY_OUTCOME_KEY_SIZE];
+    ASSERT(key.size >= APPLY_SHARD_KEY_SIZE && key.size <= sizeof(own));
+    memcpy(own, key.data, key.size);
+    for (uint32_t i = 0; i < self->count; i++) {
+        memcpy(own, self->sources[i].prefix, APPLY_SHARD_KEY_SIZE);
+        engine_cursor_seek(self->sources[i].cursor, slice_make(own, key.size));
+    }
+    choose(self);
+}
+
+static void merged_next(struct engine_cursor *cursor) {
+    struct merged *self = (struct merged *)cursor;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const uint8_t *id = id_of(self, &self->sources[i]);
+        if (id != NULL &&
+            memcmp(id, self->key + APPLY_SHARD_KEY_SIZE, sizeof(struct txn_id)) == 0) {
+            engine_cursor_next(self->sources[i].cursor);
+        }
+    }
+    choose(self);
+}
+
+static void merged_refresh(struct engine_cursor *cursor) {
+    struct merged *self = (struct merged *)cursor;
+    for (uint32_t i = 0; i < self->count; i++) {
+        engine_cursor_refresh(self->sources[i].cursor);
+    }
+    self->at = NULL;
+}
+
+static bool merged_valid(const struct engine_cursor *cursor) {
+    return ((const struct merged *)cursor)->at != NULL;
+}
+
+static struct slice merged_key(const struct engine_cursor *cursor) {
+    return slice_make(((const struct merged *)cursor)->key, APPLY_OUTCOME_KEY_SIZE);
+}
+
+static struct slice merged_value(const struct engine_cursor *cursor) {
+    return engine_cursor_value(((const struct merged *)cursor)->at->cursor);
+}
+
+static enum status merged_status(const struct engine_cursor *cursor) {
+    return ((const struct merged *)cursor)->status;
+}
+
+static void merged_destroy(struct engine_cursor *cursor) {
+    struct merged *self = (struct merged *)cursor;
+    for (uint32_t i = 0; i < self->count; i++) {
+        engine_cursor_destroy(self->sources[i].cursor);
+    }
+    mem_free(self);
+}
+
+struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
+                                          uint8_t kind) {
+    static const struct engine_cursor_ops ops = {.refresh = merged_refresh,
+                                                 .seek = merged_seek,
+                                                 .next = merged_next,
+                                                 .valid = merged_valid,
+                                                 .key = merged_key,
+                                                 .value = merged_value,
+                                                 .status = merged_status,
+                                                 .destroy = merged_destroy};
+    if (shard->closed_count == 0) { return NULL; }
+    const uint32_t count = shard->closed_count + 1;
+    struct merged *merged = mem_alloc(sizeof(*merged) + count * sizeof(merged->sources[0]));
+    merged->cursor.ops = &ops;
+    merged->count = count;
+    (void)start_of(kind, shard->space, merged->key);
+    for (uint32_t i = 0; i < count; i++) {
+        const uint64_t name = i == 0 ? shard->space : shard->closed[i - 1].name;
+        uint8_t high[APPLY_SHARD_KEY_SIZE];
+        (void)start_of(kind, name, merged->sources[i].prefix);
+        merged->sources[i].cursor =
+            engine_cursor_create_below(self->engine, ENGINE_LOCAL, start_of(kind, name + 1, high));
+    }
+    return &merged->cursor;
+}

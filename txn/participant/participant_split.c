@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+// A split at its leader: prepares are held back until nothing is prepared, then the SPLIT is
+// proposed. The request looks again every millisecond, and begins anew each time; the pause keeps
+// what has to last.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_split.h"
+#include "txn/command/command_split.h"
+#include "txn/participant/participant_internal.h"
+
+#include <stddef.h>
+
+#define AGAIN_NS UINT64_C(1000000)
+
+// A shard that takes no new prepares. A pause whose request went away ends by its time.
+struct participant_pause {
+    struct participant_pause *next;
+    struct shard_id shard;
+    struct shard_id right;
+    struct bytes *key;
+    uint64_t since_ns;
+    uint64_t until_ns;
+};
+
+static struct participant_pause **find_pause(struct participant *self, struct shard_id shard) {
+    struct participant_pause **link = &self->pauses;
+    while (*link != NULL && !shard_id_equal((*link)->shard, shard)) {
+        link = &(*link)->next;
+    }
+    return link;
+}
+
+void participant__end_pause(struct participant *self, struct shard_id shard) {
+    struct participant_pause **link = find_pause(self, shard);
+    struct participant_pause *pause = *link;
+    if (pause == NULL) { return; }
+    *link = pause->next;
+    bytes_unref(pause->key);
+    mem_free(pause);
+}
+
+void participant__end_pauses(struct participant *self) {
+    while (self->pauses != NULL) {
+        participant__end_pause(self, self->pauses->shard);
+    }
+}
+
+// Returns false when the request waits; else it is told to come again.
+static bool wait_a_moment(struct participant_exec *self, const char *why,
+                          struct command_response *out) {
+    if (participant__park_for(self, AGAIN_NS, UINT64_MAX)) { return false; }
+    participant__refuse(out, STATUS_UNAVAILABLE, why);
+    out->leader = self->participant->config.self;
+    return true;
+}
+
+bool participant__waits_for_split(struct participant_exec *self, struct txn_id txn,
+                                  struct command_response *out, bool *out_ended) {
+    const struct participant_pause *pause = *find_pause(self->participant, self->shard);
+    if (pause == NULL || participant__now(self->participant) >= pause->until_ns ||
+        lock_table_find(participant__locks(self), txn) != NULL) {
+        return false;
+    }
+    MARK("participant.prepare_held_back");
+    *out_ended = wait_a_moment(self, "the shard is about to split", out);
+    return true;
+}
+
+// --- Answers ---
+
+static void answer(struct participant_exec *self, const struct command_split *split,
+                   struct command_response *out) {
+    struct codec_writer w;
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    command_split_encode(&w, split);
+    out->status = w.status;
+    out->payload = buf_slice(&self->rows);
+}
+
+static bool refuse(struct participant_exec *self, const struct err *err,
+                   struct command_response *out) {
+    metrics_count(METRIC_range_splits_total, "refused");
+    self->rows = participant__buf_take(self->participant);
+    (void)!buf_append(&self->rows, slice_from_string(err->message));
+    out->status = err->status;
+    out->detail = buf_slice(&self->rows);
+    return true;
+}
+
+static void on_proposed(struct replica_proposal *proposal,
+                        const struct replica_proposal_result *result) {
+    struct participant_exec *self =
+        (struct participant_exec *)(void *)((char *)proposal -
+                                            offsetof(struct participant_exec, proposal));
+    struct participant *participant = self->participant;
+    if (!participant__reported(self)) { return; }
+    const struct participant_pause *pause = *find_pause(participant, self->shard);
+    const enum status st = result->status == STATUS_OK ? result->applied.status : result->status;
+    struct command_response response = {0};
+    if (st == STATUS_OK && pause != NULL) {
+        const uint64_t paused_ns = participant__now(participant) - pause->since_ns;
+        metrics_count(METRIC_range_splits_total, "done");
+        metrics_observe(METRIC_range_pause_seconds, NULL, paused_ns);
+        answer(self,
+               &(struct command_split){pause->right, bytes_slice(pause->key), paused_ns / 1000 + 1},
+               &response);
+    } else if (st == STATUS_OK || st == STATUS_ABORTED_RETRY) {
+        // A prepare was on its way through the log. The router asks again, within the same pause.
+        participant__refuse(&response, STATUS_UNAVAILABLE, "a transaction was prepared after all");
+        response.leader = participant->config.self;
+    } else {
+        participant__answer_route(self, st, &response);
+    }
+    if (st != STATUS_ABORTED_RETRY) { participant__end_pause(participant, self->shard); }
+    participant__exec_answer(self, &response);
+}
+
+// --- The request ---
+
+// UNAVAILABLE: it may begin in a moment.
+static enum status begin_pause(struct participant_exec *self, const struct replica *replica,
+                               const struct command_split *request, struct err *err) {
+    struct participant *participant = self->participant;
+    const struct participant_config *config = &participant->config;
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    uint64_t pause_ns = PARTICIPANT_PAUSE_NS;
+    enum status st = config->may_split == NULL
+                         ? STATUS_OK
+                         : config->may_split(config->ctx, shard, &pause_ns, err);
+    if (st == STATUS_OK) { st = replica_may_split(replica, err); }
+    if (st != STATUS_OK) { return st; }
+    struct bytes *key = request->key.size > 0 ? bytes_copy(request->key)
+                                              : apply_middle_key(config->apply, self->shard);
+    if (key == NULL) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "it has fewer than two keys");
+    }
+    const struct shard_range range = shard_range_of(shard);
+    if (!shard_range_splits_at(&range, bytes_slice(key))) {
+        bytes_unref(key);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key lies outside the shard");
+    }
+    const uint64_t now_ns = participant__now(participant);
+    struct participant_pause *pause = mem_alloc(sizeof(*pause));
+    *pause = (struct participant_pause){
+        participant->pauses, self->shard, request->right, key, now_ns, now_ns + pause_ns};
+    participant->pauses = pause;
+    return STATUS_OK;
+}
+
+static bool is_prepared(const struct participant_exec *self) {
+    const struct lock_table *latches =
+        participant_latches_of(&self->participant->latches, self->shard);
+    return !MUTANT(SPLIT_PREPARED) && (lock_table_count(participant__locks(self)) > 0 ||
+                                       (latches != NULL && lock_table_count(latches) > 0));
+}
+
+static bool propose(struct participant_exec *self, struct replica *replica,
+                    const struct participant_pause *pause, struct command_response *out) {
+    struct err err;
+    if (replica_may_split(replica, &err) != STATUS_OK) {
+        participant__end_pause(self->participant, self->shard);
+        return refuse(self, &err, out);
+    }
+    self->proposal = (struct replica_proposal){.shard_epoch = self->epoch, .done = on_proposed};
+    const enum status st =
+        replica_propose_split(replica, pause->right, bytes_slice(pause->key), &self->proposal);
+    if (st == STATUS_OK) {
+        participant__note_proposed(self);
+        return false;
+    }
+    participant__end_pause(self->participant, self->shard);
+    participant__answer_route(self, st, out);
+    return true;
+}
+
+bool participant__exec_split(struct participant_exec *self, struct replica *replica,
+                             struct command_response *out) {
+    struct participant *participant = self->participant;
+    struct command_split request;
+    struct err err = {0};
+    if (command_split_decode(self->payload, &request) != STATUS_OK) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the request to split does not decode");
+        return true;
+    }
+    if (!replica_is_ready(replica)) { return wait_a_moment(self, "the leader is not ready", out); }
+    if (slice_equal(request.key, bytes_slice(replica_descriptor(replica)->start))) {
+        answer(self, &(struct command_split){self->shard, request.key, 0}, out);
+        return true;
+    }
+    const uint64_t now_ns = participant__now(participant);
+    const struct participant_pause *pause = *find_pause(participant, self->shard);
+    if (pause != NULL && !shard_id_equal(pause->right, request.right)) {
+        if (now_ns < pause->until_ns) {
+            return wait_a_moment(self, "another split is under way", out);
+        }
+        participant__end_pause(participant, self->shard);
+        pause = NULL;
+    }
+    if (pause == NULL) {
+        const enum status st = begin_pause(self, replica, &request, &err);
+        if (st == STATUS_UNAVAILABLE) {
+            return wait_a_moment(self, "the catalogue does not show the last split yet", out);
+        }
+        if (st != STATUS_OK) { return refuse(self, &err, out); }
+        pause = participant->pauses;
+    }
+    if (!is_prepared(self)) { return propose(self, replica, pause, out); }
+    if (now_ns < pause->until_ns) { return wait_a_moment(self, "a transaction is prepared", out); }
+    MARK("participant.split_given_up");
+    (void)err_set(&err, STATUS_ABORTED_RETRY,
+                  "a transaction was prepared for over %llu ms (ranges.pause_max_ms)",
+                  (unsigned long long)((pause->until_ns - pause->since_ns) / 1000000));
+    participant__end_pause(participant, self->shard);
+    return refuse(self, &err, out);
+}
