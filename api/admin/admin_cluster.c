@@ -64,11 +64,17 @@ static bool is_alive(const struct admin_call *call, struct node_id id) {
            stats.is_heard && node_health_hears(admin__core(call), id);
 }
 
+static bool is_gone(const struct catalog *catalog, uint32_t position) {
+    return catalog_node_at(catalog, position)->state == CATALOG_NODE_DECOMMISSIONED;
+}
+
 static void fill_liveness(struct admin_call *call, const struct catalog *catalog,
                           Lightcone__V1__ClusterStatusResponse *response) {
-    response->away = admin__alloc(call, response->node_count * sizeof(*response->away));
-    for (uint32_t i = 0; i < response->node_count; i++) {
+    response->away = admin__alloc(call, catalog_node_count(catalog) * sizeof(*response->away));
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (is_gone(catalog, i)) { continue; }
+        response->node_count++;
         if (!is_alive(call, id)) { response->away[response->n_away++] = id.v; }
     }
     response->node_live_count = response->node_count - (uint32_t)response->n_away;
@@ -94,6 +100,7 @@ static void add_spoken(struct admin_call *call, const struct catalog *catalog,
     response->spoken_versions = admin__alloc(call, count * sizeof(*response->spoken_versions));
     for (uint32_t i = 0; i < count; i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
+        if (is_gone(catalog, i)) { continue; }
         Lightcone__V1__SpokenVersion *item = admin__alloc(call, sizeof(*item));
         lightcone__v1__spoken_version__init(item);
         item->node = node.v;
@@ -136,11 +143,11 @@ void admin__cluster_status(struct admin_call *call) {
         response.cluster_version = catalog_cluster_version(catalog);
         add_spoken(call, catalog, &response);
         response.catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
-        response.node_count = catalog_node_count(catalog);
         response.keyspace_count = catalog_keyspace_count(catalog);
         response.shard_count = catalog_shard_count(catalog);
         fill_liveness(call, catalog, &response);
         fill_incomplete(call, core, &response);
+        admin__remarks(call, &response);
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
         response.served_by = node_self(call->admin->node)->id.v;
     }
@@ -150,15 +157,18 @@ void admin__cluster_status(struct admin_call *call) {
 void admin__node_list(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__NodeListResponse response = LIGHTCONE__V1__NODE_LIST_RESPONSE__INIT;
-    response.n_nodes = catalog_node_count(catalog);
-    response.nodes = admin__alloc(call, response.n_nodes * sizeof(*response.nodes));
-    for (uint32_t i = 0; i < response.n_nodes; i++) {
+    response.nodes = admin__alloc(call, catalog_node_count(catalog) * sizeof(*response.nodes));
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
-        response.nodes[i] = admin__node(call, node);
-        if (node->state != CATALOG_NODE_LIVE || is_alive(call, node->id)) { continue; }
-        response.nodes[i]->state = LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT;
-        response.nodes[i]->silent_ms =
-            node_health_silence_ns(admin__core(call), node->id) / 1000000;
+        if (is_gone(catalog, i)) { continue; }
+        Lightcone__V1__Node *out = admin__node(call, node);
+        response.nodes[response.n_nodes++] = out;
+        if (is_alive(call, node->id)) { continue; }
+        if (node->state == CATALOG_NODE_LIVE) {
+            out->state = LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT;
+        }
+        const uint64_t silent_ms = node_health_silence_ns(admin__core(call), node->id) / 1000000;
+        out->silent_ms = silent_ms > 0 ? silent_ms : 1;
     }
     admin__reply(call, &response.base);
 }

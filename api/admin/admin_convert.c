@@ -39,6 +39,10 @@ static Lightcone__V1__NodeState node_state(enum catalog_node_state state) {
         return LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED;
     case CATALOG_NODE_DECOMMISSIONED:
         return LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED;
+    case CATALOG_NODE_LEAVING:
+        return LIGHTCONE__V1__NODE_STATE__NODE_STATE_LEAVING;
+    case CATALOG_NODE_DEAD:
+        return LIGHTCONE__V1__NODE_STATE__NODE_STATE_DEAD;
     case CATALOG_NODE_STATE_COUNT:
         break;
     }
@@ -68,6 +72,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->name = admin__text(call, keyspace->name);
     out->replicas = keyspace->replicas;
     out->version = keyspace->version;
+    out->policy = admin__policy(call, keyspace);
     return out;
 }
 

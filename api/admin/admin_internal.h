@@ -88,6 +88,14 @@ void admin__cluster_status(struct admin_call *call);
 void admin__node_list(struct admin_call *call);
 void admin__node_show(struct admin_call *call);
 void admin__dev_block(struct admin_call *call);
+// admin_operations.c
+void admin__op_list(struct admin_call *call);
+void admin__node_change(struct admin_call *call);
+void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *response);
+// admin_policy.c
+void admin__keyspace_alter(struct admin_call *call);
+Lightcone__V1__Policy *admin__policy(struct admin_call *call,
+                                     const struct catalog_keyspace *keyspace);
 // admin_settings.c
 void admin__cluster_settings(struct admin_call *call);
 // admin_upgrade.c

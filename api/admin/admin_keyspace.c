@@ -6,6 +6,7 @@
 // client's next call finds it, through whichever node it goes.
 
 #include "api/admin/admin_internal.h"
+#include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/assert.h"
 
 #include <string.h>
@@ -77,7 +78,7 @@ static void send_creation(struct admin_call *call) {
     admin__propose(call, created);
 }
 
-// The catalogue places replicas on the nodes that are registered, and nothing adds more later.
+// The catalogue places replicas on the nodes that are registered; to add more later costs a move.
 static bool has_nodes(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     const uint32_t wanted =
@@ -85,7 +86,7 @@ static bool has_nodes(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     uint32_t live = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        live += catalog_node_at(catalog, i)->state == CATALOG_NODE_LIVE;
+        live += !catalog_node_departs(catalog_node_at(catalog, i));
     }
     return live >= wanted || live >= node_expected_count(call->admin->node);
 }

@@ -8,6 +8,7 @@
 #include "api/admin/admin_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
+#include "dataplane/shard/shard_margin.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -50,10 +51,6 @@ static void count_voters(const struct shard_descriptor *shard, const struct admi
     }
 }
 
-static int64_t spare(uint32_t alive, uint32_t voters) {
-    return (int64_t)alive - (int64_t)(voters / 2 + 1);
-}
-
 static void find_blockers(struct admin_call *call, const struct shard_descriptor *shard,
                           Lightcone__V1__ShardPlan *plan) {
     for (uint32_t i = 0; i < call->place.target_count; i++) {
@@ -62,18 +59,17 @@ static void find_blockers(struct admin_call *call, const struct shard_descriptor
         add_text(call, plan->blockers, &plan->n_blockers,
                  "node %" PRIu32 " does not answer, and cannot be given a replica", node.v);
     }
-    int64_t now = spare(plan->alive_before, plan->voters_before);
-    int64_t then = spare(plan->alive_after, plan->voters_after);
-    int64_t most = spare(plan->voters_after, plan->voters_after);
-    if (now < 0) {
+    const struct shard_tally before = {plan->voters_before, plan->alive_before};
+    const struct shard_tally after = {plan->voters_after, plan->alive_after};
+    if (shard_margin(before) < 0) {
         add_text(call, plan->blockers, &plan->n_blockers,
                  "%" PRIu32 " of %" PRIu32 " voters are alive, no majority: nothing can be changed",
                  plan->alive_before, plan->voters_before);
-    } else if (then < 0) {
+    } else if (shard_margin(after) < 0) {
         add_text(call, plan->blockers, &plan->n_blockers,
                  "it would leave no majority alive: %" PRIu32 " of %" PRIu32 " voters",
                  plan->alive_after, plan->voters_after);
-    } else if (then < (now < most ? now : most)) {
+    } else if (!shard_margin_allows(before, after)) {
         add_text(call, plan->blockers, &plan->n_blockers,
                  "%" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
                  " are: less could fail afterwards",

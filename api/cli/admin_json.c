@@ -9,8 +9,8 @@
 #include <string.h>
 
 const char *admin_json_node_state(Lightcone__V1__NodeState state) {
-    static const char *const names[] = {"unknown", "joining", "live",
-                                        "suspect", "drained", "decommissioned"};
+    static const char *const names[] = {"unknown", "joining",        "live",    "suspect",
+                                        "drained", "decommissioned", "leaving", "dead"};
     return (size_t)state < sizeof(names) / sizeof(names[0]) ? names[state] : "?";
 }
 
@@ -29,7 +29,11 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
     json_t *object = json_object();
     cli_json_u64(object, "id", node->id);
     cli_json_string(object, "state", admin_json_node_state(node->state));
-    cli_json_bool(object, "alive", node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE);
+    const bool ordered = node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED ||
+                         node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LEAVING;
+    cli_json_bool(object, "alive",
+                  node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE ||
+                      (ordered && node->silent_ms == 0));
     cli_json_u64(object, "silent_ms", node->silent_ms);
     cli_json_string(object, "rpc_address", node->rpc_address);
     cli_json_string(object, "peer_address", node->peer_address);
@@ -47,6 +51,12 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
     cli_json_string(object, "name", keyspace->name);
     cli_json_u64(object, "replicas", keyspace->replicas);
     cli_json_u64(object, "version", keyspace->version);
+    const Lightcone__V1__Policy *policy = keyspace->policy;
+    if (policy == NULL) { return object; }
+    (void)json_object_set_new(object, "policy",
+                              json_pack("{s:i,s:s,s:s,s:s}", "voters", (int)policy->voters,
+                                        "survive", policy->survive, "regions", policy->regions,
+                                        "leaders", policy->leaders));
     return object;
 }
 

@@ -76,7 +76,7 @@ static json_t *incomplete_json(struct cli *cli,
     const Lightcone__V1__NodeListResponse *nodes = (const void *)message;
     for (size_t i = 0; i < nodes->n_nodes; i++) {
         const Lightcone__V1__Node *node = nodes->nodes[i];
-        if (node->id != status->served_by &&
+        if (node->id != status->served_by && node->silent_ms == 0 &&
             node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
             ask_node(node->rpc_address, list);
         }
@@ -129,6 +129,10 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
               status->shard_leaderless_count);
     print_ids(&table, "without a whole copy", "shard", json_object_get(object, "incomplete"), 0);
+    for (size_t i = 0; i < status->n_remarks; i++) {
+        table_cell(&table, "remark");
+        table_cell(&table, "%s", status->remarks[i]);
+    }
     table_cell(&table, "catalogue");
     if (status->catalog_leader != 0) {
         table_cell(&table, "version %" PRIu64 ", led by node %" PRIu32, status->catalog_version,
@@ -170,6 +174,11 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     }
     (void)json_object_set_new(object, "away", away);
     (void)json_object_set_new(object, "leaderless", leaderless);
+    json_t *remarks = json_array();
+    for (size_t i = 0; i < status->n_remarks; i++) {
+        (void)json_array_append_new(remarks, json_string(status->remarks[i]));
+    }
+    (void)json_object_set_new(object, "remarks", remarks);
     json_t *spoken = json_array();
     for (size_t i = 0; i < status->n_spoken_versions; i++) {
         json_t *item = json_object();

@@ -27,7 +27,8 @@ static enum cli_exit run_list(struct cli *cli) {
         (void)json_array_append_new(keyspaces, admin_json_keyspace(keyspace));
         table_cell(&table, "%" PRIu32, keyspace->id);
         table_cell(&table, "%s", keyspace->name);
-        table_cell(&table, "%" PRIu32, keyspace->replicas);
+        table_cell(&table, "%" PRIu32,
+                   keyspace->policy != NULL ? keyspace->policy->voters : keyspace->replicas);
     }
     if (exit == CLI_OK && cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));

@@ -45,6 +45,7 @@ const struct commands_noun commands_nouns[] = {
     {"node", "its nodes"},
     {"keyspace", "named sets of keys"},
     {"shard", "key ranges, their replicas and leaders"},
+    {"op", "what the cluster has still to do"},
     {"kv", "keys and values"},
     {"txn", "transactions"},
     {"outbox", "effects that commits ask for"},

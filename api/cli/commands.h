@@ -63,17 +63,25 @@ bool commands_stands_alone(const char *noun);
     X(node_list)             \
     X(node_show)             \
     X(node_skew)             \
+    X(node_drain)            \
+    X(node_undrain)          \
+    X(node_decommission)     \
     X(keyspace_create)       \
     X(keyspace_list)         \
+    X(keyspace_alter)        \
     X(shard_list)            \
     X(shard_hot)             \
     X(shard_show)            \
+    X(shard_why)             \
     X(shard_place)           \
     X(shard_move)            \
     X(shard_cancel)          \
     X(shard_split)           \
     X(shard_transfer)        \
     X(shard_transfer_leader) \
+    X(op_list)               \
+    X(op_why)                \
+    X(op_cancel)             \
     X(kv_get)                \
     X(kv_put)                \
     X(kv_delete)             \

@@ -10,6 +10,7 @@
 #include "api/node/node_address.h"
 #include "api/node/node_clock.h"
 #include "api/node/node_internal.h"
+#include "api/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
@@ -18,6 +19,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 #define NODE_HOUSEKEEPING_NS UINT64_C(200000000)
 #define NODE_ROOM_NS         UINT64_C(500000000)
@@ -134,12 +136,25 @@ static uint64_t disk_free_size(struct node *self) {
     return log.disk_free_size < data.disk_free_size ? log.disk_free_size : data.disk_free_size;
 }
 
+// Returns 100 for a file system that does not tell its size.
+static uint32_t free_percent(const struct node *self, const char *store) {
+    char path[NODE_PATH_SIZE_MAX + 8];
+    struct statvfs fs;
+    (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir, store);
+    if (statvfs(path, &fs) != 0) { return 100; }
+    const uint64_t usable = fs.f_blocks - fs.f_bfree + fs.f_bavail;  // as df counts
+    return usable > 0 ? (uint32_t)(fs.f_bavail * 100 / usable) : 100;
+}
+
 // The stores share a disk, or each has its own: the fuller one counts.
 static void watch_room(struct node *self, uint64_t now_ns) {
     uint64_t reserve = self->options.disk_reserve_size;
     if (now_ns < self->room_due_ns) { return; }
     self->room_due_ns = now_ns + NODE_ROOM_NS;
     uint64_t free_size = disk_free_size(self);
+    const uint32_t log_percent = free_percent(self, "log");
+    const uint32_t data_percent = free_percent(self, "data");
+    node_core_set_free_percent(self->core, log_percent < data_percent ? log_percent : data_percent);
     replica_table_set_spare(node_core_table(self->core),
                             free_size > reserve ? free_size - reserve : 0);
     if (reserve == 0) { return; }
@@ -285,6 +300,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.trace_events = NODE_TRACE_EVENTS;
     config.tells_waits = true;
     config.samples_heat = true;
+    config.operates = true;
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));

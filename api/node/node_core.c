@@ -50,18 +50,9 @@ void node_core_config_defaults(struct node_core_config *config) {
     };
 }
 
-bool node_core__is_member(const struct node_core *self, struct node_id node) {
-    for (uint32_t i = 0; i < self->config.member_count; i++) {
-        if (node_id_equal(self->config.members[i], node)) { return true; }
-    }
-    return false;
-}
-
 static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
     struct node_core *self = ctx;
-    if (shard_id_equal(shard, SHARD_CATALOG)) {
-        return catalog_machine_port(self->catalog_machine);
-    }
+    if (shard_id_equal(shard, SHARD_CATALOG)) { return node_core__group_machine(self); }
     node_core__describe_shard(self, shard);
     return apply_machine(self->apply);
 }
@@ -75,25 +66,21 @@ static void on_leader_changed(void *ctx, struct shard_id shard, struct node_id l
         router_on_leader(self->router, shard, leader, term);
     }
     if (node_id_equal(leader, self->config.self.id)) { node_core__watch(self, shard); }
+    if (self->shy && node_id_equal(leader, self->config.self.id)) {
+        node_core__operations_hurry(self);
+    }
 }
 
 static void on_members_changed(void *ctx, struct shard_id shard) {
     node_core__watch(ctx, shard);
 }
 
-static void on_catalog_applied(void *ctx) {
-    struct node_core *self = ctx;
-    self->catalog_dirty = true;
-}
-
 static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
-    const struct node_core *self = ctx;
-    memcpy(out_nodes, self->config.members, self->config.member_count * sizeof(*out_nodes));
-    return self->config.member_count;
+    return node_core__group(ctx, out_nodes);
 }
 
 // The versions and effects of its keys: what else is kept of a shard is small beside them.
-static uint64_t state_size(void *ctx, struct shard_id shard) {
+uint64_t node_core__state_size(void *ctx, struct shard_id shard) {
     const struct node_core *self = ctx;
     return shard_id_equal(shard, SHARD_CATALOG) ? 0 : apply_size(self->apply, shard);
 }
@@ -125,7 +112,7 @@ static void create_table(struct node_core *self) {
         .digest_interval_ns = config->digest_interval_ns,
         .digest_bytes_per_s = config->digest_bytes_per_s,
         .digest_slice_size = config->digest_slice_size,
-        .state_size = state_size,
+        .state_size = node_core__state_size,
     };
     self->table = replica_table_create(&table);
 }
@@ -197,20 +184,6 @@ static void create_gateway(struct node_core *self) {
     self->gateway = gateway_create(&gateway);
 }
 
-static enum status create_catalog(struct node_core *self, struct err *err) {
-    self->catalog = catalog_create();
-    if (!node_core__is_member(self, self->config.self.id)) { return STATUS_OK; }
-    struct catalog_machine_config machine = {.catalog = self->catalog,
-                                             .engine = self->config.data,
-                                             .changed = on_catalog_applied,
-                                             .ctx = self};
-    enum status st = catalog_machine_create(&machine, &self->catalog_machine, err);
-    if (st != STATUS_OK) { return st; }
-    catalog_bootstrap(self->catalog, self->config.members, self->config.member_count,
-                      self->config.founded_version);
-    return STATUS_OK;
-}
-
 static void init_support(struct node_core *self) {
     struct support_config support = {
         .self = self->config.self.id,
@@ -251,8 +224,10 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
     self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
-    enum status st = create_catalog(self, err);
+    uint64_t incarnation = 0;
+    enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }
+    node_core__operations_init(self);
     create_table(self);
     // Whoever shares no shard with anybody compares its clock with the members' at least.
     for (uint32_t i = 0; i < config->member_count; i++) {
@@ -266,8 +241,9 @@ enum status node_core_create(const struct node_core_config *config, struct node_
         const struct shard_descriptor *descriptor =
             shard_map_by_id(catalog_shard_map(self->catalog), SHARD_CATALOG);
         ASSERT(descriptor != NULL);
-        st = replica_table_open(self->table, descriptor,
-                                node_id_equal(config->members[0], config->self.id));
+        st = replica_table_open_as(self->table, descriptor, incarnation,
+                                   incarnation == 1 &&
+                                       node_id_equal(config->members[0], config->self.id));
         if (st != STATUS_OK) {
             (void)err_set(err, st, "the catalogue's log cannot be recovered");
             goto fail;
@@ -290,6 +266,7 @@ void node_core_destroy(struct node_core *self) {
     participant_destroy(self->participant);
     node_core__version_end(self);
     node_core__splits_destroy(self);
+    node_core__operations_deinit(self);
     node_core__sources_destroy(self);
     if (self->table != NULL) { replica_table_destroy(self->table); }
     if (self->catalog_machine != NULL) { catalog_machine_destroy(self->catalog_machine); }
@@ -325,7 +302,9 @@ static void take_catalog(struct node_core *self) {
     self->catalog_dirty = false;
     node_core__version_learn(self);
     node_core__place_replicas(self);
+    if (node_core__may_regroup(self)) { node_core__group_peers(self); }
     node_core__skew_peers(self);
+    node_core__operations_hurry(self);
     // Others wait to hear that this node has the news; a burst of changes is told once.
     const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
     self->gossip_due_ns = smaller(self->gossip_due_ns, soon);
@@ -357,6 +336,8 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return node_core__on_status(self, from, body);
     case PEER_VERSION:
         return node_core__on_version(self, from, body);
+    case PEER_BEAT:
+        return node_core__on_beat(self, from, body);
     case PEER_TAKE:
         return dispatch_on_take(self->dispatch, from, body);
     case PEER_EFFECTS:
@@ -390,6 +371,7 @@ uint64_t node_core_deadline_ns(const struct node_core *self) {
     at = smaller(at, node_core__members_deadline(self));
     at = smaller(at, node_watchdog_deadline_ns(&self->watchdog));
     at = smaller(at, node_core__version_deadline(self));
+    at = smaller(at, node_core__operations_deadline(self));
     return self->registered || self->registering ? at : smaller(at, self->register_due_ns);
 }
 
@@ -407,6 +389,7 @@ void node_core_on_time(struct node_core *self) {
     node_core__members_on_time(self, now);
     node_core__status_on_time(self, now);
     node_core__version_on_time(self, now);
+    node_core__operations_on_time(self, now);
 }
 
 // What waits for entries to be applied, or for locks that went with them, has just been served

@@ -55,7 +55,7 @@ struct node_core {
     struct support support;
     struct hlc_clock hlc;
     struct catalog *catalog;
-    struct catalog_machine *catalog_machine;  // NULL when this node is no member
+    struct catalog_machine *catalog_machine;  // NULL until this node is a member
     struct apply *apply;
     struct trace *trace;  // NULL = nothing is noted
     struct heat *heat;    // likewise
@@ -86,8 +86,8 @@ struct node_core {
 
     bool catalog_dirty;
     uint64_t opened_version;  // catalogue version up to which replicas were opened
-    bool waits_for_catalog;  // a replica was not opened for a gap in it
-    bool removal_waits;  // of a replica, for a flush
+    bool waits_for_catalog;   // a replica was not opened for a gap in it
+    bool removal_waits;       // of a replica, for a flush
     struct node_splits *splits;
     uint64_t gossip_due_ns;
     struct node_heard heard[CATALOG_NODES_MAX];
@@ -114,12 +114,41 @@ struct node_core {
     struct shard_id *refused;  // of this node's replicas: their logs cannot be trusted
     uint32_t refused_count;
 
+    struct node_operations *operations;
+    bool shy;  // it leads nothing that another node can
+
     // Diagnostics.
     struct node_status_call *status_head;
     uint64_t status_id;
 };
 
+// Returns about how many bytes a shard has here.
+uint64_t node_core__state_size(void *ctx, struct shard_id shard);
+
+// node_group.c
+// Tells whether the cluster may be of a version in which the catalogue's group changes.
+bool node_core__may_regroup(const struct node_core *self);
+// Puts the voters of the catalogue into `out`, and returns their number.
+uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]);
 bool node_core__is_member(const struct node_core *self, struct node_id node);
+// Creates the catalogue, and loads it when a replica of that incarnation lives here; 0 = none does.
+enum status node_core__group_load(struct node_core *self, uint64_t *out_incarnation,
+                                  struct err *err);
+const struct state_machine *node_core__group_machine(struct node_core *self);
+// Exchanges support with the voters, so that a node without replicas compares its clock too.
+void node_core__group_peers(struct node_core *self);
+// Removes the replica of the catalogue when the delta shows that it is no member.
+void node_core__group_check(struct node_core *self, struct slice delta);
+
+// node_operations.c
+void node_core__operations_init(struct node_core *self);
+// After the router's end.
+void node_core__operations_deinit(struct node_core *self);
+enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body);
+// Brings the next round forward.
+void node_core__operations_hurry(struct node_core *self);
+void node_core__operations_on_time(struct node_core *self, uint64_t now_ns);
+uint64_t node_core__operations_deadline(const struct node_core *self);
 
 // node_streams.c
 // The replicas' side lives longer than the router, the gateway's side shorter.
@@ -157,6 +186,8 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
 void node_core__place_replicas(struct node_core *self);
 // Has the next turn do that for all shards.
 void node_core__place_again(struct node_core *self);
+bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
+                           uint64_t incarnation);
 void node_core__describe_shard(struct node_core *self, struct shard_id shard);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Founds a cluster: fixes its id and its members in this node's durable identity, then welcomes
-// them. The members can never be exchanged, so a seed that is late must not be left out unasked.
+// them. A seed that is late is not left out unasked: the group would begin smaller than meant.
 // LIMIT: two nodes that are asked at the same moment found two clusters, which refuse each other.
 #include "api/node/node_internal.h"
 

@@ -4,7 +4,8 @@
 //
 // Any node heals any node, so the members of the control plane serve no stream of look-ups, and
 // losing their majority stops changes only.
-// Members never apply deltas: their catalogue is the state machine's, and comes from the log alone.
+// The catalogue of a member is the state machine's, and comes from the log alone. Only a member
+// that waits for its snapshot applies deltas.
 
 #include "api/node/node_core_internal.h"
 
@@ -14,9 +15,8 @@
 // A member that was restarted holds what its store had flushed, which may be far behind what it
 // helped to commit: until it has caught up with a leader its version is no witness.
 static bool is_settled(const struct node_core *self) {
-    if (self->catalog_machine == NULL) { return true; }
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    return replica != NULL && replica_is_caught_up(replica);
+    return replica == NULL || replica_is_caught_up(replica);
 }
 
 // Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).
@@ -64,6 +64,12 @@ void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns) {
             send_to_others(self, self->config.members[i]);
         }
     }
+    // The founders may all be gone: a node without a catalogue asks those that speak to it.
+    for (uint32_t i = 0; i < self->heard_count && node_core__may_regroup(self); i++) {
+        if (catalog_node(self->catalog, self->heard[i].node) == NULL) {
+            send_to_others(self, self->heard[i].node);
+        }
+    }
 }
 
 bool node_core_all_hold(const struct node_core *self, uint64_t version) {
@@ -84,14 +90,16 @@ static bool leads_catalog(struct node_core *self) {
 }
 
 static bool members_agree(const struct node_core *self) {
-    uint32_t told = self->catalog_machine != NULL && is_settled(self);
+    struct node_id voters[SHARD_REPLICAS_MAX];
+    uint32_t told = node_core__is_member(self, self->config.self.id) &&
+                    replica_table_find(self->table, SHARD_CATALOG) != NULL && is_settled(self);
     for (uint32_t i = 0; i < self->heard_count; i++) {
         const struct node_heard *heard = &self->heard[i];
         if (!node_core__is_member(self, heard->node)) { continue; }
         if (heard->version > catalog_version(self->catalog)) { return false; }
         told += heard->settled;
     }
-    return told > self->config.member_count / 2;
+    return told > node_core__group(self, voters) / 2;
 }
 
 bool node_core__is_confirmed_current(struct node_core *self) {
@@ -143,7 +151,9 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
                               .settled = settled,
                               .heard_ns = env_now(self->config.env)};
     struct node_heard *heard = note_version(self, &news);
-    if (delta.size > 0 && self->catalog_machine == NULL) {
+    const bool regroups = node_core__may_regroup(self);
+    if (delta.size > 0 && regroups) { node_core__group_check(self, delta); }
+    if (delta.size > 0 && (self->catalog_machine == NULL || regroups)) {
         uint64_t before = catalog_version(self->catalog);
         st = catalog_apply_delta(self->catalog, delta);
         if (catalog_version(self->catalog) != before) { self->catalog_dirty = true; }

@@ -39,8 +39,7 @@ static bool has_work(const struct shard_descriptor *at, const struct replica *re
 static bool is_watchable(const struct node_core *self, struct shard_id shard) {
     const struct replica *replica = replica_table_find(self->table, shard);
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
-    return replica != NULL && at != NULL && !shard_id_equal(shard, SHARD_CATALOG) &&
-           replica_is_leader(replica) && has_work(at, replica);
+    return replica != NULL && at != NULL && replica_is_leader(replica) && has_work(at, replica);
 }
 
 void node_core__watch(struct node_core *self, struct shard_id shard) {

@@ -20,8 +20,8 @@
 // A committed configuration without this incarnation, not earlier than the one that was to bring
 // it: it has been removed, or its addition was rolled back, and it is gone for good, whatever
 // became of the messages that would have told it.
-static bool is_removed(const struct node_core *self, const struct shard_descriptor *at,
-                       uint64_t incarnation) {
+bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
+                           uint64_t incarnation) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
     return at->config_epoch >= incarnation && (mine == NULL || mine->incarnation > incarnation);
 }
@@ -122,7 +122,9 @@ static void open_replica(struct node_core *self, const struct shard_descriptor *
 // Returns false while the replica has to stay for a flush.
 static bool remove_if_removed(struct node_core *self, const struct shard_descriptor *at) {
     const struct replica *replica = replica_table_find(self->table, at->id);
-    if (replica == NULL || !is_removed(self, at, replica_incarnation(replica))) { return true; }
+    if (replica == NULL || !node_core__is_removed(self, at, replica_incarnation(replica))) {
+        return true;
+    }
     const enum status st = replica_table_remove(self->table, at->id);
     self->removal_waits = self->removal_waits || st != STATUS_OK;
     return st == STATUS_OK;
@@ -205,10 +207,12 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
                                                  uint64_t incarnation) {
     struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
-    if (at == NULL || shard_id_equal(shard, SHARD_CATALOG)) { return NULL; }
+    if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {
+        return NULL;
+    }
     if (is_refused(self, shard) || must_wait(self, at)) { return NULL; }
     bool placed = shard_descriptor_has_node(at, self->config.self.id) ||
                   shard_descriptor_target(at, self->config.self.id) != NULL;
-    bool removed = is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
+    bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
     return placed && !removed ? at : NULL;
 }

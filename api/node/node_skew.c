@@ -39,10 +39,13 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 
-// Counts no decommissioned node, and of those that the catalogue lacks only the founders.
+// Counts no node that is dead or decommissioned, and of those that the catalogue lacks only the
+// founders.
 static bool counts(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known != NULL) { return known->state != CATALOG_NODE_DECOMMISSIONED; }
+    if (known != NULL) {
+        return known->state != CATALOG_NODE_DECOMMISSIONED && known->state != CATALOG_NODE_DEAD;
+    }
     return node_core__is_member(self, node);
 }
 

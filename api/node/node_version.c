@@ -139,8 +139,10 @@ static void add_nodes(const struct node_core *self, struct node_upgrade_call *ca
         const struct catalog_node *node = catalog_node_at(self->catalog, i);
         if (node->state != CATALOG_NODE_DECOMMISSIONED) { add_node(call, node->id); }
     }
-    for (uint32_t i = 0; i < self->config.member_count; i++) {
-        add_node(call, self->config.members[i]);
+    struct node_id voters[SHARD_REPLICAS_MAX];
+    const uint32_t count = node_core__group(self, voters);
+    for (uint32_t i = 0; i < count; i++) {
+        add_node(call, voters[i]);
     }
 }
 

@@ -38,7 +38,36 @@ enum catalog_node_state {
     CATALOG_NODE_SUSPECT,
     CATALOG_NODE_DRAINED,
     CATALOG_NODE_DECOMMISSIONED,
+    CATALOG_NODE_LEAVING,  // gives its replicas away; from version 6 on, as is the next
+    CATALOG_NODE_DEAD,     // silent for so long that its replicas are replaced
     CATALOG_NODE_STATE_COUNT
+};
+
+enum { CATALOG_BY_SIZE = 64, CATALOG_REGIONS_SIZE = 256 };
+
+// Where the state of a node comes from; all zero for a node that is live.
+struct catalog_intent {
+    struct hlc_ts since;
+    uint32_t boot;             // of the node, when it was drained
+    char by[CATALOG_BY_SIZE];  // the operator's name; empty = the driver
+};
+
+// What a shard is to outlast: no such domain holds more than (voters - 1) / 2 voters.
+enum catalog_survive {
+    CATALOG_SURVIVE_AUTO,  // the widest domain of which there are three
+    CATALOG_SURVIVE_NODE,
+    CATALOG_SURVIVE_ZONE,
+    CATALOG_SURVIVE_REGION,
+    CATALOG_SURVIVE_COUNT
+};
+
+// Where the shards of a keyspace are to be. Lists of regions are names with commas between them.
+struct catalog_policy {
+    uint64_t version;  // of its last change; 0 = there was none, and the rest is zero
+    uint32_t voters;   // 0 = the keyspace's replicas
+    enum catalog_survive survive;
+    char allowed[CATALOG_REGIONS_SIZE];  // empty = all
+    char leaders[CATALOG_REGIONS_SIZE];  // the best first; empty = any
 };
 
 struct catalog_node {
@@ -52,6 +81,7 @@ struct catalog_node {
     int32_t longitude_microdegrees;
     enum catalog_node_state state;
     uint64_t version;  // of its last change
+    struct catalog_intent intent;
 };
 
 struct catalog_keyspace {
@@ -59,6 +89,7 @@ struct catalog_keyspace {
     char name[CATALOG_NAME_SIZE_MAX];
     uint32_t replicas;
     uint64_t version;
+    struct catalog_policy policy;
     uint32_t topic_count;
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
     struct command_topic settings[CATALOG_TOPICS_MAX];
@@ -123,10 +154,13 @@ enum catalog_command_kind {
     CATALOG_PLACE_SHARD,
     CATALOG_CANCEL_SHARD,
     CATALOG_REPORT_SHARD,
-    CATALOG_RAISE_VERSION,  // unknown to programs that speak version 1 alone
-    CATALOG_CREATE_TOPIC,   // from version 3 on
-    CATALOG_ALTER_TOPIC,    // from version 4 on
-    CATALOG_SET,            // from version 6 on; catalog_settings.h
+    CATALOG_RAISE_VERSION,   // unknown to programs that speak version 1 alone
+    CATALOG_CREATE_TOPIC,    // from version 3 on
+    CATALOG_ALTER_TOPIC,     // from version 4 on
+    CATALOG_SET,             // from version 6 on; catalog_settings.h
+    CATALOG_SET_NODE_STATE,  // likewise, as are the next two; catalog_orders.h
+    CATALOG_STEER_SHARDS,
+    CATALOG_ALTER_KEYSPACE,
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
@@ -245,6 +279,7 @@ struct catalog_machine;
 struct catalog_machine_config {
     struct catalog *catalog;  // the node's copy, empty or just bootstrapped; outlives the machine
     struct engine *engine;    // ENGINE_LOCAL, keys that begin with bytes 0xC0 to 0xC3
+    bool joins;  // the node becomes a member now: nothing is loaded, and a snapshot is awaited
     void (*changed)(void *ctx);  // after end() of a turn that changed something; may be NULL
     void *ctx;
 };

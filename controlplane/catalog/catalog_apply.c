@@ -71,7 +71,10 @@ static enum status catalog_apply_register(struct catalog *self,
                            "id: node %u was decommissioned and cannot come back", known->id.v);
         }
         node.id = known->id;
-        node.state = known->state == CATALOG_NODE_DRAINED ? known->state : CATALOG_NODE_LIVE;
+        if (known->state == CATALOG_NODE_DRAINED || known->state == CATALOG_NODE_LEAVING) {
+            node.state = known->state;
+            node.intent = known->intent;
+        }
         *out_id = known->id.v;
         if (catalog_node_same(&node, known)) {
             MARK("catalog.register.repeated");
@@ -92,12 +95,19 @@ static enum status catalog_apply_register(struct catalog *self,
 
 // --- CREATE_KEYSPACE ----------------------------------------------------------------------------
 
-static uint32_t catalog_placement_nodes(const struct catalog *self,
+// Takes nodes that are not live only as far as it needs them: a voter that may return is worth more
+// than none.
+static uint32_t catalog_placement_nodes(const struct catalog *self, uint32_t wanted,
                                         struct placement_node out[CATALOG_NODES_MAX]) {
+    static const enum catalog_node_state order[] = {CATALOG_NODE_LIVE, CATALOG_NODE_DRAINED,
+                                                    CATALOG_NODE_SUSPECT, CATALOG_NODE_DEAD};
+    const uint32_t states =
+        self->cluster_version >= CLUSTER_VERSION_6 ? sizeof(order) / sizeof(order[0]) : 1;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < self->node_count; i++) {
-        const struct catalog_node *node = &self->nodes[i];
-        if (node->state != CATALOG_NODE_LIVE) { continue; }
+    for (uint32_t i = 0; i < states * self->node_count; i++) {
+        const struct catalog_node *node = &self->nodes[i % self->node_count];
+        if (node->state != order[i / self->node_count]) { continue; }
+        if (node->state != CATALOG_NODE_LIVE && count >= wanted) { break; }
         out[count++] = (struct placement_node){.id = node->id,
                                                .region = slice_from_string(node->region),
                                                .zone = slice_from_string(node->zone)};
@@ -151,7 +161,7 @@ static void catalog_create_shards(struct catalog *self,
                                   const struct catalog_create_keyspace *command,
                                   const struct catalog_keyspace *keyspace, uint32_t count) {
     struct placement_node nodes[CATALOG_NODES_MAX];
-    uint32_t node_count = catalog_placement_nodes(self, nodes);
+    uint32_t node_count = catalog_placement_nodes(self, keyspace->replicas, nodes);
     catalog_count_load(self, nodes, node_count);
     struct bytes *start = catalog_boundary(command, keyspace->id, 0, count);
     for (uint32_t i = 0; i < count; i++) {
@@ -228,7 +238,9 @@ static enum status catalog_apply_create(struct catalog *self,
     if (st != STATUS_OK) { return st; }
     struct placement_node nodes[CATALOG_NODES_MAX];
     struct catalog_keyspace keyspace = {.id = self->next_keyspace};
-    st = catalog_decide_replicas(command->replicas, catalog_placement_nodes(self, nodes),
+    const uint32_t wanted =
+        command->replicas != 0 ? command->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
+    st = catalog_decide_replicas(command->replicas, catalog_placement_nodes(self, wanted, nodes),
                                  &keyspace.replicas, err);
     if (st != STATUS_OK) { return st; }
     // Decided; from here on nothing is refused.
@@ -236,6 +248,9 @@ static enum status catalog_apply_create(struct catalog *self,
     self->next_keyspace++;
     self->version++;
     keyspace.version = self->version;
+    if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_6) {
+        keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
+    }
     *out_id = keyspace.id;
     st = catalog__put_keyspace(self, &keyspace);
     ASSERT(st == STATUS_OK);
@@ -271,6 +286,18 @@ static enum status catalog_apply_raise(struct catalog *self,
 }
 
 // --- Dispatch -----------------------------------------------------------------------------------
+
+static enum status catalog_apply_order(struct catalog *self, const struct catalog__command *command,
+                                       struct err *err) {
+    if (command->kind == CATALOG_SET) { return catalog__apply_set(self, &command->set, err); }
+    if (command->kind == CATALOG_SET_NODE_STATE) {
+        return catalog__apply_set_state(self, &command->set_state, err);
+    }
+    if (command->kind == CATALOG_STEER_SHARDS) {
+        return catalog__apply_steer(self, command->steer, err);
+    }
+    return catalog__apply_alter_keyspace(self, &command->alter_keyspace, err);
+}
 
 enum status catalog_apply(struct catalog *self, struct slice command, struct buf *out_result) {
     struct err err = {STATUS_OK, ""};
@@ -317,7 +344,10 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             id = self->version;
             break;
         case CATALOG_SET:
-            st = catalog__apply_set(self, &decoded.set, &err);
+        case CATALOG_SET_NODE_STATE:
+        case CATALOG_STEER_SHARDS:
+        case CATALOG_ALTER_KEYSPACE:
+            st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;
         case CATALOG_COMMAND_KIND_COUNT:

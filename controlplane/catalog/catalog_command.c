@@ -112,6 +112,15 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_SET) {
         out->kind = CATALOG_SET;
         catalog__set_decode(&r, &out->set);
+    } else if (kind == CATALOG_SET_NODE_STATE) {
+        out->kind = CATALOG_SET_NODE_STATE;
+        catalog__set_state_decode(&r, &out->set_state);
+    } else if (kind == CATALOG_STEER_SHARDS) {
+        out->kind = CATALOG_STEER_SHARDS;
+        out->steer = catalog__steer_decode(&r);
+    } else if (kind == CATALOG_ALTER_KEYSPACE) {
+        out->kind = CATALOG_ALTER_KEYSPACE;
+        catalog__alter_keyspace_decode(&r, &out->alter_keyspace);
     } else {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);
@@ -126,6 +135,8 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
 void catalog__command_deinit(struct catalog__command *self) {
     mem_free(self->splits);
     self->splits = NULL;
+    mem_free(self->steer);
+    self->steer = NULL;
 }
 
 enum status catalog_result_decode(struct slice encoded, struct catalog_result *out) {

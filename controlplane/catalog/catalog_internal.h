@@ -8,6 +8,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/shard/shard_split.h"
 
@@ -32,9 +33,9 @@ struct catalog {
     uint32_t shard_count;
     uint32_t shard_capacity;
     struct catalog__settings settings;
-    struct shard_map *map;  // derived from shards, plus hints
+    struct shard_map *map;    // derived from shards, plus hints
     uint64_t shards_version;  // of the newest shard
-    bool machine_fed;       // the log is the only source of changes
+    bool machine_fed;         // the log is the only source of changes
 };
 
 // --- Objects into the state (catalog.c) ---------------------------------------------------------
@@ -82,7 +83,10 @@ struct catalog__command {
     struct catalog_create_topic create_topic;
     struct catalog_alter_topic alter_topic;
     struct catalog_set set;
-    struct slice *splits;  // owned; views into the input
+    struct catalog_set_state set_state;
+    struct catalog_alter_keyspace alter_keyspace;
+    struct catalog_steer *steer;  // owned
+    struct slice *splits;         // owned; views into the input
 };
 // INVALID_ARGUMENT with the reason; deinit is due in every case.
 NODISCARD enum status catalog__command_decode(struct slice encoded, struct catalog__command *out,
@@ -105,6 +109,26 @@ NODISCARD enum status catalog__apply_take_id(struct catalog *self, uint64_t *out
 NODISCARD enum status catalog__apply_report_split(struct catalog *self,
                                                   const struct catalog__report_split *command,
                                                   struct err *err);
+
+// --- Operations (catalog_state.c, catalog_steer.c, catalog_policy.c) ----------------------------
+// FAILED_PRECONDITION below cluster version 6.
+NODISCARD enum status catalog__check_operations(const struct catalog *self, struct err *err);
+void catalog__set_state_decode(struct codec_reader *r, struct catalog_set_state *out);
+NODISCARD enum status catalog__apply_set_state(struct catalog *self,
+                                               const struct catalog_set_state *command,
+                                               struct err *err);
+struct catalog_steer *catalog__steer_decode(struct codec_reader *r);
+NODISCARD enum status catalog__apply_steer(struct catalog *self,
+                                           const struct catalog_steer *command, struct err *err);
+// Places or cancels, unless that would be refused (catalog_shard.c).
+void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *shard,
+                          const struct catalog_place_shard *place);
+void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy);
+void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out);
+void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out);
+NODISCARD enum status catalog__apply_alter_keyspace(struct catalog *self,
+                                                    const struct catalog_alter_keyspace *command,
+                                                    struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);

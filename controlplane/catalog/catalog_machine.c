@@ -18,7 +18,7 @@
 // it, that of a catalogue just bootstrapped. A node that joins the group later has a copy with the
 // effects of entries in it: its machine is hollow until a snapshot comes.
 //
-// LIMIT: changes of the group's own membership are not tracked; CONFIG entries only move the index.
+// CONFIG entries only move the index: the group's leader reports its members, as any shard's does.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -562,7 +562,8 @@ enum status catalog_machine_create(const struct catalog_machine_config *config,
     buf_init(&self->payload, VALUE_SIZE_MAX);
     buf_init(&self->sealed, VALUE_SIZE_MAX + CODEC_ENVELOPE_SIZE);
     self->version_told = catalog_version(config->catalog);
-    enum status st = machine_load(self, err);
+    if (config->joins) { machine_become_hollow(self); }
+    enum status st = config->joins ? STATUS_OK : machine_load(self, err);
     if (st != STATUS_OK) {
         catalog_machine_destroy(self);
         return st;

@@ -45,10 +45,19 @@ void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out) {
     out->longitude_microdegrees = (int32_t)codec_get_u32(r);
 }
 
+enum { HAS_INTENT = 0x80 };
+
+// A node without an intent is encoded as version 1 has it.
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node) {
     catalog__put_node_self(w, node);
-    codec_put_u8(w, (uint8_t)node->state);
+    const struct catalog_intent *intent = &node->intent;
+    const bool has_intent = intent->since.v != 0 || intent->boot != 0 || intent->by[0] != '\0';
+    codec_put_u8(w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0)));
     codec_put_varint(w, node->version);
+    if (!has_intent) { return; }
+    codec_put_u64(w, intent->since.v);
+    codec_put_u32(w, intent->boot);
+    catalog__put_text(w, intent->by, sizeof(intent->by));
 }
 
 enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *out) {
@@ -56,6 +65,12 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     catalog__get_node_self(r, &node);
     uint8_t state = codec_get_u8(r);
     node.version = codec_get_varint(r);
+    if ((state & HAS_INTENT) != 0) {
+        state -= HAS_INTENT;
+        node.intent.since.v = codec_get_u64(r);
+        node.intent.boot = codec_get_u32(r);
+        catalog__get_text(r, node.intent.by, sizeof(node.intent.by));
+    }
     if (node.id.v == 0 || node.id.v == UINT32_MAX || state >= CATALOG_NODE_STATE_COUNT) {
         codec_fail(r);
     }
@@ -65,7 +80,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     return STATUS_OK;
 }
 
-enum { HAS_SETTINGS = 1 << 15 };
+enum { HAS_POLICY = 1 << 14, HAS_SETTINGS = 1 << 15 };
 
 static bool has_settings(const struct catalog_keyspace *keyspace) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
@@ -80,8 +95,13 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     codec_put_u32(w, keyspace->id);
     catalog__put_text(w, keyspace->name, sizeof(keyspace->name));
     const uint32_t settings = has_settings(keyspace) ? HAS_SETTINGS : 0;
-    codec_put_u32(w, keyspace->replicas | settings | keyspace->topic_count << 16);
+    const uint32_t policy = keyspace->policy.version != 0 ? HAS_POLICY : 0;
+    codec_put_u32(w, keyspace->replicas | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
+    if (policy != 0) {
+        codec_put_varint(w, keyspace->policy.version);
+        catalog__policy_encode(w, &keyspace->policy);
+    }
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         catalog__put_text(w, keyspace->topics[i], sizeof(keyspace->topics[i]));
         if (settings != 0) { command_topic_encode(w, &keyspace->settings[i]); }
@@ -92,9 +112,14 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_SETTINGS;
+    keyspace.replicas = counts % HAS_POLICY;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
+    if ((counts & HAS_POLICY) != 0) {
+        keyspace.policy.version = codec_get_varint(r);
+        catalog__policy_decode(r, &keyspace.policy);
+        if (keyspace.policy.version == 0) { codec_fail(r); }
+    }
     if (keyspace.topic_count > CATALOG_TOPICS_MAX) { codec_fail(r); }
     for (uint32_t i = 0; i < keyspace.topic_count && r->status == STATUS_OK; i++) {
         catalog__get_text(r, keyspace.topics[i], sizeof(keyspace.topics[i]));

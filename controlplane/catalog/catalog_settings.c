@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2 };
+enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2, WEEK_MS = 604800000 };
 
 static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
     [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "shards split when they grow"},
@@ -18,6 +18,30 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
                                         "size at which a shard splits"},
     [CATALOG_KEY_RANGES_PAUSE_MAX_MS] = {"ranges.pause_max_ms", false, 100, 1, 60000,
                                          "how long a split may hold requests back"},
+    [CATALOG_KEY_REPAIR] = {"repair", true, 1, 0, 1, "replicas are replaced, and follow policies"},
+    [CATALOG_KEY_BALANCE] = {"balance", true, 1, 0, 1, "replicas are spread by size and number"},
+    [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1, "leaders are spread by region and number"},
+    [CATALOG_KEY_NODES_DEAD_AFTER_MS] = {"nodes.dead_after_ms", false, 300000, 2000, WEEK_MS,
+                                         "silence after which a node is replaced"},
+    [CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS] = {"nodes.dead_after_many_ms", false, 3600000, 2000,
+                                              WEEK_MS, "the same while many nodes are silent"},
+    [CATALOG_KEY_CATALOG_VOTERS_MAX] = {"catalog.voters_max", false, 5, 1, 5,
+                                        "voters up to which the catalogue grows"},
+    [CATALOG_KEY_CATALOG_GROW_AFTER_MS] = {"catalog.grow_after_ms", false, 30000, 0, WEEK_MS,
+                                           "time a node is live before it gets the catalogue"},
+    [CATALOG_KEY_CATALOG_REPLACE_AFTER_MS] = {"catalog.replace_after_ms", false, 60000, 2000,
+                                              WEEK_MS,
+                                              "silence after which a catalogue voter is replaced"},
+    [CATALOG_KEY_DISKS_LOW_PERCENT] = {"disks.low_percent", false, 15, 0, 100,
+                                       "a node with less free gets no replicas"},
+    [CATALOG_KEY_DISKS_FULL_PERCENT] = {"disks.full_percent", false, 7, 0, 100,
+                                        "replicas leave a node with less free"},
+    [CATALOG_KEY_PLACEMENT_BAND_PERCENT] = {"placement.band_percent", false, 15, 1, 100,
+                                            "gap between nodes that balance leaves"},
+    [CATALOG_KEY_PLACEMENT_REST_MS] = {"placement.rest_ms", false, 1800000, 0, WEEK_MS,
+                                       "time a replica or leader stays after a move"},
+    [CATALOG_KEY_PLACEMENT_SETTLE_MS] = {"placement.settle_ms", false, 120000, 0, WEEK_MS,
+                                         "time a node runs before it balances"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {

@@ -10,7 +10,7 @@
 // crossed the change of the voters, it makes the voters there are the targets: whatever is waited
 // for, two orders to cancel end it.
 //
-// LIMIT: the members of SHARD_CATALOG itself are fixed at the founding of the cluster.
+// The members of SHARD_CATALOG itself are the driver's alone (STEER_SHARDS).
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -129,8 +129,10 @@ static enum status check_target_node(const struct catalog *self,
         return err_set(err, STATUS_INVALID_ARGUMENT, "targets: node %u was decommissioned",
                        target->node.v);
     }
-    if (node->state == CATALOG_NODE_DRAINED && !shard_descriptor_has_node(shard, node->id)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "targets: node %u is drained", target->node.v);
+    const bool closed = node->state == CATALOG_NODE_DRAINED || node->state == CATALOG_NODE_LEAVING;
+    if (closed && !shard_descriptor_has_node(shard, node->id)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "targets: node %u is %s", target->node.v,
+                       catalog_node_state_name(node->state));
     }
     return STATUS_OK;
 }
@@ -187,17 +189,15 @@ static enum status find_shard(const struct catalog *self, struct shard_id id,
     }
     if (shard_id_equal(id, SHARD_CATALOG)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "shard: the members of the catalogue's own group are fixed");
+                       "shard: the members of the catalogue's own group are %s",
+                       self->cluster_version < CLUSTER_VERSION_6 ? "fixed" : "not placed by hand");
     }
     return STATUS_OK;
 }
 
-enum status catalog_place_shard_check(const struct catalog *catalog,
-                                      const struct catalog_place_shard *self, struct err *err) {
-    const struct shard_descriptor *shard = NULL;
-    enum status st = find_shard(catalog, self->shard, &shard, err);
-    if (st != STATUS_OK) { return st; }
-    st = check_targets(catalog, shard, self, err);
+static enum status check_place(const struct catalog *catalog, const struct shard_descriptor *shard,
+                               const struct catalog_place_shard *self, struct err *err) {
+    const enum status st = check_targets(catalog, shard, self, err);
     if (st != STATUS_OK || same_targets(shard, self)) { return st; }
     if (shard->target_count > 0 || shard_descriptor_is_joint(shard)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
@@ -217,6 +217,13 @@ enum status catalog_place_shard_check(const struct catalog *catalog,
         return err_set(err, STATUS_ALREADY_EXISTS, "targets: the members are these already");
     }
     return STATUS_OK;
+}
+
+enum status catalog_place_shard_check(const struct catalog *catalog,
+                                      const struct catalog_place_shard *self, struct err *err) {
+    const struct shard_descriptor *shard = NULL;
+    const enum status st = find_shard(catalog, self->shard, &shard, err);
+    return st == STATUS_OK ? check_place(catalog, shard, self, err) : st;
 }
 
 // Puts a changed copy of a held shard in its place, under the next version.
@@ -259,16 +266,13 @@ static bool has_entered(const struct shard_descriptor *shard) {
     return false;
 }
 
-enum status catalog__apply_cancel(struct catalog *self, const struct catalog_cancel_shard *command,
-                                  struct err *err) {
-    const struct shard_descriptor *shard = NULL;
-    enum status st = find_shard(self, command->shard, &shard, err);
-    if (st != STATUS_OK) { return st; }
+static enum status cancel(struct catalog *self, const struct shard_descriptor *shard,
+                          struct err *err) {
     if (shard->target_count == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "shard: no operation is under way");
     }
     const bool entered = has_entered(shard);
-    struct catalog_place_shard back = {.shard = command->shard};
+    struct catalog_place_shard back = {.shard = shard->id};
     uint32_t voters = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct shard_replica *replica = &shard->replicas[i];
@@ -286,6 +290,24 @@ enum status catalog__apply_cancel(struct catalog *self, const struct catalog_can
     set_targets(&changed, &back, entered ? shard->config_epoch : shard->targets_epoch);
     replace_shard(self, &changed);
     return STATUS_OK;
+}
+
+enum status catalog__apply_cancel(struct catalog *self, const struct catalog_cancel_shard *command,
+                                  struct err *err) {
+    const struct shard_descriptor *shard = NULL;
+    const enum status st = find_shard(self, command->shard, &shard, err);
+    return st == STATUS_OK ? cancel(self, shard, err) : st;
+}
+
+void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *shard,
+                          const struct catalog_place_shard *place) {
+    if (place->target_count == 0) {
+        (void)cancel(self, shard, NULL);
+    } else if (check_place(self, shard, place, NULL) == STATUS_OK && !same_targets(shard, place)) {
+        struct shard_descriptor changed = *shard;
+        set_targets(&changed, place, shard->config_epoch);
+        replace_shard(self, &changed);
+    }
 }
 
 // --- REPORT -------------------------------------------------------------------------------------
@@ -333,7 +355,8 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
                                   struct err *err) {
     const struct shard_descriptor *shard = NULL;
     enum status st = find_shard(self, command->shard, &shard, err);
-    if (st != STATUS_OK) { return st; }
+    const bool own_group = shard != NULL && self->cluster_version >= CLUSTER_VERSION_6;
+    if (st != STATUS_OK && !own_group) { return st; }
     struct shard_descriptor changed = *shard;
     if (command->config_epoch == shard->config_epoch && same_members(shard, command)) {
         // An operation whose targets are the present members: one that was cancelled in time.

@@ -64,6 +64,14 @@
     X(LOST_LOG_IGNORED, 62, "a leader believes an acknowledgement that its peer has lost")     \
     X(UNKNOWN_ENTRY_IGNORED, 63, "a replica skips entries of a version it does not know")      \
     X(RAISED_UNPREPARED, 63, "the cluster's version rises before old programs are ruled out")  \
+    X(DRIVER_UNGUARDED, 54, "a late order of the driver is taken")                             \
+    X(MARGIN_BY_PLAN, 4, "voters change although less can fail afterwards")                    \
+    X(NO_GRACE, 54, "a node that is silent for a moment is replaced")                          \
+    X(DRAIN_LEADS, 17, "a drained node keeps its leaderships")                                 \
+    X(CATALOG_SHRINKS, 54, "the catalogue drops voters that are silent")                       \
+    X(NO_BAND, 54, "a replica moves for any gain, however small")                              \
+    X(MOVES_UNCOUNTED, 54, "balance does not count moves that are under way")                  \
+    X(TWO_MINDS, 54, "leaders are balanced without regard to their region")                    \
     X(READ_IGNORES_LOCKS, 42, "a strong read does not wait for prepared writes")               \
     X(UNCERTAIN_BY_COMMIT, 30, "what is uncertain is judged by commit timestamps alone")       \
     X(PIN_BY_OWN_CLOCK, 30, "a range is read at its gateway's clock")                          \

@@ -20,6 +20,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/shard/shard_margin.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -181,14 +182,9 @@ static bool plan_catch_up(const struct replica_members_view *view,
     return false;
 }
 
-struct tally {
-    uint32_t voters;
-    uint32_t alive;
-};
-
-static struct tally tally_of(const struct replica_members_view *view,
-                             const struct raft_membership *members, bool outgoing) {
-    struct tally tally = {0};
+static struct shard_tally tally_of(const struct replica_members_view *view,
+                                   const struct raft_membership *members, bool outgoing) {
+    struct shard_tally tally = {0};
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
         if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
@@ -198,20 +194,11 @@ static struct tally tally_of(const struct replica_members_view *view,
     return tally;
 }
 
-// How many more voters may fail.
-static int64_t spare(struct tally tally) {
-    return (int64_t)tally.alive - (int64_t)(tally.voters / 2 + 1);
-}
-
-// A majority of the new voters must be alive, and not less to spare than now, as far as the number
-// of voters that is wanted allows.
 static bool joint_is_safe(const struct replica_members_view *view,
                           struct replica_members_decision *out) {
-    struct tally before = tally_of(view, &out->next, true);
-    struct tally after = tally_of(view, &out->next, false);
-    int64_t most = spare((struct tally){after.voters, after.voters});
-    int64_t wanted = spare(before) < most ? spare(before) : most;
-    if (spare(after) >= 0 && spare(after) >= wanted) { return true; }
+    struct shard_tally before = tally_of(view, &out->next, true);
+    struct shard_tally after = tally_of(view, &out->next, false);
+    if (shard_margin_allows(before, after) || MUTANT(MARGIN_BY_PLAN)) { return true; }
     decide(out, REPLICA_MEMBERS_ENTER,
            "waiting: %" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
            " are",

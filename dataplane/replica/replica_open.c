@@ -179,6 +179,10 @@ static enum status recover_state(struct recovery *self) {
         if (st != STATUS_OK) { return st; }
         if (replica->applied > self->bounds.last_index && lived) { wipe(self); }
     }
+    // The catalogue's machine cannot begin empty: the node's copy has the effects of entries in it.
+    if (lived && shard_id_equal(shard, SHARD_CATALOG) && machine->hollow(machine->ctx, shard)) {
+        self->health = RAFT_HOLLOW;
+    }
     if (self->health == RAFT_WHOLE && replica->applied < self->bounds.trim_index) {
         MARK("replica.open.state_lost");
         make_hollow(self);

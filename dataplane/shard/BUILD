@@ -11,6 +11,7 @@ lightcone_cc_library(
     hdrs = [
         "shard.h",
         "shard_map.h",
+        "shard_margin.h",
         "shard_split.h",
     ],
     visibility = ["//visibility:public"],

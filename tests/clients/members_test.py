@@ -142,7 +142,7 @@ class MembersTest(unittest.TestCase):
         cluster = self.cluster(shards=4)
         self.fill()
         ids = [shard.id for shard in Cluster.shards("t", cluster.nodes[0])]
-        # A founding member holds the catalogue, too, whose members are fixed: that one replica stays.
+        # A founding member holds the catalogue, too: that replica stays.
         dead = next(number for number in self.nodes if all(number in self.voters(shard) for shard in ids[:1]))
         mine = [shard for shard in ids if dead in self.voters(shard)]
         catalogue = self.replica_count(dead) - len(mine)

@@ -56,7 +56,9 @@ static void note_whole(void *ctx, struct replica *replica) {
     struct sim_shard_record *record = record_of(self, replica_shard(replica));
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    record->whole[self->node->position] = f.health == RAFT_WHOLE || f.snapshot_staged;
+    // A replica that was just added holds nothing, and a snapshot may be what opens it again.
+    const bool blank = f.incarnation > 1 && f.last == 0;
+    record->whole[self->node->position] = (f.health == RAFT_WHOLE && !blank) || f.snapshot_staged;
 }
 
 void sim_checks_crash(struct sim_checks *self, struct sim_node *node) {

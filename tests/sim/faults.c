@@ -307,14 +307,16 @@ static bool has_identity_left(const struct sim_world *world) {
     return given < CATALOG_NODES_MAX;
 }
 
-// Losses for good, as far as the budget allows. The catalogue's own group cannot be moved: its
-// nodes are not wiped.
+// Losses for good, as far as the budget allows. Founders are wiped only where the driver
+// replaces them.
 static void lose(struct sim_faults *self, enum sim_fault kind) {
     struct sim_world *world = self->world;
     struct sim_node *node = &world->nodes[draw_node(self)];
     uint64_t down = draw_duration(self);
     bool wipes = kind == SIM_FAULT_WIPE;
-    if (wipes && node->position < world->plan.member_count) { return; }
+    if (wipes && node->position < world->plan.member_count && !sim_plan_heals(&world->plan)) {
+        return;
+    }
     if (!node->up || !sim_damage_allowed(world, node)) { return; }
     if (wipes && !has_identity_left(world)) { return; }
     sim_node_crash(node);

@@ -28,6 +28,7 @@ STORAGE = "tests/unit/storage/"
 PARTICIPANT = "tests/unit/txn/participant/"
 TXN = "tests/unit/txn/"
 SUPPORT = "tests/unit/dataplane/support/"
+OPERATIONS = "tests/unit/controlplane/operations/"
 HLC = "tests/unit/dataplane/hlc/"
 SPLITS = 40000000
 
@@ -79,6 +80,22 @@ MUTANTS = (
     Mutant("UNKNOWN_ENTRY_IGNORED", 63, 300, (3,), APPLY + "apply_test"),
     Mutant("RAISED_UNPREPARED", 63, 300, (), "tests/unit/api/node/node_version_test",
            open="a node goes back to its old program between its answer and the command"),
+    Mutant("DRIVER_UNGUARDED", 54, 300, (), OPERATIONS + "operations_nodes_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("MARGIN_BY_PLAN", 4, 300, (), REPLICA + "replica_members_test",
+           open="it costs a margin, which no judge counts"),
+    Mutant("NO_GRACE", 54, 300, (), OPERATIONS + "operations_nodes_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("DRAIN_LEADS", 17, 300, (), OPERATIONS + "operations_nodes_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("CATALOG_SHRINKS", 54, 300, (), OPERATIONS + "operations_nodes_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("NO_BAND", 54, 300, (), OPERATIONS + "operations_placement_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("MOVES_UNCOUNTED", 54, 300, (), OPERATIONS + "operations_placement_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("TWO_MINDS", 54, 300, (), OPERATIONS + "operations_placement_test",
+           open="it costs moves or time, which no judge counts"),
     Mutant("READ_IGNORES_LOCKS", 42, 300, (6,), PARTICIPANT + "participant_locks_test"),
     Mutant("UNCERTAIN_BY_COMMIT", 30, 300, (20,), PARTICIPANT + "participant_locks_test"),
     Mutant("FOLLOWER_READS_EARLY", 26, 300, (14,), PARTICIPANT + "participant_follower_test"),

@@ -114,7 +114,9 @@ static bool is_stuck(const struct sim_world *world, const struct shard_descripto
 // The same members, with others in the place of those that are gone.
 static bool repair(struct sim_operator *self, struct sim_node *gateway,
                    const struct shard_descriptor *shard) {
-    if (shard_id_equal(shard->id, SHARD_CATALOG)) { return false; }
+    if (shard_id_equal(shard->id, SHARD_CATALOG) || sim_plan_heals(&self->world->plan)) {
+        return false;
+    }
     if (is_stuck(self->world, shard)) {  // also where no member is gone: the target was lost alone
         cancel(self, gateway, shard->id);
         return true;

@@ -380,6 +380,17 @@ static void draw_splits(struct sim_plan *self) {
     self->halves = !self->effects && self->txn_client_count == 0;  // else scans need more pages
 }
 
+// The driver moves replicas at any time, so no nodes can be chosen that stay broken to the end; and
+// it needs the reports that a clock which was hours ahead holds up.
+static void draw_operations(struct sim_plan *self) {
+    if (self->seed < SIM_SEED_OPERATIONS) { return; }
+    self->operates = true;
+    self->heal_all = true;
+    self->clock_hours = false;
+    if (self->seed % 2 == 0) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
+    if (self->seed % 3 == 0 && self->old_version == 0) { self->member_count = 1; }
+}
+
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
@@ -397,6 +408,7 @@ void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed
     draw_ids(self);
     draw_actors(self);
     draw_splits(self);
+    draw_operations(self);
     self->faults &= faults_allowed;
     clear_absent(self);
 }

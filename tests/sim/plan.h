@@ -158,6 +158,7 @@ struct sim_plan {
     uint64_t fault_lasts_ns;
     bool clock_hours;
     enum sim_storm storm;
+    bool operates;              // the driver runs, and a steward gives it orders
     bool heal_all;              // before liveness is asked for; else only a majority of each group
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
@@ -171,6 +172,11 @@ enum { SIM_SEED_SPLITS = 40000000, SIM_SEED_OPERATIONS = 50000000 };
 // Returns the version that the newest program of the world speaks.
 static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
     return self->seed < SIM_SEED_SPLITS ? CLUSTER_VERSION_5 : CLUSTER_VERSION_MAX;
+}
+
+// Tells whether the driver runs from the start, and is left to replace lost nodes by itself.
+static inline bool sim_plan_heals(const struct sim_plan *self) {
+    return self->operates && self->old_version == 0;
 }
 
 // The version that the cluster is founded at.

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { OPERATIONS_SEEDS = 40 };  // from SIM_SEED_OPERATIONS on, unless seeds are chosen
+
 static const struct sim_runner runner = {.twice = true};
 
 static void run(uint64_t seed, struct sim_totals *totals) {
@@ -66,6 +68,9 @@ int main(int argc, char **argv) {
     // A quarter as many worlds in which shards split.
     for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 4; i++) {
         run(SIM_SEED_SPLITS + (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS), &totals);
+    }
+    for (uint64_t i = 0; wanted == NULL && i < OPERATIONS_SEEDS; i++) {
+        run(SIM_SEED_OPERATIONS + i, &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);

@@ -168,6 +168,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_waits_init(&self->waits, self);
     sim_operator_init(&self->operator, self);
     sim_splits_init(&self->splits, self);
+    sim_steward_init(&self->steward, self);
     sim_storm_init(&self->storm, self);
     sim_upgrade_init(&self->upgrade, self);
     sim_history_init(&self->history);
@@ -209,6 +210,7 @@ static void world_deinit(struct sim_world *self) {
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
     sim_splits_deinit(&self->splits);
+    sim_steward_deinit(&self->steward);
     sim_upgrade_deinit(&self->upgrade);
     while (heap_peek(&self->heap) != NULL) {
         struct sim_event *event = (struct sim_event *)heap_peek(&self->heap);
@@ -403,6 +405,7 @@ static void load(struct sim_world *self) {
     sim_faults_start(&self->faults);
     sim_operator_start(&self->operator);
     sim_splits_start(&self->splits);
+    sim_steward_start(&self->steward);
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
     (void)sim_world_until(self, self->plan.fault_ns, never);

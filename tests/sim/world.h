@@ -22,6 +22,7 @@
 #include "tests/sim/operator.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/splits.h"
+#include "tests/sim/steward.h"
 #include "tests/sim/storm.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/upgrade.h"
@@ -42,6 +43,7 @@ struct sim_world {
     struct sim_faults faults;
     struct sim_operator operator;
     struct sim_splits splits;
+    struct sim_steward steward;
     struct sim_storm_state storm;
     struct sim_upgrade upgrade;
     struct sim_checks checks;

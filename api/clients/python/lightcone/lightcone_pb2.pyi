@@ -49,9 +49,16 @@ MERGE_TYPE_GROW_SET: MergeType
 MERGE_TYPE_REGISTER: MergeType
 MERGE_TYPE_SET: MergeType
 MERGE_TYPE_UNSPECIFIED: MergeType
+NODE_ACTION_CANCEL: NodeAction
+NODE_ACTION_DECOMMISSION: NodeAction
+NODE_ACTION_DRAIN: NodeAction
+NODE_ACTION_UNDRAIN: NodeAction
+NODE_ACTION_UNSPECIFIED: NodeAction
+NODE_STATE_DEAD: NodeState
 NODE_STATE_DECOMMISSIONED: NodeState
 NODE_STATE_DRAINED: NodeState
 NODE_STATE_JOINING: NodeState
+NODE_STATE_LEAVING: NodeState
 NODE_STATE_LIVE: NodeState
 NODE_STATE_SUSPECT: NodeState
 NODE_STATE_UNSPECIFIED: NodeState
@@ -246,7 +253,7 @@ class ClusterStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class ClusterStatusResponse(_message.Message):
-    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
+    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "remarks", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
     AWAY_FIELD_NUMBER: _ClassVar[int]
     CATALOG_LEADER_FIELD_NUMBER: _ClassVar[int]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -259,6 +266,7 @@ class ClusterStatusResponse(_message.Message):
     LEADERLESS_FIELD_NUMBER: _ClassVar[int]
     NODE_COUNT_FIELD_NUMBER: _ClassVar[int]
     NODE_LIVE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    REMARKS_FIELD_NUMBER: _ClassVar[int]
     SERVED_BY_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SHARD_LEADERLESS_COUNT_FIELD_NUMBER: _ClassVar[int]
@@ -276,12 +284,13 @@ class ClusterStatusResponse(_message.Message):
     leaderless: _containers.RepeatedScalarFieldContainer[int]
     node_count: int
     node_live_count: int
+    remarks: _containers.RepeatedScalarFieldContainer[str]
     served_by: int
     shard_count: int
     shard_leaderless_count: int
     spoken_versions: _containers.RepeatedCompositeFieldContainer[SpokenVersion]
     version: str
-    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ClusterUpgradeRequest(_message.Message):
     __slots__ = ["without"]
@@ -531,16 +540,34 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["id", "name", "replicas", "version"]
+    __slots__ = ["id", "name", "policy", "replicas", "version"]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     id: int
     name: str
+    policy: Policy
     replicas: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+
+class KeyspaceAlterRequest(_message.Message):
+    __slots__ = ["keyspace", "policy"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    policy: Policy
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+
+class KeyspaceAlterResponse(_message.Message):
+    __slots__ = ["catalog_version", "keyspace"]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    catalog_version: int
+    keyspace: Keyspace
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
     __slots__ = ["name", "replicas", "shard_count", "splits"]
@@ -666,6 +693,28 @@ class Node(_message.Message):
     zone: str
     def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ...) -> None: ...
 
+class NodeChangeRequest(_message.Message):
+    __slots__ = ["action", "by", "nodes", "plan"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
+    action: NodeAction
+    by: str
+    nodes: _containers.RepeatedScalarFieldContainer[int]
+    plan: bool
+    def __init__(self, nodes: _Optional[_Iterable[int]] = ..., action: _Optional[_Union[NodeAction, str]] = ..., plan: bool = ..., by: _Optional[str] = ...) -> None: ...
+
+class NodeChangeResponse(_message.Message):
+    __slots__ = ["blockers", "catalog_version", "steps"]
+    BLOCKERS_FIELD_NUMBER: _ClassVar[int]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    blockers: _containers.RepeatedScalarFieldContainer[str]
+    catalog_version: int
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, steps: _Optional[_Iterable[str]] = ..., blockers: _Optional[_Iterable[str]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
+
 class NodeListRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -766,6 +815,48 @@ class NodeSkewResponse(_message.Message):
     state: SkewState
     def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ...) -> None: ...
 
+class OpListRequest(_message.Message):
+    __slots__ = ["id", "name", "subject"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    name: str
+    subject: str
+    def __init__(self, subject: _Optional[str] = ..., id: _Optional[int] = ..., name: _Optional[str] = ...) -> None: ...
+
+class OpListResponse(_message.Message):
+    __slots__ = ["catalog_version", "facts", "more", "operations"]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    FACTS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    catalog_version: int
+    facts: _containers.RepeatedScalarFieldContainer[str]
+    more: bool
+    operations: _containers.RepeatedCompositeFieldContainer[Operation]
+    def __init__(self, operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., more: bool = ..., facts: _Optional[_Iterable[str]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
+
+class Operation(_message.Message):
+    __slots__ = ["by", "cause", "done", "id", "name", "since", "subject", "why"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    WHY_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    cause: str
+    done: bool
+    id: int
+    name: str
+    since: int
+    subject: str
+    why: str
+    def __init__(self, subject: _Optional[str] = ..., id: _Optional[int] = ..., name: _Optional[str] = ..., cause: _Optional[str] = ..., why: _Optional[str] = ..., since: _Optional[int] = ..., by: _Optional[str] = ..., done: bool = ...) -> None: ...
+
 class OutboxAmendRequest(_message.Message):
     __slots__ = ["amendment", "effects", "keyspace"]
     AMENDMENT_FIELD_NUMBER: _ClassVar[int]
@@ -847,6 +938,18 @@ class PeerLink(_message.Message):
     support_remaining_ms: int
     wall_offset_us: int
     def __init__(self, node: _Optional[int] = ..., connected: bool = ..., support_remaining_ms: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., wall_offset_us: _Optional[int] = ..., blocked: bool = ..., distance_us: _Optional[int] = ..., support_duration_ms: _Optional[int] = ...) -> None: ...
+
+class Policy(_message.Message):
+    __slots__ = ["leaders", "regions", "survive", "voters"]
+    LEADERS_FIELD_NUMBER: _ClassVar[int]
+    REGIONS_FIELD_NUMBER: _ClassVar[int]
+    SURVIVE_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
+    leaders: str
+    regions: str
+    survive: str
+    voters: int
+    def __init__(self, voters: _Optional[int] = ..., survive: _Optional[str] = ..., regions: _Optional[str] = ..., leaders: _Optional[str] = ...) -> None: ...
 
 class Put(_message.Message):
     __slots__ = ["key", "value"]
@@ -1851,6 +1954,9 @@ class NodeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ReplicaRole(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class NodeAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class SkewState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -370,6 +370,7 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
     case PEER_WATCH:
         return changes_on_watch(to->changes, letter->from, body);
     case PEER_CHANGES:
+    case PEER_BEAT:
         return watches_on_page(&to->watches, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);

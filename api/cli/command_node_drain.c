@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Drains nodes before they are stopped, and takes that back.
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+
+static enum cli_exit run_drain(struct cli *cli) {
+    return operation_order_nodes(
+        cli, &(struct operation_order){.action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DRAIN,
+                                       .plan = args_flag(&cli->args, "plan"),
+                                       .wait = true,
+                                       .outcome = "is drained, and may be stopped"});
+}
+
+static enum cli_exit run_undrain(struct cli *cli) {
+    return operation_order_nodes(
+        cli, &(struct operation_order){.action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_UNDRAIN,
+                                       .outcome = "is not drained"});
+}
+
+static const struct args_option options[] = {SHARD_ORDER_PLAN_OPTION, SHARD_ORDER_LIMIT_OPTION};
+
+const struct cli_command commands_node_drain = {
+    .noun = "node",
+    .verb = "drain",
+    .operands = "NODE ...",
+    .summary = "hand a node's leaders over, so that it can be stopped",
+    .details = "Returns when the node leads nothing that another could. It keeps its replicas,\n"
+               "and is not taken for dead for 30 minutes. The drain ends with its next start.\n"
+               "Refused while the stop would cost a shard its majority.",
+    .examples = "  lightcone node drain 2\n"
+                "  lightcone node drain 2 5 --plan\n",
+    .operand_min = 1,
+    .operand_max = OPERATION_NODES_MAX,
+    .options = {options, 2},
+    .run = run_drain,
+};
+
+const struct cli_command commands_node_undrain = {
+    .noun = "node",
+    .verb = "undrain",
+    .operands = "NODE ...",
+    .summary = "let a drained node lead again, without a restart",
+    .examples = "  lightcone node undrain 2\n",
+    .operand_min = 1,
+    .operand_max = OPERATION_NODES_MAX,
+    .run = run_undrain,
+};

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows what the cluster has still to do and what that waits for, and takes orders back.
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static enum cli_exit run_list(struct cli *cli) {
+    const Lightcone__V1__OpListRequest all = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
+    return operation_show(cli, &all);
+}
+
+static enum cli_exit run_why(struct cli *cli) {
+    Lightcone__V1__OpListRequest subject = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
+    subject.subject = cli->args.operands[0];
+    if (!args_is_choice("node|keyspace|shard", subject.subject)) {
+        return cli_usage(cli, "\"%.40s\" is not node, keyspace or shard", subject.subject);
+    }
+    enum cli_exit exit = CLI_OK;
+    if (strcmp(subject.subject, "keyspace") == 0) {
+        subject.name = cli->args.operands[1];
+    } else {
+        exit = session_number(cli, 1, "ID", UINT64_MAX - 1, &subject.id);
+    }
+    return exit == CLI_OK ? operation_show(cli, &subject) : exit;
+}
+
+static enum cli_exit run_shard_why(struct cli *cli) {
+    Lightcone__V1__OpListRequest subject = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
+    char shard[] = "shard";
+    subject.subject = shard;
+    const enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &subject.id);
+    return exit == CLI_OK ? operation_show(cli, &subject) : exit;
+}
+
+static enum cli_exit cancel_shard(struct cli *cli) {
+    Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
+    const struct lc_admin_call call = {.method = "ShardCancel",
+                                       .request = &request.base,
+                                       .response =
+                                           &lightcone__v1__shard_cancel_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    enum cli_exit exit = session_number(cli, 1, "ID", UINT64_MAX - 1, &request.shard);
+    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
+    if (exit != CLI_OK) { return exit; }
+    protobuf_c_message_free_unpacked(message, NULL);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:b}", "ordered", 1));
+    } else {
+        (void)fprintf(cli->out, "shard %" PRIu64 " goes back to its former members\n",
+                      request.shard);
+    }
+    return CLI_OK;
+}
+
+static enum cli_exit run_cancel(struct cli *cli) {
+    const char *subject = args_operand(&cli->args, 0);
+    if (strcmp(subject, "shard") == 0) { return cancel_shard(cli); }
+    if (strcmp(subject, "node") != 0) {
+        return cli_usage(cli, "\"%.40s\" is not node or shard; `keyspace alter` changes a policy",
+                         subject);
+    }
+    return operation_order_nodes(
+        cli, &(struct operation_order){.action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_CANCEL,
+                                       .first_operand = 1,
+                                       .outcome = "is neither leaving nor drained"});
+}
+
+const struct cli_command commands_op_list = {
+    .noun = "op",
+    .verb = "list",
+    .operands = "",
+    .summary = "what is still to do, and what each waits for",
+    .details = "Lists nodes that are not live and well, keyspaces whose shards are not where\n"
+               "they should be, and shards that are moving.",
+    .examples = "  lightcone op list\n",
+    .run = run_list,
+};
+
+const struct cli_command commands_op_why = {
+    .noun = "op",
+    .verb = "why",
+    .operands = "SUBJECT ID",
+    .summary = "what a node, a keyspace or a shard waits for",
+    .examples = "  lightcone op why node 7\n"
+                "  lightcone op why keyspace users\n"
+                "  lightcone op why shard 17\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .run = run_why,
+};
+
+const struct cli_command commands_op_cancel = {
+    .noun = "op",
+    .verb = "cancel",
+    .operands = "SUBJECT ID",
+    .summary = "take back an order about a node or a shard",
+    .details = "Ends the drain or the decommission of a node; replicas that have left stay away.\n"
+               "Sends a shard back to its former members. A repair is then ordered again, unless\n"
+               "the setting `repair` is off.",
+    .examples = "  lightcone op cancel node 7\n"
+                "  lightcone op cancel shard 17\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .run = run_cancel,
+};
+
+const struct cli_command commands_shard_why = {
+    .noun = "shard",
+    .verb = "why",
+    .operands = "SHARD",
+    .summary = "how well a shard is placed, and what it waits for",
+    .details = "Prints the terms by which placements are compared, the weightiest first.",
+    .examples = "  lightcone shard why 17\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .run = run_shard_why,
+};

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_operations.h - a node's part in repair and balance: it beats, hands leaders over, and runs
+// the driver while it leads the catalogue.
+// Invariants: nothing is sent or ordered below cluster version 6, or without config.operates; one
+//             proposal of the driver is under way at a time.
+// Ownership:  the core owns the operations.
+// Thread:     confined to the shard loop.
+// See:        controlplane/operations/README.md; tests/clients/operations_test.py
+#pragma once
+
+#include "api/node/node_core.h"
+#include "controlplane/operations/operations_why.h"
+
+// Returns the operations with what this node knows at this moment; NULL while they do not run.
+const struct operations *node_core_operations(struct node_core *self);
+// Tells whether every node that is heard has told its health; true while the operations do not
+// run.
+bool node_core_has_beats(const struct node_core *self);
+// Takes how much of the fuller disk is free; 100 until it is told.
+void node_core_set_free_percent(struct node_core *self, uint32_t percent);

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// catalog_orders.h - the commands of operations: states of nodes, targets of many shards, policies.
+// Invariants: all need cluster version 6; an item names what it was decided on, so a late one
+//             changes nothing; the result of each command is the catalogue's version afterwards.
+// Ownership:  values.
+// Thread:     as in catalog.h.
+// See:        controlplane/operations/README.md; tests/unit/controlplane/operations
+#pragma once
+
+#include "controlplane/catalog/catalog.h"
+
+// SET_NODE_STATE: changes all nodes named, or none. A node that is in `to` already stays as it is.
+struct catalog_set_state {
+    struct hlc_ts since;
+    char by[CATALOG_BY_SIZE];
+    uint32_t count;
+    struct catalog_state_item {
+        struct node_id node;
+        enum catalog_node_state from;
+        enum catalog_node_state to;
+        uint32_t boot;
+    } items[CATALOG_NODES_MAX];
+};
+void catalog_set_state_encode(struct codec_writer *w, const struct catalog_set_state *self);
+// NOT_FOUND (node), INVALID_ARGUMENT (a node named twice), FAILED_PRECONDITION (another state than
+// `from`, replicas on a node that is to be decommissioned, no node would stay).
+NODISCARD enum status catalog_set_state_check(const struct catalog *catalog,
+                                              const struct catalog_set_state *self,
+                                              struct err *err);
+const char *catalog_node_state_name(enum catalog_node_state state);
+// Tells whether the node is leaving or decommissioned.
+bool catalog_node_departs(const struct catalog_node *node);
+
+// STEER_SHARDS: PLACE_SHARD or CANCEL_SHARD for many shards, the catalogue's own among them. An
+// item is skipped when its shard has changed since, or when the single command would be refused.
+enum { CATALOG_STEER_MAX = 256 };
+struct catalog_steer {
+    uint32_t count;
+    struct catalog_steer_item {
+        uint64_t map_version;              // of the descriptor that it was decided on
+        struct catalog_place_shard place;  // without targets: cancel
+    } items[CATALOG_STEER_MAX];
+};
+void catalog_steer_encode(struct codec_writer *w, const struct catalog_steer *self);
+
+// ALTER_KEYSPACE: replaces the fields of the policy that `sets` names.
+enum catalog_policy_field {
+    CATALOG_POLICY_VOTERS = 1,
+    CATALOG_POLICY_SURVIVE = 2,
+    CATALOG_POLICY_ALLOWED = 4,
+    CATALOG_POLICY_LEADERS = 8,
+};
+struct catalog_alter_keyspace {
+    uint32_t keyspace;
+    uint8_t sets;
+    struct catalog_policy policy;  // its version is no part of the command
+};
+void catalog_alter_keyspace_encode(struct codec_writer *w,
+                                   const struct catalog_alter_keyspace *self);
+// Checks the policy that would result: NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION (version).
+NODISCARD enum status catalog_alter_keyspace_check(const struct catalog *catalog,
+                                                   const struct catalog_alter_keyspace *self,
+                                                   struct err *err);
+// Returns the number of voters that each shard of the keyspace is to have.
+uint32_t catalog_keyspace_voters(const struct catalog_keyspace *keyspace);
+const char *catalog_survive_name(enum catalog_survive survive);
+
+enum { CATALOG_REGIONS_MAX = 8 };
+// Returns the place of a region in a list of a policy, from 0; CATALOG_REGIONS_MAX = it is absent.
+uint32_t catalog_region_place(const char *list, struct slice region);

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// The policy of a keyspace is a part of its record. A policy may name regions without nodes: they
+// may come later, and until then the shards stay where they are.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+
+#include <string.h>
+
+uint32_t catalog_keyspace_voters(const struct catalog_keyspace *keyspace) {
+    return keyspace->policy.voters != 0 ? keyspace->policy.voters : keyspace->replicas;
+}
+
+const char *catalog_survive_name(enum catalog_survive survive) {
+    static const char *const names[CATALOG_SURVIVE_COUNT] = {"auto", "node", "zone", "region"};
+    ASSERT(survive < CATALOG_SURVIVE_COUNT);
+    return names[survive];
+}
+
+// Returns the name at *list, and moves *list behind its comma; to NULL after the last name.
+static struct slice next_region(const char **list) {
+    const struct slice name = slice_make(*list, strcspn(*list, ","));
+    *list = (*list)[name.size] == ',' ? *list + name.size + 1 : NULL;
+    return name;
+}
+
+uint32_t catalog_region_place(const char *list, struct slice region) {
+    for (uint32_t i = 0; list != NULL && *list != '\0' && i < CATALOG_REGIONS_MAX; i++) {
+        if (slice_equal(next_region(&list), region)) { return i; }
+    }
+    return CATALOG_REGIONS_MAX;
+}
+
+void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy) {
+    codec_put_u8(w, (uint8_t)policy->voters);
+    codec_put_u8(w, (uint8_t)policy->survive);
+    catalog__put_text(w, policy->allowed, sizeof(policy->allowed));
+    catalog__put_text(w, policy->leaders, sizeof(policy->leaders));
+}
+
+void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out) {
+    out->voters = codec_get_u8(r);
+    out->survive = (enum catalog_survive)codec_get_u8(r);
+    catalog__get_text(r, out->allowed, sizeof(out->allowed));
+    catalog__get_text(r, out->leaders, sizeof(out->leaders));
+    if (out->voters > SHARD_REPLICAS_MAX || out->survive >= CATALOG_SURVIVE_COUNT) {
+        codec_fail(r);
+    }
+}
+
+void catalog_alter_keyspace_encode(struct codec_writer *w,
+                                   const struct catalog_alter_keyspace *self) {
+    codec_put_u8(w, CATALOG_ALTER_KEYSPACE);
+    codec_put_u32(w, self->keyspace);
+    codec_put_u8(w, self->sets);
+    catalog__policy_encode(w, &self->policy);
+}
+
+void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
+    out->keyspace = codec_get_u32(r);
+    out->sets = codec_get_u8(r);
+    catalog__policy_decode(r, &out->policy);
+}
+
+static struct catalog_policy merged(struct catalog_policy policy,
+                                    const struct catalog_alter_keyspace *command) {
+    const struct catalog_policy *given = &command->policy;
+    if ((command->sets & CATALOG_POLICY_VOTERS) != 0) { policy.voters = given->voters; }
+    if ((command->sets & CATALOG_POLICY_SURVIVE) != 0) { policy.survive = given->survive; }
+    if ((command->sets & CATALOG_POLICY_ALLOWED) != 0) {
+        memcpy(policy.allowed, given->allowed, sizeof(policy.allowed));
+    }
+    if ((command->sets & CATALOG_POLICY_LEADERS) != 0) {
+        memcpy(policy.leaders, given->leaders, sizeof(policy.leaders));
+    }
+    return policy;
+}
+
+// Checks a list of regions, each of which must be in `within` unless that is empty.
+static enum status check_regions(const char *field, const char *list, const char *within,
+                                 struct err *err) {
+    for (const char *at = list; *at != '\0'; at++) {
+        if (*at > ' ' && *at <= '~') { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s: printable ASCII without spaces is allowed", field);
+    }
+    const char *rest = list[0] == '\0' ? NULL : list;
+    for (uint32_t i = 0; rest != NULL; i++) {
+        const struct slice name = next_region(&rest);
+        if (name.size == 0 || i == CATALOG_REGIONS_MAX || catalog_region_place(list, name) != i) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "%s: 1 to %d different names are needed, with commas between them",
+                           field, CATALOG_REGIONS_MAX);
+        }
+        if (within[0] != '\0' && catalog_region_place(within, name) == CATALOG_REGIONS_MAX) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %.*s is none of the regions allowed",
+                           field, (int)name.size, (const char *)name.data);
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status catalog_alter_keyspace_check(const struct catalog *catalog,
+                                         const struct catalog_alter_keyspace *self,
+                                         struct err *err) {
+    enum status st = catalog__check_operations(catalog, err);
+    if (st != STATUS_OK) { return st; }
+    const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
+    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    const struct catalog_policy policy = merged(held->policy, self);
+    if (policy.voters > SHARD_REPLICAS_MAX || (policy.voters != 0 && policy.voters % 2 == 0)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
+                       policy.voters, SHARD_REPLICAS_MAX);
+    }
+    st = check_regions("regions", policy.allowed, "", err);
+    return st != STATUS_OK ? st : check_regions("leaders", policy.leaders, policy.allowed, err);
+}
+
+// The same policy again is a change too: it ends the rest of shards that were placed by hand.
+enum status catalog__apply_alter_keyspace(struct catalog *self,
+                                          const struct catalog_alter_keyspace *command,
+                                          struct err *err) {
+    const enum status st = catalog_alter_keyspace_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
+    keyspace.policy = merged(keyspace.policy, command);
+    keyspace.version = ++self->version;
+    keyspace.policy.version = keyspace.version;
+    return catalog__put_keyspace(self, &keyspace);
+}

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "operations",
+    srcs = [
+        "operations.c",
+        "operations_balance.c",
+        "operations_beat.c",
+        "operations_driver.c",
+        "operations_internal.h",
+        "operations_leaders.c",
+        "operations_plan.c",
+        "operations_preview.c",
+        "operations_survey.c",
+        "operations_why.c",
+        "operations_wish.c",
+    ],
+    hdrs = [
+        "operations.h",
+        "operations_beat.h",
+        "operations_why.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//dataplane/hlc",
+        "//dataplane/shard",
+    ],
+)

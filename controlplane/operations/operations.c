@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a node remembers of nodes and shards. Every node keeps it, so the next leader of the
+// catalogue goes on with the silences and rests that it has seen itself, and no wall clock counts.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+#define MS          INT64_C(1000000)
+#define SILENT_NS   (5 * OPERATIONS_SECOND)
+#define SUSPECT_NS  (30 * OPERATIONS_SECOND)
+#define ASLEEP_NS   (3 * OPERATIONS_SECOND)
+#define STARTING_NS (10 * OPERATIONS_SECOND)
+
+struct operations *operations_create(struct node_id self, const struct catalog *catalog,
+                                     uint64_t now_ns) {
+    struct operations *made = mem_alloc(sizeof(*made));
+    made->self = self;
+    made->catalog = catalog;
+    made->now_ns = (int64_t)now_ns;
+    made->started_ns = made->now_ns;
+    made->awake_ns = made->now_ns;
+    return made;
+}
+
+void operations_destroy(struct operations *self) {
+    if (self == NULL) { return; }
+    mem_free(self->shards);
+    mem_free(self);
+}
+
+int64_t operations__setting_ns(const struct operations *self, enum catalog_key key) {
+    return (int64_t)catalog_setting(self->catalog, key) * MS;
+}
+
+const struct catalog_keyspace *operations__keyspace(const struct operations *self,
+                                                    const struct shard_descriptor *shard) {
+    if (shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
+    return catalog_keyspace_by_id(self->catalog, shard_keyspace_of(bytes_slice(shard->start)));
+}
+
+// --- Nodes --------------------------------------------------------------------------------------
+
+static uint32_t node_position(const struct operations *self, struct node_id id) {
+    uint32_t at = 0;
+    while (at < self->node_count && !node_id_equal(self->nodes[at].id, id)) {
+        at++;
+    }
+    return at;
+}
+
+const struct operations_node *operations__node(const struct operations *self, struct node_id id) {
+    static const struct operations_node blank;
+    const uint32_t at = node_position(self, id);
+    return at < self->node_count ? &self->nodes[at] : &blank;
+}
+
+// Returns NULL for a node that the catalogue lacks.
+static struct operations_node *keep_node(struct operations *self, struct node_id id, int64_t now) {
+    const uint32_t at = node_position(self, id);
+    if (at < self->node_count) { return &self->nodes[at]; }
+    if (at == CATALOG_NODES_MAX || catalog_node(self->catalog, id) == NULL) { return NULL; }
+    self->nodes[self->node_count++] =
+        (struct operations_node){.id = id, .heard_ns = now, .broken_ns = now, .unfit_ns = now};
+    return &self->nodes[at];
+}
+
+uint32_t operations_boot(const struct operations *self, struct node_id node) {
+    return operations__node(self, node)->health.boot;
+}
+
+int64_t operations__suspect_ns(const struct operations *self) {
+    const int64_t half = operations__setting_ns(self, CATALOG_KEY_NODES_DEAD_AFTER_MS) / 2;
+    return half < SUSPECT_NS ? half : SUSPECT_NS;
+}
+
+static int64_t silent_ns(const struct operations *self) {
+    const int64_t suspect = operations__suspect_ns(self);
+    return suspect < SILENT_NS ? suspect : SILENT_NS;
+}
+
+int64_t operations__silence_ns(const struct operations *self, struct node_id id) {
+    const struct operations_node *node = operations__node(self, id);
+    if (node->id.v == 0 || self->now_ns - self->awake_ns < silent_ns(self)) { return 0; }
+    return self->now_ns > node->heard_ns ? self->now_ns - node->heard_ns : 0;
+}
+
+bool operations__is_alive(const struct operations *self, struct node_id id) {
+    const struct operations_node *node = operations__node(self, id);
+    return node->was_heard && self->now_ns - node->heard_ns < silent_ns(self);
+}
+
+bool operations__is_drained(const struct operations *self, const struct catalog_node *node) {
+    return node->state == CATALOG_NODE_DRAINED &&
+           operations_boot(self, node->id) <= node->intent.boot;
+}
+
+bool operations__may_lead(const struct operations *self, const struct catalog_node *node) {
+    const struct operations_node *known = operations__node(self, node->id);
+    return !catalog_node_departs(node) && !operations__is_drained(self, node) &&
+           known->health.boot != 0 && self->now_ns - known->told_ns < ASLEEP_NS &&
+           known->health.sickness == OPERATIONS_WELL;
+}
+
+// --- Shards -------------------------------------------------------------------------------------
+
+static uint32_t shard_position(const struct operations *self, struct shard_id id) {
+    uint32_t low = 0;
+    uint32_t high = self->shard_count;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (self->shards[middle].id.v < id.v) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static struct operations_shard *find_shard(const struct operations *self, struct shard_id id) {
+    const uint32_t at = shard_position(self, id);
+    return at < self->shard_count && self->shards[at].id.v == id.v ? &self->shards[at] : NULL;
+}
+
+const struct operations_shard *operations__shard(const struct operations *self,
+                                                 struct shard_id id) {
+    static const struct operations_shard blank;
+    const struct operations_shard *found = find_shard(self, id);
+    return found != NULL ? found : &blank;
+}
+
+// A shard that has moved before this node first sees it may have been placed by hand a moment ago.
+// The exception is one that a split has just made.
+static struct operations_shard *keep_shard(struct operations *self,
+                                           const struct shard_descriptor *shard) {
+    struct operations_shard *found = find_shard(self, shard->id);
+    if (found != NULL) { return found; }
+    if (self->shard_count == self->shard_capacity) {
+        self->shard_capacity = self->shard_capacity == 0 ? 16 : 2 * self->shard_capacity;
+        self->shards = mem_realloc(self->shards, self->shard_capacity * sizeof(*self->shards));
+    }
+    const uint32_t at = shard_position(self, shard->id);
+    memmove(&self->shards[at + 1], &self->shards[at],
+            (self->shard_count++ - at) * sizeof(*self->shards));
+    const bool split_off = shard->epoch > 1 && self->now_ns - self->started_ns > STARTING_NS;
+    self->shards[at] =
+        (struct operations_shard){.id = shard->id,
+                                  .config_epoch = split_off ? shard->config_epoch : 1,
+                                  .leader = shard->leader};
+    return &self->shards[at];
+}
+
+static uint64_t member_digest(struct node_id node, enum shard_role role) {
+    return hash64_u64((uint64_t)node.v * SHARD_ROLE_COUNT + role);
+}
+
+void operations__steered(struct operations *self, const struct catalog_place_shard *place) {
+    struct operations_shard *known = find_shard(self, place->shard);
+    if (known == NULL) { return; }
+    known->steered = 0;
+    for (uint32_t i = 0; i < place->target_count; i++) {
+        known->steered += member_digest(place->targets[i].node, place->targets[i].role);
+    }
+}
+
+static void look_at_members(const struct operations *self, const struct shard_descriptor *shard,
+                            struct operations_shard *known) {
+    if (shard->config_epoch <= known->config_epoch || shard->target_count > 0) { return; }
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        digest += member_digest(shard->replicas[i].node, shard->replicas[i].role);
+    }
+    known->config_epoch = shard->config_epoch;
+    known->moved = true;
+    known->moved_ns = self->now_ns;
+    if (digest != known->steered) { known->ordered = shard->map_version; }
+    known->steered = 0;
+}
+
+static void look_at_leader(const struct operations *self,
+                           const struct operations_replicas *replicas,
+                           struct operations_shard *known) {
+    uint64_t term = 0;
+    const struct node_id leader = replicas->leader(replicas->ctx, known->id, &term);
+    known->led_here = node_id_equal(leader, self->self);
+    if (leader.v == 0 || term == known->term) { return; }
+    const bool first = known->term == 0 && node_id_equal(leader, known->leader);
+    known->previous = first ? (struct node_id){0} : known->leader;
+    known->leader = leader;
+    known->term = term;
+    known->led_ns = self->now_ns;
+    known->led_version = catalog_version(self->catalog);
+}
+
+// --- Events -------------------------------------------------------------------------------------
+
+void operations_look(struct operations *self, const struct operations_replicas *replicas,
+                     uint64_t now_ns) {
+    if ((int64_t)now_ns - self->now_ns > ASLEEP_NS) { self->awake_ns = (int64_t)now_ns; }
+    self->now_ns = (int64_t)now_ns;
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(self->catalog, i);
+        struct operations_node *known = keep_node(self, node->id, self->now_ns);
+        if (known == NULL) { continue; }
+        if (!operations__is_alive(self, node->id)) { known->broken_ns = self->now_ns; }
+        if (!operations__may_lead(self, node)) { known->unfit_ns = self->now_ns; }
+    }
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        struct operations_shard *known = keep_shard(self, shard);
+        look_at_members(self, shard, known);
+        look_at_leader(self, replicas, known);
+    }
+}
+
+static void note_heard(struct operations_node *node, int64_t at_ns) {
+    if (node == NULL || (node->was_heard && at_ns <= node->heard_ns)) { return; }
+    node->was_heard = true;
+    node->heard_ns = at_ns;
+}
+
+void operations_hear(struct operations *self, struct node_id from,
+                     const struct operations_beat *beat, uint64_t now_ns) {
+    const int64_t now = (int64_t)now_ns;
+    struct operations_node *node = keep_node(self, from, now);
+    if (node == NULL || beat->health.boot < node->health.boot) { return; }
+    if (beat->health.boot > node->health.boot) {
+        node->broken_ns = now;
+        node->unfit_ns = now;
+    }
+    node->health = beat->health;
+    node->told_ns = now;
+    node->step_count = beat->step_count;
+    memcpy(node->steps, beat->steps, beat->step_count * sizeof(*beat->steps));
+    note_heard(node, now);
+    const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
+    const bool own = node_id_equal(from, self->self);
+    const bool witness = own || (group != NULL && shard_descriptor_has_node(group, from));
+    node->hears_us = own;
+    for (uint32_t i = 0; i < beat->heard_count; i++) {
+        const struct operations_heard *heard = &beat->heard[i];
+        const int64_t ago_ns = heard->ago_ms * MS;
+        if (witness) { note_heard(keep_node(self, heard->node, now), now - ago_ns); }
+        if (node_id_equal(heard->node, self->self) && ago_ns < SILENT_NS) { node->hears_us = true; }
+    }
+    for (uint32_t i = 0; i < beat->size_count; i++) {
+        struct operations_shard *shard = find_shard(self, beat->sizes[i].shard);
+        if (shard != NULL) { shard->mib = beat->sizes[i].mib; }
+    }
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations.h - what the cluster does by itself: states of nodes, repair, balance and leaders.
+// Invariants: no operation is recorded: each round works out anew what differs from what is wanted;
+//             what is remembered here (beats, rests) may be lost, which delays moves and no more;
+//             no voter is given up without another in its place, unless fewer are wanted.
+// Ownership:  the catalogue is borrowed, and outlives the operations.
+// Thread:     confined to the shard loop.
+// See:        controlplane/operations/README.md; tests/unit/controlplane/operations
+#pragma once
+
+#include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/operations/operations_beat.h"
+
+struct operations;
+
+// Each node has one. Times are those of its monotonic clock.
+struct operations *operations_create(struct node_id self, const struct catalog *catalog,
+                                     uint64_t now_ns);
+void operations_destroy(struct operations *self);
+
+// Takes a beat of another node, or this node's own.
+void operations_hear(struct operations *self, struct node_id from,
+                     const struct operations_beat *beat, uint64_t now_ns);
+
+// The replicas of this node.
+struct operations_replicas {
+    void *ctx;
+    // Returns the leader as the replica here knows it; node 0 without a replica or a leader.
+    struct node_id (*leader)(void *ctx, struct shard_id shard, uint64_t *out_term);
+    // Begins to hand a leadership over; false when that node cannot take it now.
+    bool (*hand_over)(void *ctx, struct shard_id shard, struct node_id to);
+};
+
+// Notes what has changed. Every node calls it at least once a second, and before each of the rest.
+void operations_look(struct operations *self, const struct operations_replicas *replicas,
+                     uint64_t now_ns);
+
+// Tells whether this node should lead nothing that another can: it is drained, leaving or sick.
+bool operations_is_shy(const struct operations *self);
+// Hands over leaderships of this node: all when it is shy, else by region and by number.
+void operations_lead(struct operations *self, const struct operations_replicas *replicas);
+
+// Why the members of a shard are to change; a larger one goes first.
+enum operations_cause {
+    OPERATIONS_CAUSE_NONE,
+    OPERATIONS_CAUSE_BALANCE,
+    OPERATIONS_CAUSE_POLICY,
+    OPERATIONS_CAUSE_LEAVING,
+    OPERATIONS_CAUSE_DISK,
+    OPERATIONS_CAUSE_DEAD,
+    OPERATIONS_CAUSE_COUNT
+};
+const char *operations_cause_name(enum operations_cause cause);
+
+// What a round wants proposed: states of nodes or targets of shards, never both.
+struct operations_orders {
+    struct catalog_set_state states;  // the caller sets `since`
+    struct catalog_steer steer;
+    enum operations_cause causes[CATALOG_STEER_MAX];  // of the items of `steer`
+};
+// Runs one round of the driver, on the catalogue's leader.
+void operations_drive(struct operations *self, struct operations_orders *out);

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// Balance lowers one sum of squares, over size and number, and worsens no term of the score. Each
+// move lowers it by a margin, so there is no way round in a circle, and a shard that is heavier
+// than the gap stays. All moves of a window of shards are weighed, so a gap that a policy wants
+// hides no other.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/mutant.h"
+
+#define PERCENT 100.0
+
+bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard) {
+    for (uint32_t i = 0; i < steer->count; i++) {
+        if (shard_id_equal(steer->items[i].place.shard, shard)) { return true; }
+    }
+    return false;
+}
+
+struct search {
+    struct operations_survey *survey;
+    double band;
+    double gain;  // the best so far
+    const struct shard_descriptor *shard;
+    uint64_t voters;
+};
+
+static double gain_of(const struct search *self, const double *weights, uint32_t from,
+                      uint32_t to) {
+    const struct operations_survey *survey = self->survey;
+    double gain = 0;
+    for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
+        const double gap =
+            (survey->places[from].use[r] - survey->places[to].use[r]) / survey->mean[r];
+        gain += 2 * weights[r] * (gap - self->band - weights[r]);
+    }
+    return gain;
+}
+
+static void weigh_moves(struct search *self, const struct shard_descriptor *shard) {
+    struct operations_survey *survey = self->survey;
+    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    const struct shard_tally tally = operations__tally_now(survey, shard);
+    if (tally.alive < tally.voters) { return; }
+    struct operations_wish wish;
+    operations__wish(survey, shard, &wish);
+    const struct operations_score score = operations__score(survey, &wish, voters);
+    const double weights[OPERATIONS_RESOURCES] = {
+        operations__weight(survey, shard, OPERATIONS_BY_SIZE),
+        operations__weight(survey, shard, OPERATIONS_BY_NUMBER)};
+    uint64_t takers = wish.takers & ~voters & ~operations__members(survey, shard, SHARD_LEARNER);
+    for (; takers != 0; takers &= takers - 1) {
+        const uint32_t to = operations__first(takers);
+        // Balance takes one of a node's two turns at most, so that no repair waits for it.
+        if (survey->places[to].incoming > 0 || survey->places[to].sick) { continue; }
+        for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+            const uint32_t from = operations__first(rest);
+            const uint64_t next = voters ^ operations__bit(from) ^ operations__bit(to);
+            const double gain = gain_of(self, weights, from, to);
+            if (gain <= self->gain ||
+                operations__compare(operations__score(survey, &wish, next), score) > 0) {
+                continue;
+            }
+            self->gain = gain;
+            self->shard = shard;
+            self->voters = next;
+        }
+    }
+}
+
+const struct shard_descriptor *operations__balance(struct operations_survey *survey,
+                                                   const struct catalog_steer *ordered,
+                                                   struct operations_plan *out) {
+    const struct operations *self = survey->operations;
+    const uint32_t count = catalog_shard_count(self->catalog);
+    const int64_t rest_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
+    const uint64_t band = catalog_setting(self->catalog, CATALOG_KEY_PLACEMENT_BAND_PERCENT);
+    struct search search = {.survey = survey, .band = MUTANT(NO_BAND) ? 0 : (double)band / PERCENT};
+    for (uint32_t i = 0; i < count && i < OPERATIONS_WINDOW; i++) {
+        const struct shard_descriptor *shard =
+            catalog_shard_at(self->catalog, (self->cursor + i) % count);
+        const struct operations_shard *known = operations__shard(self, shard->id);
+        if (shard_id_equal(shard->id, SHARD_CATALOG) || shard->target_count > 0 ||
+            shard_descriptor_is_joint(shard) || operations__is_ordered(ordered, shard->id) ||
+            (known->moved && self->now_ns - known->moved_ns < rest_ns)) {
+            continue;
+        }
+        weigh_moves(&search, shard);
+    }
+    if (search.shard == NULL) { return NULL; }
+    *out = (struct operations_plan){.cause = OPERATIONS_CAUSE_BALANCE,
+                                    .ready = true,
+                                    .voters = search.voters,
+                                    .learners =
+                                        operations__members(survey, search.shard, SHARD_LEARNER)};
+    return search.shard;
+}

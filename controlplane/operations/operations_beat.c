@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// A beat is the node's health, then three lists, each behind its count.
+#include "controlplane/operations/operations_beat.h"
+
+#include <string.h>
+
+enum { PERCENT_MAX = 100 };
+
+void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self) {
+    codec_put_varint(w, self->health.boot);
+    codec_put_varint(w, self->health.free_percent);
+    codec_put_varint(w, self->health.sickness);
+    codec_put_varint(w, self->health.leads);
+    codec_put_varint(w, self->health.movable);
+    codec_put_varint(w, self->heard_count);
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        codec_put_varint(w, self->heard[i].node.v);
+        codec_put_varint(w, self->heard[i].ago_ms);
+    }
+    codec_put_varint(w, self->size_count);
+    for (uint32_t i = 0; i < self->size_count; i++) {
+        codec_put_varint(w, self->sizes[i].shard.v);
+        codec_put_varint(w, self->sizes[i].mib);
+    }
+    codec_put_varint(w, self->step_count);
+    for (uint32_t i = 0; i < self->step_count; i++) {
+        codec_put_varint(w, self->steps[i].shard.v);
+        codec_put_slice(w, slice_from_string(self->steps[i].text));
+    }
+}
+
+static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
+    const uint64_t value = codec_get_varint(r);
+    if (value <= max) { return (uint32_t)value; }
+    codec_fail(r);
+    return 0;
+}
+
+enum status operations_beat_decode(struct slice body, struct operations_beat *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, body);
+    out->health.boot = get_up_to(&r, UINT32_MAX);
+    out->health.free_percent = get_up_to(&r, PERCENT_MAX);
+    out->health.sickness = (enum operations_sickness)get_up_to(&r, OPERATIONS_SICKNESS_COUNT - 1);
+    out->health.leads = get_up_to(&r, INT32_MAX);
+    out->health.movable = get_up_to(&r, INT32_MAX);
+    out->heard_count = get_up_to(&r, CATALOG_NODES_MAX);
+    for (uint32_t i = 0; i < out->heard_count; i++) {
+        out->heard[i].node.v = get_up_to(&r, UINT32_MAX);
+        out->heard[i].ago_ms = get_up_to(&r, UINT32_MAX);
+    }
+    out->size_count = get_up_to(&r, OPERATIONS_SIZES_MAX);
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        out->sizes[i].shard.v = codec_get_varint(&r);
+        out->sizes[i].mib = get_up_to(&r, INT32_MAX);
+    }
+    out->step_count = get_up_to(&r, OPERATIONS_STEPS_MAX);
+    for (uint32_t i = 0; i < out->step_count; i++) {
+        out->steps[i].shard.v = codec_get_varint(&r);
+        const struct slice text = codec_get_slice(&r, OPERATIONS_STEP_SIZE - 1);
+        if (text.size > 0) { memcpy(out->steps[i].text, text.data, text.size); }
+        out->steps[i].text[text.size] = '\0';
+    }
+    return codec_finish(&r);
+}

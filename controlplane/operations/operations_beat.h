@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations_beat.h - what a node tells all others each second (PEER_BEAT).
+// Invariants: nothing of it is replicated; a beat may be lost, late or repeated.
+// Ownership:  values.
+// Thread:     pure.
+// See:        controlplane/operations/README.md
+#pragma once
+
+#include "controlplane/catalog/catalog.h"
+
+enum operations_sickness {
+    OPERATIONS_WELL,
+    OPERATIONS_SICK_DISK,
+    OPERATIONS_SICK_LOOP,
+    OPERATIONS_SICK_CLOCK,
+    OPERATIONS_SICKNESS_COUNT
+};
+
+struct operations_health {
+    uint32_t boot;
+    uint32_t free_percent;  // of the fuller of its disks
+    enum operations_sickness sickness;
+    uint32_t leads;    // shards of keyspaces
+    uint32_t movable;  // groups that it leads and that have another voter, the catalogue's too
+};
+
+enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };
+
+struct operations_beat {
+    struct operations_health health;
+    uint32_t heard_count;
+    struct operations_heard {
+        struct node_id node;
+        uint32_t ago_ms;
+    } heard[CATALOG_NODES_MAX];  // the nodes that it has heard since its start
+    uint32_t size_count;
+    struct operations_size {
+        struct shard_id shard;
+        uint32_t mib;
+    } sizes[OPERATIONS_SIZES_MAX];  // of shards that it leads, in turn
+    uint32_t step_count;
+    struct operations_step {
+        struct shard_id shard;
+        char text[OPERATIONS_STEP_SIZE];
+    } steps[OPERATIONS_STEPS_MAX];  // of shards that it leads and whose members are changing
+};
+
+void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self);
+NODISCARD enum status operations_beat_decode(struct slice body, struct operations_beat *out);

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// A round of the driver. States of nodes go first and alone, since all else follows from them. Then
+// orders that cannot end are cancelled, and shards get targets by the urgency of their cause.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+
+#define DRAINED_GRACE_NS (1800 * OPERATIONS_SECOND)
+enum { MANY_ABOVE = 2, MANY_PART = 10, BALANCE_MOVES_MAX = 4 };
+
+const char *operations_cause_name(enum operations_cause cause) {
+    static const char *const names[OPERATIONS_CAUSE_COUNT] = {"none",    "balance", "policy",
+                                                              "leaving", "disk",    "dead"};
+    ASSERT(cause < OPERATIONS_CAUSE_COUNT);
+    return names[cause];
+}
+
+// --- Nodes --------------------------------------------------------------------------------------
+
+// Many silent nodes at once are a network's fault more often than their own.
+static bool many_are_silent(const struct operations *self) {
+    uint32_t nodes = 0;
+    uint32_t silent = 0;
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(self->catalog, i);
+        if (catalog_node_departs(node) || node->state == CATALOG_NODE_DEAD) { continue; }
+        nodes++;
+        silent += !operations__is_alive(self, node->id);
+    }
+    return silent > MANY_ABOVE && silent * MANY_PART > nodes;
+}
+
+int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node) {
+    if (MUTANT(NO_GRACE)) { return operations__suspect_ns(self); }
+    int64_t grace = operations__setting_ns(self, CATALOG_KEY_NODES_DEAD_AFTER_MS);
+    const int64_t many = operations__setting_ns(self, CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS);
+    if (many > grace && many_are_silent(self)) { grace = many; }
+    return node->state == CATALOG_NODE_DRAINED && grace < DRAINED_GRACE_NS ? DRAINED_GRACE_NS
+                                                                           : grace;
+}
+
+static enum catalog_node_state next_state(const struct operations *self,
+                                          const struct operations_place *place) {
+    const struct catalog_node *node = place->node;
+    const int64_t silence = operations__silence_ns(self, node->id);
+    if (catalog_node_departs(node)) {
+        return place->holds == 0 ? CATALOG_NODE_DECOMMISSIONED : node->state;
+    }
+    if (place->alive) {
+        return operations__is_drained(self, node) ? CATALOG_NODE_DRAINED : CATALOG_NODE_LIVE;
+    }
+    if (silence >= operations__grace_ns(self, node)) { return CATALOG_NODE_DEAD; }
+    const bool suspect =
+        node->state == CATALOG_NODE_LIVE && silence >= operations__suspect_ns(self);
+    return suspect ? CATALOG_NODE_SUSPECT : node->state;
+}
+
+static void judge_nodes(const struct operations_survey *survey, struct catalog_set_state *out) {
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct catalog_node *node = survey->places[i].node;
+        const enum catalog_node_state to = next_state(survey->operations, &survey->places[i]);
+        if (to == node->state) { continue; }
+        out->items[out->count++] = (struct catalog_state_item){node->id, node->state, to, 0};
+    }
+}
+
+// --- Shards -------------------------------------------------------------------------------------
+
+struct round {
+    struct operations *operations;
+    struct operations_survey *survey;
+    struct operations_orders *orders;
+};
+
+// Orders the plan's members; a plan without any cancels.
+static void order(const struct round *self, const struct shard_descriptor *shard,
+                  const struct operations_plan *plan) {
+    struct catalog_steer *steer = &self->orders->steer;
+    if (steer->count == CATALOG_STEER_MAX) { return; }
+    self->orders->causes[steer->count] = plan->cause;
+    struct catalog_steer_item *item = &steer->items[steer->count++];
+    *item = (struct catalog_steer_item){shard->map_version,
+                                        {.shard = shard->id, .config_epoch = shard->config_epoch}};
+    const uint64_t members = plan->voters | plan->learners;
+    for (uint64_t rest = members; rest != 0; rest &= rest - 1) {
+        const uint32_t at = operations__first(rest);
+        const bool votes = (plan->voters & operations__bit(at)) != 0;
+        item->place.targets[item->place.target_count++] = (struct shard_target){
+            self->survey->places[at].node->id, votes ? SHARD_VOTER : SHARD_LEARNER};
+    }
+    if (members != 0) { operations__count_move(self->survey, shard, members); }
+    if (members != 0) { operations__steered(self->operations, &item->place); }
+}
+
+// Returns why targets cannot be reached: a node that is to come will not, or the majority rule
+// forbids the change because of a dead voter.
+static enum operations_cause why_stuck(const struct operations_survey *survey,
+                                       const struct shard_descriptor *shard) {
+    struct operations_wish wish;
+    operations__wish(survey, shard, &wish);
+    uint64_t voters = 0;
+    bool dead = false;
+    for (uint32_t i = 0; i < shard->target_count; i++) {
+        const struct shard_target *target = &shard->targets[i];
+        const struct shard_replica *member = shard_descriptor_replica(shard, target->node);
+        const uint64_t node = operations__set_of(survey, target->node);
+        if (node == 0) { continue; }
+        const uint32_t at = operations__first(node);
+        const bool votes = target->role == SHARD_VOTER;
+        const bool comes = member == NULL || (votes && member->role != SHARD_VOTER);
+        if (comes && wish.unfit[at] == OPERATIONS_CAUSE_DEAD) { return OPERATIONS_CAUSE_DEAD; }
+        if (comes && survey->places[at].state == CATALOG_NODE_LEAVING) {
+            return OPERATIONS_CAUSE_LEAVING;
+        }
+        voters |= votes ? node : 0;
+        dead = dead || wish.unfit[at] == OPERATIONS_CAUSE_DEAD;
+    }
+    const bool changes = voters != operations__members(survey, shard, SHARD_VOTER);
+    const bool allowed = shard_margin_allows(operations__tally_now(survey, shard),
+                                             operations__tally(survey, voters));
+    return dead && changes && !allowed ? OPERATIONS_CAUSE_DEAD : OPERATIONS_CAUSE_NONE;
+}
+
+// The passes of a round, in their order.
+enum pass { PASS_LAST_VOTE, PASS_DEAD, PASS_DISK, PASS_LEAVING, PASS_POLICY, PASS_COUNT };
+
+static enum pass pass_of(const struct operations_survey *survey,
+                         const struct shard_descriptor *shard) {
+    if (shard_id_equal(shard->id, SHARD_CATALOG)) { return PASS_LAST_VOTE; }
+    enum pass pass = PASS_POLICY;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
+        if (node == 0) { continue; }
+        const struct operations_place *place = &survey->places[operations__first(node)];
+        if (place->state == CATALOG_NODE_DEAD || place->state == CATALOG_NODE_DECOMMISSIONED ||
+            (place->state == CATALOG_NODE_LEAVING && !place->alive)) {
+            return shard_margin(operations__tally_now(survey, shard)) > 0 ? PASS_DEAD
+                                                                          : PASS_LAST_VOTE;
+        }
+        if (place->full) { pass = PASS_DISK; }
+        if (place->state == CATALOG_NODE_LEAVING && pass > PASS_LEAVING) { pass = PASS_LEAVING; }
+    }
+    return pass;
+}
+
+static void steer_shard(const struct round *self, const struct shard_descriptor *shard) {
+    struct operations_plan plan = {.cause = OPERATIONS_CAUSE_NONE};
+    if (shard_descriptor_is_joint(shard)) { return; }
+    if (shard->target_count > 0) {
+        plan.cause = why_stuck(self->survey, shard);
+        plan.ready = plan.cause != OPERATIONS_CAUSE_NONE;
+    } else {
+        operations__plan(self->survey, shard, &plan);
+    }
+    if (plan.ready) { order(self, shard, &plan); }
+}
+
+// Each pass plans for a window of its shards, and the windows move on from round to round.
+static void steer_shards(const struct round *self) {
+    const struct operations *operations = self->operations;
+    const uint32_t count = catalog_shard_count(operations->catalog);
+    uint8_t *passes = mem_alloc(count);
+    for (uint32_t i = 0; i < count; i++) {
+        passes[i] = (uint8_t)pass_of(self->survey, catalog_shard_at(operations->catalog, i));
+    }
+    for (uint32_t pass = 0; pass < PASS_COUNT; pass++) {
+        uint32_t planned = 0;
+        for (uint32_t i = 0; i < count && planned < OPERATIONS_WINDOW; i++) {
+            const uint32_t at = (operations->cursor + i) % count;
+            if (passes[at] != pass) { continue; }
+            steer_shard(self, catalog_shard_at(operations->catalog, at));
+            planned++;
+        }
+    }
+    mem_free(passes);
+}
+
+// Waits for sizes to be told after a start.
+static void balance(const struct round *self) {
+    const struct operations *operations = self->operations;
+    const int64_t settle_ns = operations__setting_ns(operations, CATALOG_KEY_PLACEMENT_SETTLE_MS);
+    if (catalog_setting(operations->catalog, CATALOG_KEY_BALANCE) == 0 ||
+        operations->now_ns - operations->awake_ns < settle_ns) {
+        return;
+    }
+    for (uint32_t i = 0; i < BALANCE_MOVES_MAX; i++) {
+        struct operations_plan plan;
+        const struct shard_descriptor *shard =
+            operations__balance(self->survey, &self->orders->steer, &plan);
+        if (shard == NULL) { return; }
+        order(self, shard, &plan);
+    }
+}
+
+void operations_drive(struct operations *self, struct operations_orders *out) {
+    const uint32_t count = catalog_shard_count(self->catalog);
+    const struct round round = {self, operations__survey(self), out};
+    out->states = (struct catalog_set_state){.count = 0};
+    out->steer.count = 0;
+    judge_nodes(round.survey, &out->states);
+    if (out->states.count == 0 && count > 0) {
+        steer_shards(&round);
+        balance(&round);
+        self->cursor = count > OPERATIONS_WINDOW ? (self->cursor + OPERATIONS_WINDOW) % count : 0;
+    }
+    mem_free(round.survey);
+}

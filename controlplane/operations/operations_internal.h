@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations_internal.h - what is remembered, the survey that a round begins with, and plans.
+// Invariants: a survey's nodes stand in the catalogue's order, and a set of nodes is a mask of
+//             these positions; a survey is valid until the catalogue changes.
+// Ownership:  as in operations.h.
+// Thread:     as in operations.h.
+// See:        controlplane/operations/README.md
+#pragma once
+
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/operations/operations_why.h"
+#include "dataplane/shard/shard_margin.h"
+
+#define OPERATIONS_SECOND INT64_C(1000000000)
+enum {
+    OPERATIONS_TEXT_SIZE = 240,
+    OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
+    OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
+};
+
+// Times are signed: another node may have heard something before this node's clock began.
+struct operations_node {
+    struct node_id id;
+    struct operations_health health;  // boot 0 = it has told nothing
+    bool was_heard;                   // by this node or by a voter of the catalogue
+    bool hears_us;
+    int64_t heard_ns;   // else since when it is known here
+    int64_t told_ns;    // of its latest beat
+    int64_t broken_ns;  // when it was last seen silent, or restarted
+    int64_t unfit_ns;   // when it was last seen unfit to lead, or restarted
+    uint32_t step_count;
+    struct operations_step steps[OPERATIONS_STEPS_MAX];
+};
+
+struct operations_shard {
+    struct shard_id id;
+    uint32_t mib;
+    uint64_t config_epoch;  // of the latest members that it had without targets
+    uint64_t steered;       // digest of the targets that this node's driver has ordered last
+    bool moved;
+    int64_t moved_ns;
+    uint64_t ordered;  // catalogue version of a move that this driver did not order; 0 = none
+    struct node_id leader;
+    struct node_id previous;  // from which the leader has it; 0 = it is the first
+    uint64_t term;
+    int64_t led_ns;
+    uint64_t led_version;  // of the catalogue at that time
+    bool led_here;
+};
+
+struct operations {
+    struct node_id self;
+    const struct catalog *catalog;
+    int64_t now_ns;  // of the latest look
+    int64_t started_ns;
+    int64_t awake_ns;   // since then no look was long in coming
+    int64_t handed_ns;  // when leaders were last handed over by region or number
+    uint32_t node_count;
+    struct operations_node nodes[CATALOG_NODES_MAX];
+    uint32_t shard_count;  // in the order of ids
+    uint32_t shard_capacity;
+    struct operations_shard *shards;
+    uint32_t cursor;  // where the window of the next round begins
+};
+
+// --- operations.c ---
+// Both return a blank record for what no look has seen yet.
+const struct operations_node *operations__node(const struct operations *self, struct node_id id);
+const struct operations_shard *operations__shard(const struct operations *self, struct shard_id id);
+void operations__steered(struct operations *self, const struct catalog_place_shard *place);
+int64_t operations__setting_ns(const struct operations *self, enum catalog_key key);
+int64_t operations__suspect_ns(const struct operations *self);
+// Returns 0 while this node has not been awake for long enough to judge.
+int64_t operations__silence_ns(const struct operations *self, struct node_id id);
+bool operations__is_alive(const struct operations *self, struct node_id id);
+bool operations__is_drained(const struct operations *self, const struct catalog_node *node);
+bool operations__may_lead(const struct operations *self, const struct catalog_node *node);
+// Returns NULL for the catalogue's own shard.
+const struct catalog_keyspace *operations__keyspace(const struct operations *self,
+                                                    const struct shard_descriptor *shard);
+
+// --- operations_survey.c ---
+enum { OPERATIONS_BY_SIZE, OPERATIONS_BY_NUMBER, OPERATIONS_RESOURCES };
+
+struct operations_place {
+    const struct catalog_node *node;
+    enum catalog_node_state state;  // a preview changes it
+    uint32_t region;                // position of the first node there
+    uint32_t zone;                  // likewise
+    bool alive;
+    bool sick;
+    bool full;            // replicas are to leave its disk
+    const char *refusal;  // why it gets no replica; NULL = it may
+    uint32_t holds;       // replicas that it has or is to get
+    uint32_t incoming;
+    double use[OPERATIONS_RESOURCES];  // as if all that is ordered were done
+};
+
+struct operations_survey {
+    const struct operations *operations;
+    uint32_t count;
+    struct operations_place places[CATALOG_NODES_MAX];
+    double mean[OPERATIONS_RESOURCES];
+    uint32_t way_us[CATALOG_NODES_MAX][CATALOG_NODES_MAX];  // plus 1; 0 = not worked out yet
+};
+
+static inline uint64_t operations__bit(uint32_t position) {
+    return UINT64_C(1) << position;
+}
+static inline uint32_t operations__first(uint64_t set) {
+    return (uint32_t)__builtin_ctzll(set);
+}
+static inline uint32_t operations__count(uint64_t set) {
+    return (uint32_t)__builtin_popcountll(set);
+}
+
+// The caller frees it with mem_free.
+struct operations_survey *operations__survey(const struct operations *self);
+// Returns the set of just this node; it is empty for a node that the catalogue lacks.
+uint64_t operations__set_of(const struct operations_survey *survey, struct node_id id);
+uint64_t operations__members(const struct operations_survey *survey,
+                             const struct shard_descriptor *shard, enum shard_role role);
+struct shard_tally operations__tally(const struct operations_survey *survey, uint64_t voters);
+struct shard_tally operations__tally_now(const struct operations_survey *survey,
+                                         const struct shard_descriptor *shard);
+// Returns the shard's share of a mean node.
+double operations__weight(const struct operations_survey *survey,
+                          const struct shard_descriptor *shard, uint32_t resource);
+// Counts a move at both ends.
+void operations__count_move(struct operations_survey *survey, const struct shard_descriptor *shard,
+                            uint64_t members);
+
+// --- operations_wish.c ---
+// What one shard is to be like.
+struct operations_wish {
+    uint32_t voters;
+    enum catalog_survive survive;  // never AUTO
+    bool rests;                    // an order by hand stands above the policy
+    bool wants_learner;
+    uint64_t takers;                                 // nodes that may get a replica of it
+    enum operations_cause unfit[CATALOG_NODES_MAX];  // why a replica is to leave a node
+    uint8_t rank[CATALOG_NODES_MAX];                 // of its region among those for leaders
+};
+// Smaller is better; the first that differs decides.
+struct operations_score {
+    uint32_t exposed;  // voters above the bound of a domain that may be lost
+    uint32_t away;     // rank of the best region that has a voter
+    uint32_t far;      // from there to the nearest majority, in classes of 10 ms
+    uint32_t crowded;  // voters that share a zone
+};
+void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,
+                      struct operations_wish *out);
+struct operations_score operations__score(struct operations_survey *survey,
+                                          const struct operations_wish *wish, uint64_t voters);
+int operations__compare(struct operations_score a, struct operations_score b);
+
+// --- operations_plan.c ---
+struct operations_plan {
+    enum operations_cause cause;  // NONE: the shard is as it should be
+    bool ready;                   // it can be ordered now
+    bool blocked;                 // no better members can be had; neither: it waits for its turn
+    uint64_t voters;
+    uint64_t learners;
+    char why[OPERATIONS_TEXT_SIZE];
+};
+// Plans for a shard without targets.
+void operations__plan(struct operations_survey *survey, const struct shard_descriptor *shard,
+                      struct operations_plan *out);
+
+// --- operations_balance.c ---
+// Returns the shard of the window whose move pays best, with its plan; NULL when none pays.
+const struct shard_descriptor *operations__balance(struct operations_survey *survey,
+                                                   const struct catalog_steer *ordered,
+                                                   struct operations_plan *out);
+bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
+
+// --- operations_driver.c ---
+// Returns for how long a node may be silent before it is dead.
+int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node);
+
+// --- operations_why.c ---
+void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, const char *format,
+                     ...) __attribute__((format(printf, 3, 4)));

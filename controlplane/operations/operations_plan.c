@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// The plan for one shard: voters that are right stay, the others are replaced one by one by the
+// best node, and all changes go into one set of targets. Where no node can be had, the unfit voter
+// stays.
+#include "controlplane/operations/operations_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct planner {
+    struct operations_survey *survey;
+    const struct shard_descriptor *shard;
+    struct operations_wish wish;
+    struct shard_tally now;
+    uint64_t voters;  // as they are
+    uint64_t learners;
+    enum operations_cause cause;  // the most urgent of all members
+    uint32_t culprit;             // position of the member that has it
+};
+
+// A set of voters, and what speaks against it; smaller is better.
+struct choice {
+    uint64_t voters;  // 0 = there is none
+    uint32_t node;    // that it adds
+    struct operations_score score;
+    uint32_t drawback;
+    double fill;
+};
+
+static void consider(const struct planner *self, uint64_t others, uint32_t node,
+                     struct choice *best) {
+    const struct operations_place *place = &self->survey->places[node];
+    const bool copies = ((self->voters | self->learners) & operations__bit(node)) == 0;
+    struct choice next = {.voters = others | operations__bit(node), .node = node};
+    next.score = operations__score(self->survey, &self->wish, next.voters);
+    next.drawback = 4U * place->sick + copies;
+    next.drawback += 2U * (copies && place->incoming >= OPERATIONS_INCOMING_MAX);
+    for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
+        next.fill += place->use[r] / self->survey->mean[r];
+    }
+    int order = best->voters == 0 ? -1 : operations__compare(next.score, best->score);
+    if (order == 0) { order = (int)next.drawback - (int)best->drawback; }
+    if (order < 0 || (order == 0 && next.fill < best->fill)) { *best = next; }
+}
+
+static struct choice best_addition(const struct planner *self, uint64_t voters, uint64_t from) {
+    struct choice best = {0};
+    for (from &= ~voters; from != 0; from &= from - 1) {
+        consider(self, voters, operations__first(from), &best);
+    }
+    return best;
+}
+
+// Drops a silent voter first, else the one without which the rest is best, else the fullest.
+static uint64_t without_worst(const struct planner *self, uint64_t voters) {
+    struct choice best = {0};
+    for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+        const uint32_t at = operations__first(rest);
+        const struct operations_place *place = &self->survey->places[at];
+        struct choice next = {.voters = voters & ~operations__bit(at)};
+        if (!place->alive) { return next.voters; }
+        next.score = operations__score(self->survey, &self->wish, next.voters);
+        next.fill = place->use[OPERATIONS_BY_NUMBER];
+        const int order = best.voters == 0 ? -1 : operations__compare(next.score, best.score);
+        if (order < 0 || (order == 0 && next.fill > best.fill)) { best = next; }
+    }
+    return best.voters;
+}
+
+static uint64_t with_cause(const struct planner *self, uint64_t set, enum operations_cause cause) {
+    uint64_t found = 0;
+    for (; set != 0; set &= set - 1) {
+        const uint32_t at = operations__first(set);
+        if (self->wish.unfit[at] == cause) { found |= operations__bit(at); }
+    }
+    return found;
+}
+
+// Takes unfit voters back, the least unfit first, until there are as many as before.
+static uint64_t with_unfit(const struct planner *self, uint64_t voters, uint32_t count) {
+    for (uint32_t cause = OPERATIONS_CAUSE_POLICY; cause < OPERATIONS_CAUSE_COUNT; cause++) {
+        uint64_t set = with_cause(self, self->voters, (enum operations_cause)cause);
+        for (; set != 0 && operations__count(voters) < count; set &= set - 1) {
+            const uint32_t at = operations__first(set);
+            if (self->survey->places[at].state == CATALOG_NODE_DECOMMISSIONED) { continue; }
+            voters |= operations__bit(at);
+        }
+    }
+    return voters;
+}
+
+// Exchanges voters for as long as that lets the shard outlast more, or brings it a better region
+// for its leader. Distances and zones alone move nothing.
+static uint64_t improved(const struct planner *self, uint64_t voters) {
+    for (;;) {
+        const struct operations_score now = operations__score(self->survey, &self->wish, voters);
+        struct choice best = {0};
+        for (uint64_t rest = voters; rest != 0 && now.exposed + now.away > 0; rest &= rest - 1) {
+            const uint64_t others = voters & ~operations__bit(operations__first(rest));
+            for (uint64_t from = self->wish.takers & ~voters; from != 0; from &= from - 1) {
+                consider(self, others, operations__first(from), &best);
+            }
+        }
+        const bool better = best.score.exposed != now.exposed ? best.score.exposed < now.exposed
+                                                              : best.score.away < now.away;
+        if (best.voters == 0 || !better) { return voters; }
+        voters = best.voters;
+    }
+}
+
+static uint64_t choose_voters(const struct planner *self) {
+    const uint32_t wanted = self->wish.voters;
+    const uint32_t least = wanted < self->now.voters ? wanted : self->now.voters;
+    uint64_t voters = with_cause(self, self->voters, OPERATIONS_CAUSE_NONE);
+    uint64_t before_last = voters;
+    while (operations__count(voters) > wanted) {
+        voters = without_worst(self, voters);
+    }
+    while (operations__count(voters) < wanted) {
+        const struct choice best = best_addition(self, voters, self->wish.takers);
+        if (best.voters == 0) { break; }
+        before_last = voters;
+        voters = best.voters;
+    }
+    if (operations__count(voters) > least && operations__count(voters) % 2 == 0) {
+        voters = before_last;
+    }
+    voters = with_unfit(self, voters, least);
+    if (operations__count(voters) < least) { return self->voters; }
+    return self->wish.rests ? voters : improved(self, voters);
+}
+
+// Learners are an operator's: they stay while they are fit, and are not replaced.
+static uint64_t choose_learners(const struct planner *self, uint64_t voters) {
+    uint64_t learners = with_cause(self, self->learners, OPERATIONS_CAUSE_NONE) & ~voters;
+    while (learners != 0 && operations__count(voters | learners) > SHARD_REPLICAS_MAX) {
+        learners &= learners - 1;
+    }
+    if (!self->wish.wants_learner || learners != 0) { return learners; }
+    return best_addition(self, voters, self->wish.takers).voters & ~voters;
+}
+
+static void find_cause(struct planner *self) {
+    for (uint64_t set = self->voters | self->learners; set != 0; set &= set - 1) {
+        const uint32_t at = operations__first(set);
+        if (self->wish.unfit[at] <= self->cause) { continue; }
+        self->cause = self->wish.unfit[at];
+        self->culprit = at;
+    }
+}
+
+// --- Sentences ----------------------------------------------------------------------------------
+
+// Says why the first node that lacks a replica cannot have one.
+static void tell_lack(const struct planner *self, const char *lack, struct operations_plan *out) {
+    for (uint32_t i = 0; i < self->survey->count; i++) {
+        const struct operations_place *place = &self->survey->places[i];
+        const bool gone =
+            place->state == CATALOG_NODE_DECOMMISSIONED || place->state == CATALOG_NODE_LEAVING;
+        if (gone || ((self->voters | self->wish.takers) & operations__bit(i)) != 0) { continue; }
+        const char *other = shard_id_equal(self->shard->id, SHARD_CATALOG)
+                                ? "it has not been live for catalog.grow_after_ms"
+                                : "its region is not allowed";
+        (void)snprintf(out->why, sizeof(out->why), "%s; node %" PRIu32 " gets no replica: %s", lack,
+                       place->node->id.v, place->refusal != NULL ? place->refusal : other);
+        return;
+    }
+    (void)snprintf(out->why, sizeof(out->why), "%s; add a node", lack);
+}
+
+// Says what is wrong with a shard for which there are no better members.
+static void tell_blocked(const struct planner *self, struct operations_plan *out) {
+    const struct operations_score score =
+        operations__score(self->survey, &self->wish, self->voters);
+    char lack[OPERATIONS_TEXT_SIZE / 2];
+    if (self->cause != OPERATIONS_CAUSE_NONE) {
+        (void)snprintf(lack, sizeof(lack), "no node can take the place of node %" PRIu32,
+                       self->survey->places[self->culprit].node->id.v);
+    } else if (self->now.voters < self->wish.voters) {
+        (void)snprintf(lack, sizeof(lack), "%" PRIu32 " of %" PRIu32 " voters", self->now.voters,
+                       self->wish.voters);
+    } else if (!self->wish.rests && score.exposed > 0) {
+        (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
+                       catalog_survive_name(self->wish.survive));
+    } else if (!self->wish.rests && score.away > 0) {
+        (void)snprintf(lack, sizeof(lack), "no voter is in the first region for leaders");
+    } else {
+        out->cause = OPERATIONS_CAUSE_NONE;
+        return;
+    }
+    out->blocked = true;
+    tell_lack(self, lack, out);
+}
+
+// Tells whether the change may be ordered now, and says why not.
+static bool may_begin(const struct planner *self, struct operations_plan *out) {
+    const struct shard_tally after = operations__tally(self->survey, out->voters);
+    const bool off = catalog_setting(self->survey->operations->catalog, CATALOG_KEY_REPAIR) == 0;
+    bool leaves = false;
+    for (uint64_t set = self->voters | self->learners; set != 0; set &= set - 1) {
+        leaves =
+            leaves || self->survey->places[operations__first(set)].state == CATALOG_NODE_LEAVING;
+    }
+    out->blocked = true;
+    if (off && !leaves) {
+        (void)snprintf(out->why, sizeof(out->why), "the setting repair is off");
+        return false;
+    }
+    if (shard_margin(self->now) < 0 || !shard_margin_allows(self->now, after)) {
+        (void)snprintf(out->why, sizeof(out->why),
+                       "only %" PRIu32 " of %" PRIu32 " voters are alive: %s", self->now.alive,
+                       self->now.voters,
+                       shard_margin(self->now) < 0 ? "nothing can change without a majority"
+                                                   : "less could fail after the change");
+        return false;
+    }
+    out->blocked = false;
+    uint64_t coming = (out->voters | out->learners) & ~(self->voters | self->learners);
+    for (; coming != 0; coming &= coming - 1) {
+        const struct operations_place *place = &self->survey->places[operations__first(coming)];
+        if (place->incoming < OPERATIONS_INCOMING_MAX) { continue; }
+        (void)snprintf(out->why, sizeof(out->why), "node %" PRIu32 " receives %" PRIu32 " replicas",
+                       place->node->id.v, place->incoming);
+        return false;
+    }
+    (void)snprintf(out->why, sizeof(out->why), "it is next");
+    return true;
+}
+
+void operations__plan(struct operations_survey *survey, const struct shard_descriptor *shard,
+                      struct operations_plan *out) {
+    const struct operations *operations = survey->operations;
+    struct planner self = {.survey = survey,
+                           .shard = shard,
+                           .now = operations__tally_now(survey, shard),
+                           .voters = operations__members(survey, shard, SHARD_VOTER),
+                           .learners = operations__members(survey, shard, SHARD_LEARNER)};
+    *out = (struct operations_plan){.voters = self.voters, .learners = self.learners};
+    // A founder that has not registered gets as long as a silent one.
+    const bool unknown = operations__count(self.voters) < self.now.voters;
+    const int64_t wait_ns =
+        operations__setting_ns(operations, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS);
+    if (self.voters == 0 || (unknown && operations->now_ns - operations->awake_ns < wait_ns)) {
+        return;
+    }
+    operations__wish(survey, shard, &self.wish);
+    find_cause(&self);
+    out->cause = self.cause != OPERATIONS_CAUSE_NONE ? self.cause : OPERATIONS_CAUSE_POLICY;
+    out->voters = choose_voters(&self);
+    out->learners = choose_learners(&self, out->voters);
+    if (out->voters == self.voters && (unknown || out->learners == self.learners)) {
+        tell_blocked(&self, out);
+    } else {
+        out->ready = may_begin(&self, out);
+    }
+}

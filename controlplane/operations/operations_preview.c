@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a drain or a decommission would do, and what stands in its way.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+
+#define HEARD_NS (2 * OPERATIONS_SECOND)
+enum { NAMED_MAX = 8 };
+
+// Counts a node that is drained already as stopped, and one that was silent for a moment too.
+static void preview_drain(struct operations_survey *survey, uint64_t nodes,
+                          const struct operations_listener *to) {
+    const struct operations *self = survey->operations;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        struct operations_place *place = &survey->places[i];
+        const int64_t heard_ns = operations__node(self, place->node->id)->heard_ns;
+        place->alive = place->alive && self->now_ns - heard_ns < HEARD_NS &&
+                       (nodes & operations__bit(i)) == 0 &&
+                       !operations__is_drained(self, place->node);
+    }
+    uint32_t alone = 0;
+    uint32_t lost = 0;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        const struct shard_tally tally = operations__tally_now(survey, shard);
+        if ((operations__members(survey, shard, SHARD_VOTER) & nodes) == 0) { continue; }
+        if (tally.voters == 1 && alone++ < NAMED_MAX) {
+            operations__say(to->fact, to->ctx,
+                            "shard %" PRIu64
+                            " has one voter, and does not serve while that is stopped",
+                            shard->id.v);
+        }
+        if (tally.voters > 1 && shard_margin(tally) < 0 && lost++ < NAMED_MAX) {
+            operations__say(to->blocker, to->ctx,
+                            "shard %" PRIu64 " would have %" PRIu32 " of %" PRIu32
+                            " voters that run and are not drained: no majority",
+                            shard->id.v, tally.alive, tally.voters);
+        }
+    }
+    if (alone > NAMED_MAX) {
+        operations__say(to->fact, to->ctx, "%" PRIu32 " more shards have one voter",
+                        alone - NAMED_MAX);
+    }
+}
+
+static void preview_decommission(struct operations_survey *survey, uint64_t nodes,
+                                 const struct operations_listener *to) {
+    const struct operations *self = survey->operations;
+    for (uint64_t rest = nodes; rest != 0; rest &= rest - 1) {
+        struct operations_place *place = &survey->places[operations__first(rest)];
+        operations__say(to->fact, to->ctx,
+                        "node %" PRIu32 " gives %" PRIu32 " replicas away, about %.0f MiB",
+                        place->node->id.v, place->holds,
+                        place->use[OPERATIONS_BY_SIZE] - place->use[OPERATIONS_BY_NUMBER]);
+        place->state = CATALOG_NODE_LEAVING;
+        place->holds = 1;  // as when only the catalogue's replica is left
+    }
+    uint32_t blocked = 0;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+        if ((voters & nodes) == 0 || shard->target_count > 0) { continue; }
+        struct operations_plan plan;
+        operations__plan(survey, shard, &plan);
+        const bool stays = (plan.voters & nodes) != 0;
+        if ((plan.blocked || stays) && blocked++ < NAMED_MAX) {
+            operations__say(to->blocker, to->ctx, "shard %" PRIu64 ": %s", shard->id.v,
+                            plan.blocked ? plan.why : "too few nodes can take its replicas");
+        }
+        if (!plan.blocked && operations__count(plan.voters) < operations__count(voters)) {
+            operations__say(to->fact, to->ctx, "shard %" PRIu64 " is left with %" PRIu32 " voters",
+                            shard->id.v, operations__count(plan.voters));
+        }
+    }
+    if (blocked > NAMED_MAX) {
+        operations__say(to->blocker, to->ctx, "%" PRIu32 " more shards", blocked - NAMED_MAX);
+    }
+}
+
+void operations_preview(const struct operations *self, const struct catalog_set_state *order,
+                        const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey(self);
+    uint64_t drained = 0;
+    uint64_t leaving = 0;
+    for (uint32_t i = 0; i < order->count; i++) {
+        const struct catalog_state_item *item = &order->items[i];
+        if (item->to == CATALOG_NODE_DRAINED) { drained |= operations__set_of(survey, item->node); }
+        if (item->to == CATALOG_NODE_LEAVING) { leaving |= operations__set_of(survey, item->node); }
+        if (item->to != CATALOG_NODE_DRAINED && item->to != CATALOG_NODE_LEAVING) { continue; }
+        operations__say(listener->fact, listener->ctx,
+                        "node %" PRIu32 " hands %" PRIu32 " leaders over", item->node.v,
+                        operations__node(self, item->node)->health.movable);
+    }
+    if (drained != 0) { preview_drain(survey, drained, listener); }
+    if (leaving != 0) { preview_decommission(survey, leaving, listener); }
+    mem_free(survey);
+}

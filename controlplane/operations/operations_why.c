@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+// Why something waits is never stored: it is the sentence of the plan, made again when an operator
+// asks, or the sentence that the shard's leader has told in its beat.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { LINE_SIZE = 3 * OPERATIONS_TEXT_SIZE, PLANS_MAX = 4 * OPERATIONS_WINDOW };
+
+void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, const char *format,
+                     ...) {
+    char text[LINE_SIZE];
+    va_list list;
+    va_start(list, format);
+    (void)vsnprintf(text, sizeof(text), format, list);
+    va_end(list);
+    listener(ctx, text);
+}
+
+static const char *sickness_text(enum operations_sickness sickness) {
+    static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
+        "it is well", "its disk is slow to sync", "the turns of its loop are slow",
+        "its clock is off"};
+    return texts[sickness];
+}
+
+// --- Shards -------------------------------------------------------------------------------------
+
+static const char *step_of(const struct operations *self, struct shard_id shard) {
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        const struct operations_node *node = &self->nodes[i];
+        for (uint32_t k = 0; k < node->step_count; k++) {
+            const bool told = shard_id_equal(node->steps[k].shard, shard);
+            if (told && operations__is_alive(self, node->id)) { return node->steps[k].text; }
+        }
+    }
+    return "its leader has not told a step yet; see `shard show`";
+}
+
+// Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
+static const char *judge_shard(struct operations_survey *survey,
+                               const struct shard_descriptor *shard, struct operations_plan *out) {
+    if (shard->target_count == 0 && !shard_descriptor_is_joint(shard)) {
+        operations__plan(survey, shard, out);
+        return out->cause == OPERATIONS_CAUSE_NONE ? NULL : operations_cause_name(out->cause);
+    }
+    *out =
+        (struct operations_plan){.blocked = shard_margin(operations__tally_now(survey, shard)) < 0};
+    (void)snprintf(out->why, sizeof(out->why), "%s",
+                   out->blocked ? "no majority of its voters is alive"
+                                : step_of(survey->operations, shard->id));
+    return "moving";
+}
+
+static void tell_shard_facts(struct operations_survey *survey, const struct shard_descriptor *shard,
+                             const struct operations_listener *to) {
+    const struct operations *self = survey->operations;
+    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    const struct shard_tally tally = operations__tally_now(survey, shard);
+    struct operations_wish wish;
+    operations__wish(survey, shard, &wish);
+    const struct operations_score score = operations__score(survey, &wish, voters);
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voters, %" PRIu32 " alive, %" PRIu32 " wanted",
+                    tally.voters, tally.alive, wish.voters);
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voters too many in one %s", score.exposed,
+                    catalog_survive_name(wish.survive));
+    operations__say(to->fact, to->ctx, "%s voter in the first region for leaders",
+                    score.away == 0 ? "it has a" : "it has no");
+    operations__say(to->fact, to->ctx, "%" PRIu32 " times 10 ms of light from there to a majority",
+                    score.far);
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voters share a zone with another",
+                    score.crowded);
+    for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+        const struct operations_place *place = &survey->places[operations__first(rest)];
+        operations__say(to->fact, to->ctx,
+                        "node %" PRIu32 " holds %.2f of a mean node's size, %.2f of its replicas",
+                        place->node->id.v,
+                        place->use[OPERATIONS_BY_SIZE] / survey->mean[OPERATIONS_BY_SIZE],
+                        place->use[OPERATIONS_BY_NUMBER] / survey->mean[OPERATIONS_BY_NUMBER]);
+    }
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    const int64_t left_ns = known->moved_ns +
+                            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) -
+                            self->now_ns;
+    if (known->moved && left_ns > 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) {
+        operations__say(to->fact, to->ctx, "it has moved, and rests for %" PRId64 " s more",
+                        left_ns / OPERATIONS_SECOND);
+    }
+}
+
+static bool tell_shard(struct operations_survey *survey, const struct shard_descriptor *shard,
+                       const struct operations_listener *to) {
+    struct operations_plan plan;
+    const char *cause = judge_shard(survey, shard, &plan);
+    return cause == NULL ||
+           to->difference(to->ctx, &(struct operations_difference){OPERATIONS_SHARD, shard->id.v,
+                                                                   cause, plan.why, false});
+}
+
+// --- The shards of a node or of a keyspace ------------------------------------------------------
+
+struct summary {
+    uint32_t count;
+    uint32_t differ;
+    uint32_t weight;  // of the example: blocked, then moving, then waiting
+    char example[OPERATIONS_TEXT_SIZE + 32];
+};
+
+static void summarise(struct operations_survey *survey, const struct shard_descriptor *shard,
+                      struct summary *self) {
+    struct operations_plan plan;
+    self->count++;
+    if (self->differ == PLANS_MAX || judge_shard(survey, shard, &plan) == NULL) { return; }
+    self->differ++;
+    const uint32_t weight = 1U + (shard->target_count > 0) + 2U * plan.blocked;
+    if (weight <= self->weight) { return; }
+    self->weight = weight;
+    (void)snprintf(self->example, sizeof(self->example), ". Shard %" PRIu64 ": %s", shard->id.v,
+                   plan.why);
+}
+
+static bool tell_keyspace(struct operations_survey *survey, const struct catalog_keyspace *keyspace,
+                          const struct operations_listener *to) {
+    const struct operations *self = survey->operations;
+    struct summary summary = {0};
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if (operations__keyspace(self, shard) == keyspace) { summarise(survey, shard, &summary); }
+    }
+    char why[LINE_SIZE];
+    (void)snprintf(why, sizeof(why), "%s%" PRIu32 " of %" PRIu32 " shards are not in place%s",
+                   summary.differ == PLANS_MAX ? "at least " : "", summary.differ, summary.count,
+                   summary.example);
+    return summary.differ == 0 ||
+           to->difference(to->ctx, &(struct operations_difference){
+                                       OPERATIONS_KEYSPACE, keyspace->id, "policy", why, false});
+}
+
+static void describe_exodus(struct operations_survey *survey, struct node_id node,
+                            char why[LINE_SIZE]) {
+    const struct catalog *catalog = survey->operations->catalog;
+    struct summary summary = {0};
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (shard_descriptor_has_node(shard, node) ||
+            shard_descriptor_target(shard, node) != NULL) {
+            summarise(survey, shard, &summary);
+        }
+    }
+    (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas left%s", summary.count, summary.example);
+}
+
+// Returns false for a node about which there is nothing to say. Plans only when it is `thorough`.
+static bool judge_node(struct operations_survey *survey, const struct operations_place *place,
+                       bool thorough, struct operations_difference *out, char why[LINE_SIZE]) {
+    const struct operations *self = survey->operations;
+    const struct catalog_node *node = place->node;
+    const struct operations_health *health = &operations__node(self, node->id)->health;
+    const bool drained = node->state == CATALOG_NODE_DRAINED;
+    *out = (struct operations_difference){OPERATIONS_NODE, node->id.v,
+                                          catalog_node_state_name(node->state), why, false};
+    if (node->state == CATALOG_NODE_DECOMMISSIONED) { return false; }
+    if (node->state == CATALOG_NODE_DEAD && place->holds == 0) {
+        (void)snprintf(why, LINE_SIZE, "it holds nothing; start it, or decommission it");
+        out->done = true;
+    } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
+               (place->full && place->alive && !drained)) {
+        if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }
+        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas left", place->holds);
+        if (thorough) { describe_exodus(survey, node->id, why); }
+    } else if (drained) {
+        out->done = !place->alive || health->movable == 0;
+        (void)snprintf(why, LINE_SIZE,
+                       out->done ? "it may be stopped; %" PRIu32 " leaders to hand over"
+                                 : "%" PRIu32 " leaders wait for a voter that can take over",
+                       place->alive ? health->movable : 0);
+    } else if (node->state == CATALOG_NODE_SUSPECT) {
+        (void)snprintf(why, LINE_SIZE, "silent for %" PRId64 " s, and dead after %" PRId64 " s",
+                       operations__silence_ns(self, node->id) / OPERATIONS_SECOND,
+                       operations__grace_ns(self, node) / OPERATIONS_SECOND);
+    } else if (place->sick && place->alive) {
+        out->cause = "sick";
+        (void)snprintf(why, LINE_SIZE, "%s", sickness_text(health->sickness));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool tell_node(struct operations_survey *survey, const struct operations_place *place,
+                      const struct operations_listener *to) {
+    struct operations_difference difference;
+    char why[LINE_SIZE];
+    return !judge_node(survey, place, true, &difference, why) ||
+           to->difference(to->ctx, &difference);
+}
+
+static void tell_node_facts(const struct operations *self, const struct operations_place *place,
+                            const struct operations_listener *to) {
+    const struct operations_health *health = &operations__node(self, place->node->id)->health;
+    operations__say(to->fact, to->ctx, "it is %s, with %" PRIu32 " replicas",
+                    catalog_node_state_name(place->state), place->holds);
+    if (place->alive && health->boot != 0) {
+        operations__say(to->fact, to->ctx,
+                        "it leads %" PRIu32 " shards; %" PRIu32 " %% of its disk are free; %s",
+                        health->leads, health->free_percent, sickness_text(health->sickness));
+    }
+    if (place->refusal != NULL) {
+        operations__say(to->fact, to->ctx, "it gets no replica: %s", place->refusal);
+    }
+}
+
+// Shards that only wait are told of with their node and their keyspace.
+static void tell_all(struct operations_survey *survey, const struct operations_listener *to) {
+    const struct catalog *catalog = survey->operations->catalog;
+    bool more = true;
+    for (uint32_t i = 0; i < survey->count && more; i++) {
+        more = tell_node(survey, &survey->places[i], to);
+    }
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog) && more; i++) {
+        more = tell_keyspace(survey, catalog_keyspace_at(catalog, i), to);
+    }
+    for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
+        more = tell_shard(survey, shard, to);
+    }
+}
+
+void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
+                        const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey(self);
+    if (subject == OPERATIONS_NODE) {
+        const uint64_t node = operations__set_of(survey, (struct node_id){(uint32_t)id});
+        (void)tell_node(survey, &survey->places[operations__first(node)], listener);
+        tell_node_facts(self, &survey->places[operations__first(node)], listener);
+    } else if (subject == OPERATIONS_KEYSPACE) {
+        (void)tell_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
+    } else if (subject == OPERATIONS_SHARD) {
+        const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){id});
+        (void)tell_shard(survey, shard, listener);
+        tell_shard_facts(survey, shard, listener);
+    } else {
+        tell_all(survey, listener);
+    }
+    mem_free(survey);
+}
+
+// --- Remarks ------------------------------------------------------------------------------------
+
+static void remark_on_keyspaces(const struct operations_survey *survey,
+                                const struct operations_listener *to) {
+    const struct catalog *catalog = survey->operations->catalog;
+    uint32_t nodes = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct catalog_node *node = survey->places[i].node;
+        nodes += !catalog_node_departs(node) && node->state != CATALOG_NODE_DEAD;
+    }
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        const uint32_t voters = catalog_keyspace_voters(keyspace);
+        if (voters <= nodes) { continue; }
+        operations__say(to->fact, to->ctx,
+                        "keyspace %s wants %" PRIu32 " voters; nodes missing: %" PRIu32,
+                        keyspace->name, voters, voters - nodes);
+    }
+}
+
+void operations_remark(const struct operations *self, const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey(self);
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct operations_place *place = &survey->places[i];
+        const struct operations_health *health = &operations__node(self, place->node->id)->health;
+        struct operations_difference difference;
+        char why[LINE_SIZE];
+        if (judge_node(survey, place, false, &difference, why)) {
+            operations__say(listener->fact, listener->ctx, "node %" PRIu64 ", %s: %s",
+                            difference.id, difference.cause, why);
+        } else if (place->alive && health->boot != 0 && place->state == CATALOG_NODE_LIVE &&
+                   place->refusal != NULL) {
+            operations__say(listener->fact, listener->ctx, "node %" PRIu64 " gets no replica: %s",
+                            difference.id, place->refusal);
+        }
+    }
+    remark_on_keyspaces(survey, listener);
+    mem_free(survey);
+}

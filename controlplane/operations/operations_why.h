@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations_why.h - sentences for operators: what differs and why, and what an order would do.
+// Invariants: they come from the plans that the driver makes, by what this node knows; nothing
+//             changes.
+// Ownership:  texts are borrowed for the call of the listener.
+// Thread:     confined to the shard loop.
+// See:        docs/OPERATIONS.md "Nodes that come and go"; tests/clients/operations_test.py
+#pragma once
+
+#include "controlplane/operations/operations.h"
+
+enum operations_subject {
+    OPERATIONS_ALL,
+    OPERATIONS_NODE,
+    OPERATIONS_KEYSPACE,
+    OPERATIONS_SHARD,
+};
+
+struct operations_difference {
+    enum operations_subject subject;
+    uint64_t id;
+    const char *cause;  // one word
+    const char *why;
+    bool done;  // the state lasts, and nothing is left to do
+};
+
+// A function takes only the callbacks that it names.
+struct operations_listener {
+    void *ctx;
+    bool (*difference)(void *ctx, const struct operations_difference *difference);  // false: enough
+    void (*fact)(void *ctx, const char *text);
+    void (*blocker)(void *ctx, const char *text);
+};
+
+// Tells the differences of everything, or the difference and the facts of one subject that exists.
+void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
+                        const struct operations_listener *listener);
+// Tells as facts which nodes are not as they should be, and which keyspaces lack voters.
+void operations_remark(const struct operations *self, const struct operations_listener *listener);
+// Tells the facts and blockers of a drain or a decommission that the catalogue would take.
+void operations_preview(const struct operations *self, const struct catalog_set_state *order,
+                        const struct operations_listener *listener);
+// Returns the latest boot that a node has told; 0 = none.
+uint32_t operations_boot(const struct operations *self, struct node_id node);

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a shard is to be like, and how good a set of voters is. The catalogue's own group differs
+// from the shards of keyspaces only in its wish, so one plan serves both.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/hlc/hlc_skew.h"
+
+enum { DOMAINS_MIN = 3, FAR_CLASS_US = 10000, GROUP_SMALL = 3, GROUP_LARGE = 5 };
+
+static enum operations_cause unfit_by_state(const struct operations_place *place) {
+    if (place->state == CATALOG_NODE_DEAD || place->state == CATALOG_NODE_DECOMMISSIONED) {
+        return OPERATIONS_CAUSE_DEAD;
+    }
+    return place->state == CATALOG_NODE_LEAVING ? OPERATIONS_CAUSE_LEAVING : OPERATIONS_CAUSE_NONE;
+}
+
+// Silent nodes count: a region that is away for a while changes no placement.
+static enum catalog_survive widest_domain(const struct operations_survey *survey,
+                                          const struct operations_wish *wish) {
+    uint64_t regions = 0;
+    uint64_t zones = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        if (wish->unfit[i] != OPERATIONS_CAUSE_NONE) { continue; }
+        regions |= operations__bit(survey->places[i].region);
+        zones |= operations__bit(survey->places[i].zone);
+    }
+    if (operations__count(regions) >= DOMAINS_MIN) { return CATALOG_SURVIVE_REGION; }
+    return operations__count(zones) >= DOMAINS_MIN ? CATALOG_SURVIVE_ZONE : CATALOG_SURVIVE_NODE;
+}
+
+// --- The catalogue's own group ------------------------------------------------------------------
+
+static uint32_t group_size(uint32_t nodes) {
+    if (nodes >= GROUP_LARGE) { return GROUP_LARGE; }
+    return nodes >= GROUP_SMALL ? GROUP_SMALL : 1;
+}
+
+// The group shrinks last, when a leaving voter holds nothing else: a decommission that is stuck and
+// then cancelled has not cost it a voter.
+static uint32_t group_voters(const struct operations_survey *survey,
+                             const struct shard_descriptor *shard,
+                             const struct operations_wish *wish) {
+    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    const uint32_t now = operations__tally_now(survey, shard).voters;
+    uint32_t staying = 0;
+    uint32_t able = 0;
+    bool left = false;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct operations_place *place = &survey->places[i];
+        const bool votes = (voters & operations__bit(i)) != 0;
+        const bool leaves = place->state == CATALOG_NODE_LEAVING;
+        staying += !leaves && place->state != CATALOG_NODE_DECOMMISSIONED;
+        left = left || (leaves && votes && place->holds == 1);
+        able += votes ? place->alive && !leaves : (wish->takers & operations__bit(i)) != 0;
+    }
+    if (MUTANT(CATALOG_SHRINKS)) { return group_size(able); }
+    if (left && staying < now) { return group_size(staying); }
+    const uint64_t most =
+        catalog_setting(survey->operations->catalog, CATALOG_KEY_CATALOG_VOTERS_MAX);
+    const uint32_t size = group_size(able < most ? able : (uint32_t)most);
+    return size > now ? size : now;
+}
+
+static void wish_for_group(const struct operations_survey *survey,
+                           const struct shard_descriptor *shard, struct operations_wish *out) {
+    const struct operations *self = survey->operations;
+    const int64_t replace_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS);
+    const int64_t steady_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_GROW_AFTER_MS);
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct operations_place *place = &survey->places[i];
+        const struct node_id id = place->node->id;
+        out->unfit[i] = unfit_by_state(place);
+        if (operations__silence_ns(self, id) >= replace_ns) {
+            out->unfit[i] = OPERATIONS_CAUSE_DEAD;
+        }
+        const bool steady = self->now_ns - operations__node(self, id)->broken_ns >= steady_ns;
+        if (place->refusal == NULL && steady && out->unfit[i] == OPERATIONS_CAUSE_NONE) {
+            out->takers |= operations__bit(i);
+        }
+    }
+    out->voters = group_voters(survey, shard, out);
+    out->wants_learner =
+        out->voters == 1 && catalog_setting(self->catalog, CATALOG_KEY_CATALOG_VOTERS_MAX) > 1;
+    out->survive = widest_domain(survey, out);
+}
+
+// --- Shards of keyspaces ------------------------------------------------------------------------
+
+void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,
+                      struct operations_wish *out) {
+    const struct operations *self = survey->operations;
+    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+    *out = (struct operations_wish){.voters = 0};
+    if (shard_id_equal(shard->id, SHARD_CATALOG)) {
+        wish_for_group(survey, shard, out);
+        return;
+    }
+    // A delta that was lost may leave a shard here without its keyspace.
+    static const struct catalog_policy none;
+    const struct catalog_policy *policy = keyspace != NULL ? &keyspace->policy : &none;
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    const int64_t rest_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
+    out->rests = keyspace == NULL ||
+                 (known->ordered > policy->version && self->now_ns - known->moved_ns < rest_ns);
+    out->voters = out->rests ? operations__tally_now(survey, shard).voters
+                             : catalog_keyspace_voters(keyspace);
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct operations_place *place = &survey->places[i];
+        const struct slice region = slice_from_string(place->node->region);
+        const bool allowed = policy->allowed[0] == '\0' ||
+                             catalog_region_place(policy->allowed, region) < CATALOG_REGIONS_MAX;
+        enum operations_cause unfit = unfit_by_state(place);
+        if (place->full && unfit < OPERATIONS_CAUSE_DISK) { unfit = OPERATIONS_CAUSE_DISK; }
+        if (!allowed && !out->rests && unfit == OPERATIONS_CAUSE_NONE) {
+            unfit = OPERATIONS_CAUSE_POLICY;
+        }
+        out->unfit[i] = unfit;
+        if (allowed && unfit == OPERATIONS_CAUSE_NONE && place->refusal == NULL) {
+            out->takers |= operations__bit(i);
+        }
+        if (policy->leaders[0] != '\0') {
+            out->rank[i] = (uint8_t)catalog_region_place(policy->leaders, region);
+        }
+    }
+    out->survive =
+        policy->survive == CATALOG_SURVIVE_AUTO ? widest_domain(survey, out) : policy->survive;
+}
+
+// --- The score ----------------------------------------------------------------------------------
+
+// Goes by coordinates, since measured times would waver.
+static uint32_t way_us(struct operations_survey *survey, uint32_t from, uint32_t to) {
+    const struct catalog_node *a = survey->places[from].node;
+    const struct catalog_node *b = survey->places[to].node;
+    if (survey->way_us[from][to] == 0) {
+        survey->way_us[from][to] =
+            1 + (uint32_t)hlc_skew_light_us(a->latitude_microdegrees, a->longitude_microdegrees,
+                                            b->latitude_microdegrees, b->longitude_microdegrees);
+    }
+    return survey->way_us[from][to] - 1;
+}
+
+// Sums the ways from one voter to the nearest `needed` ones, itself among them.
+static uint32_t way_to_majority(struct operations_survey *survey, uint32_t from, uint64_t voters,
+                                uint32_t needed) {
+    uint32_t sum = 0;
+    for (; needed > 0 && voters != 0; needed--) {
+        uint32_t nearest = operations__first(voters);
+        for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+            const uint32_t at = operations__first(rest);
+            if (way_us(survey, from, at) < way_us(survey, from, nearest)) { nearest = at; }
+        }
+        sum += way_us(survey, from, nearest);
+        voters &= ~operations__bit(nearest);
+    }
+    return sum;
+}
+
+struct operations_score operations__score(struct operations_survey *survey,
+                                          const struct operations_wish *wish, uint64_t voters) {
+    const uint32_t bound = wish->voters > 1 ? (wish->voters - 1) / 2 : 1;
+    struct operations_score score = {.away = CATALOG_REGIONS_MAX, .far = UINT32_MAX};
+    uint8_t regions[CATALOG_NODES_MAX] = {0};
+    uint8_t zones[CATALOG_NODES_MAX] = {0};
+    for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+        const uint32_t at = operations__first(rest);
+        const uint32_t in_region = ++regions[survey->places[at].region];
+        const uint32_t in_zone = ++zones[survey->places[at].zone];
+        score.exposed += wish->survive == CATALOG_SURVIVE_REGION && in_region > bound;
+        score.exposed += wish->survive == CATALOG_SURVIVE_ZONE && in_zone > bound;
+        score.crowded += in_zone > 1;
+        if (wish->rank[at] < score.away) { score.away = wish->rank[at]; }
+    }
+    for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
+        const uint32_t at = operations__first(rest);
+        if (wish->rank[at] != score.away) { continue; }
+        const uint32_t far =
+            way_to_majority(survey, at, voters, wish->voters / 2 + 1) / FAR_CLASS_US;
+        if (far < score.far) { score.far = far; }
+    }
+    return score;
+}
+
+int operations__compare(struct operations_score a, struct operations_score b) {
+    if (a.exposed != b.exposed) { return a.exposed < b.exposed ? -1 : 1; }
+    if (a.away != b.away) { return a.away < b.away ? -1 : 1; }
+    if (a.far != b.far) { return a.far < b.far ? -1 : 1; }
+    return (a.crowded > b.crowded) - (a.crowded < b.crowded);
+}

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
+
+lightcone_cc_library(
+    name = "operations_world",
+    testonly = True,
+    srcs = ["operations_world.c"],
+    hdrs = ["operations_world.h"],
+    deps = [
+        "//controlplane/catalog",
+        "//controlplane/operations",
+        "//dataplane/base",
+        "//tests/unit/controlplane/catalog:catalog_kit",
+    ],
+)
+
+[lightcone_cc_test(
+    name = name,
+    srcs = [name + ".c"],
+    deps = [":operations_world"],
+) for name in [
+    "operations_nodes_test",
+    "operations_placement_test",
+]]

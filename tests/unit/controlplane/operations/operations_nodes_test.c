@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+// Nodes that fall silent, leave, are drained or fill up, and the catalogue's own group; with the
+// default settings.
+#include "tests/unit/controlplane/operations/operations_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static uint32_t group_size(const struct world *world) {
+    return (uint32_t)__builtin_popcount(world_voters(world, SHARD_CATALOG.v));
+}
+
+static struct world *settled(const char *regions, uint32_t shards) {
+    struct world *world = world_create(regions);
+    world_set(world, CATALOG_KEY_BALANCE, 0);
+    world_keyspace(world, shards, 3);
+    world_run(world, 60);
+    return world;
+}
+
+static void test_operations_replace_a_node_after_its_grace_only(void **state) {
+    (void)state;
+    struct world *world = settled("aaaa", 12);
+    const uint32_t held = world_holds(world, 4);
+    world->nodes[4].down = true;
+    world_run(world, 290);
+    assert_int_equal(world_state_of(world, 4), CATALOG_NODE_SUSPECT);
+    assert_true(world_says(world, OPERATIONS_NODE, 4, "silent for 290 s, and dead after 300 s"));
+    world->nodes[4].down = false;
+    world_run(world, 2);
+    assert_int_equal(world_state_of(world, 4), CATALOG_NODE_LIVE);
+    world->nodes[4].down = true;
+    world_run(world, 200);
+    world->driver = 2;  // the next leader goes on with the same grace
+    world_run(world, 95);
+    assert_int_equal(world->moves, 0);
+    world_run(world, 30);
+    assert_int_equal(world_state_of(world, 4), CATALOG_NODE_DEAD);
+    assert_int_equal(world_holds(world, 4), 0);
+    assert_int_equal(world->moves, held);
+    world_destroy(world);
+}
+
+static void test_operations_wait_for_a_region_that_is_away(void **state) {
+    (void)state;
+    struct world *world = settled("aaabbbccc", 18);
+    for (uint32_t id = 7; id <= 9; id++) {
+        world->nodes[id].down = true;
+    }
+    world_run(world, 2400);
+    assert_int_equal(world->moves, 0);
+    world_run(world, 1300);
+    assert_int_equal(world_holds(world, 8), 0);
+    world_destroy(world);
+}
+
+static void test_operations_trust_the_other_voters_and_check_new_nodes(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 3);
+    world_join(world, "a");
+    world->nodes[4].deaf_to = 1;
+    world_run(world, 400);
+    assert_int_equal(world_state_of(world, 4), CATALOG_NODE_LIVE);
+    assert_true(world_says(world, OPERATIONS_NODE, 4, "has not told its health"));
+    world->nodes[4].deaf_to = 0;
+    world->nodes[4].health.sickness = OPERATIONS_SICK_CLOCK;
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
+    world_run(world, 60);
+    assert_true(world_says(world, OPERATIONS_NODE, 3, "node 4 gets no replica: its clock is off"));
+    assert_int_equal(world_holds(world, 4), 0);
+    world->nodes[4].health.sickness = OPERATIONS_WELL;
+    world_run(world, 20);
+    assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
+    world_destroy(world);
+}
+
+static void test_operations_skip_what_was_decided_on_an_older_state(void **state) {
+    (void)state;
+    struct world *world = settled("aaaa", 1);
+    const struct shard_descriptor *shard = catalog_shard_at(world->catalog, 1);
+    static struct catalog_steer late;
+    late = (struct catalog_steer){1, {{shard->map_version, {.shard = shard->id}}}};
+    const struct catalog_place_shard order = {shard->id, 1, 1, {{{1}, SHARD_VOTER}}};
+    assert_int_equal(kit_place(world->catalog, &order).status, STATUS_OK);
+    const uint64_t version = catalog_version(world->catalog);
+    assert_int_equal(world_steer(world, &late), STATUS_OK);
+    assert_int_equal(catalog_version(world->catalog), version);
+    const struct catalog_set_state dead = {
+        .count = 1, .items = {{{2}, CATALOG_NODE_SUSPECT, CATALOG_NODE_DEAD, 0}}};
+    assert_int_equal(world_order(world, &dead), STATUS_FAILED_PRECONDITION);
+    world_destroy(world);
+}
+
+static void test_operations_choose_again_when_a_coming_node_dies(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 1);
+    world_join(world, "aa");
+    world_run(world, 2);
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
+    world_run(world, 1);
+    world->nodes[4].down = true;
+    assert_non_null(
+        shard_descriptor_target(catalog_shard_at(world->catalog, 1), (struct node_id){4}));
+    world_run(world, 330);
+    assert_int_equal(world_holds(world, 5), 1);
+    assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
+    world_destroy(world);
+}
+
+static void test_operations_decommission_gives_up_nothing_whole(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 6);
+    assert_int_equal(world_blockers(world, 3, CATALOG_NODE_LEAVING), 6);
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
+    world_run(world, 60);
+    assert_int_equal(world_holds(world, 3), 6);
+    assert_int_equal(group_size(world), 3);
+    assert_true(world_says(world, OPERATIONS_NODE, 3, "take the place of node 3; add a node"));
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_DECOMMISSIONED),
+                     STATUS_FAILED_PRECONDITION);
+    struct catalog_register_node moved = kit_node(3, 3);
+    assert_int_equal(kit_register(world->catalog, &moved).status, STATUS_OK);
+    assert_int_equal(world_state(world, 2, CATALOG_NODE_LEAVING), STATUS_OK);
+    assert_int_equal(world_state(world, 1, CATALOG_NODE_LEAVING), STATUS_FAILED_PRECONDITION);
+    world_join(world, "aa");
+    world_run(world, 60);
+    assert_int_equal(world->moves, 12);
+    assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_LIVE), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_register(world->catalog, &moved).status, STATUS_FAILED_PRECONDITION);
+    world_destroy(world);
+}
+
+static void test_operations_spare_and_empty_full_disks(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 6);
+    world_join(world, "aa");
+    world->nodes[4].health.free_percent = 14;
+    world->nodes[3].health.free_percent = 7;
+    world_run(world, 30);
+    assert_int_equal(world->moves, 0);
+    world->nodes[3].health.free_percent = 6;
+    world_run(world, 2);
+    assert_true(world_says(world, OPERATIONS_SHARD, 21, "node 5 receives 2 replicas"));
+    world_run(world, 30);
+    assert_int_equal(world_holds(world, 3), 0);
+    assert_int_equal(world_holds(world, 5), 6);
+    world_destroy(world);
+}
+
+static void test_operations_group_grows_and_shrinks_by_order_only(void **state) {
+    (void)state;
+    struct world *world = world_create("aa");
+    world_run(world, 40);
+    assert_int_equal(group_size(world), 1);
+    assert_int_equal(catalog_shard_at(world->catalog, 0)->replica_count, 2);
+    world_join(world, "aa");
+    world_run(world, 25);
+    assert_int_equal(group_size(world), 1);
+    world_run(world, 15);
+    assert_int_equal(group_size(world), 3);
+    world_join(world, "aa");
+    world_run(world, 40);
+    assert_int_equal(world_voters(world, 1), 0x3e);
+    world->nodes[2].down = true;
+    world_run(world, 55);
+    assert_int_equal(world_voters(world, 1), 0x3e);
+    world_run(world, 15);
+    assert_int_equal(world_voters(world, 1), 0x7a);
+    world->nodes[3].down = true;
+    world_run(world, 400);
+    assert_int_equal(group_size(world), 5);
+    assert_int_equal(world_state(world, 2, CATALOG_NODE_LEAVING), STATUS_OK);
+    assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
+    world_run(world, 10);
+    assert_int_equal(group_size(world), 3);
+    assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
+    world_destroy(world);
+}
+
+static void test_operations_drain_lasts_until_the_next_boot(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 30);
+    assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 0);
+    assert_int_equal(world_state(world, 2, CATALOG_NODE_DRAINED), STATUS_OK);
+    world_run(world, 1);
+    assert_int_equal(world_leads(world, 2), 0);
+    assert_int_equal(world_leads(world, 3), 15);
+    assert_int_not_equal(world_blockers(world, 3, CATALOG_NODE_DRAINED), 0);
+    world->nodes[2].down = true;
+    world_run(world, 1700);
+    assert_int_equal(world_state_of(world, 2), CATALOG_NODE_DRAINED);
+    world->nodes[2].down = false;
+    world->nodes[2].health.boot++;
+    world_run(world, 150);
+    assert_int_equal(world_state_of(world, 2), CATALOG_NODE_LIVE);
+    assert_in_range(world_leads(world, 2), 9, 11);
+    world_destroy(world);
+}
+
+static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 9);
+    for (uint32_t id = 1; id <= 3; id++) {
+        world->nodes[id].health.sickness = OPERATIONS_SICK_LOOP;
+    }
+    world_run(world, 3);
+    assert_int_equal(world->handovers, 0);
+    assert_false(operations_is_shy(world->nodes[2].operations));
+    world->nodes[3].health.sickness = OPERATIONS_WELL;
+    world_run(world, 2);
+    assert_int_equal(world_leads(world, 3), 9);
+    assert_true(world_says(world, OPERATIONS_NODE, 2, "turns of its loop are slow"));
+    world_destroy(world);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_operations_replace_a_node_after_its_grace_only),
+        cmocka_unit_test(test_operations_wait_for_a_region_that_is_away),
+        cmocka_unit_test(test_operations_trust_the_other_voters_and_check_new_nodes),
+        cmocka_unit_test(test_operations_skip_what_was_decided_on_an_older_state),
+        cmocka_unit_test(test_operations_choose_again_when_a_coming_node_dies),
+        cmocka_unit_test(test_operations_decommission_gives_up_nothing_whole),
+        cmocka_unit_test(test_operations_spare_and_empty_full_disks),
+        cmocka_unit_test(test_operations_group_grows_and_shrinks_by_order_only),
+        cmocka_unit_test(test_operations_drain_lasts_until_the_next_boot),
+        cmocka_unit_test(test_operations_sick_nodes_lead_only_where_all_are),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+// Policies, the balance of replicas and leaders, and the rest after an order by hand.
+#include "tests/unit/controlplane/operations/operations_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+enum { FIRST = CATALOG_FIRST_DATA_SHARD };
+
+static uint32_t count_of(uint32_t set) {
+    return (uint32_t)__builtin_popcount(set);
+}
+
+static uint32_t mib_on(const struct world *world, uint32_t node, uint32_t shards) {
+    uint32_t mib = 0;
+    for (uint32_t id = FIRST; id < FIRST + shards; id++) {
+        mib += (world_voters(world, id) >> node & 1) * world->shards[id].mib;
+    }
+    return mib;
+}
+
+static void test_operations_one_node_becomes_six_and_comes_to_rest(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    uint32_t share = 0;
+    world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 20000);
+    world_keyspace(world, 48, 0);
+    for (uint32_t i = 0; i < 48; i++) {
+        world->shards[FIRST + i].mib = 16 + 2 * (i * 5 % 9);
+        share += world->shards[FIRST + i].mib / 2;
+    }
+    world_run(world, 5);
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "1 of 3 voters; add a node"));
+    world_join(world, "bcabc");
+    world_run(world, 600);
+    for (uint32_t node = 1; node <= 6; node++) {
+        assert_in_range(world_holds(world, node), 20, 28);
+        assert_in_range(mib_on(world, node, 48), share * 4 / 5, share * 6 / 5);
+        assert_in_range(world_leads(world, node), 7, 9);
+    }
+    for (uint32_t id = FIRST; id < FIRST + 48; id++) {
+        const uint32_t voters = world_voters(world, id);
+        assert_int_equal((voters | voters >> 3) & 0xe, 0xe);  // one in each region
+    }
+    assert_in_range(world->moves, 96, 96 + 30);
+    const uint32_t before = world->moves + world->handovers;
+    world_run(world, 300);
+    assert_int_equal(world->moves + world->handovers, before);
+    world_destroy(world);
+}
+
+static void test_operations_sizes_that_waver_move_nothing(void **state) {
+    (void)state;
+    struct world *world = world_create("aaaaaa");
+    world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 0);
+    world_keyspace(world, 120, 3);
+    for (uint32_t round = 0; round < 20; round++) {
+        for (uint32_t id = FIRST; id < FIRST + 120; id++) {
+            world->shards[id].mib =
+                (world_voters(world, id) >> (1 + round % 6) & 1) != 0 ? 110 : 100;
+        }
+        world_run(world, 15);
+    }
+    assert_int_equal(world->moves, 0);
+    world_destroy(world);
+}
+
+// Four moves are decided in one round; each has to see those before it.
+static void test_operations_balance_counts_moves_under_way(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    world_keyspace(world, 3, 1);
+    world_run(world, 130);
+    world_join(world, "aaaa");
+    world_run(world, 30);
+    assert_int_equal(world_holds(world, 1), 1);
+    assert_int_equal(world->moves, 2);
+    world_destroy(world);
+}
+
+static void test_operations_follow_a_policy_and_keep_what_cannot_move(void **state) {
+    (void)state;
+    struct world *world = world_create("aabbccd");
+    world_keyspace(world, 12, 3);
+    world_run(world, 5);
+    struct catalog_policy policy = {0, 5, CATALOG_SURVIVE_REGION, "a,b,c", "b,a"};
+    assert_int_equal(world_alter(world, &policy), STATUS_OK);
+    world_run(world, 300);
+    for (uint32_t id = FIRST; id < FIRST + 12; id++) {
+        assert_int_equal(count_of(world_voters(world, id) & 0x7e), 5);
+    }
+    assert_int_equal(world_holds(world, 7), 0);
+    assert_int_equal(world_leads(world, 3) + world_leads(world, 4), 12);
+    policy = (struct catalog_policy){0, 3, CATALOG_SURVIVE_AUTO, "a", ""};
+    assert_int_equal(world_alter(world, &policy), STATUS_OK);
+    world_run(world, 100);
+    for (uint32_t id = FIRST; id < FIRST + 12; id++) {
+        assert_int_equal(count_of(world_voters(world, id)), 3);
+        assert_int_equal(world_voters(world, id) & 6, 6);
+    }
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "its region is not allowed"));
+    world_destroy(world);
+}
+
+// Returns the voters above one in a region, and then whether region c lacks one; node n is in
+// regions[n - 1].
+static uint32_t faults_of(const char *regions, uint32_t voters, uint32_t bound) {
+    uint32_t counts[3] = {0};
+    uint32_t above = 0;
+    for (uint32_t node = 1; node <= 8; node++) {
+        above += (voters >> node & 1) != 0 && ++counts[regions[node - 1] - 'a'] > bound;
+    }
+    return 2 * above + (counts[2] == 0);
+}
+
+static void test_operations_placement_equals_an_exhaustive_search(void **state) {
+    (void)state;
+    static const char *const layouts[] = {"aaaaaaaa", "aaaaaaab", "aaaaaabc",
+                                          "aaaabbbb", "aaabbbcc", "aaaaaacc"};
+    for (uint32_t i = 0; i < 12; i++) {
+        const char *regions = layouts[i / 2];
+        const uint32_t voters = i % 2 == 0 ? 3 : 5;
+        struct world *world = world_create("aaa");
+        world_keyspace(world, 2, 3);
+        world_join(world, regions + 3);
+        const struct catalog_policy policy = {0, voters, CATALOG_SURVIVE_REGION, "", "c"};
+        assert_int_equal(world_alter(world, &policy), STATUS_OK);
+        world_run(world, 20);
+        uint32_t best = UINT32_MAX;
+        for (uint32_t set = 0; set < 1U << 9; set += 2) {
+            const uint32_t faults = faults_of(regions, set, voters / 2);
+            if (count_of(set) == voters && faults < best) { best = faults; }
+        }
+        assert_int_equal(count_of(world_voters(world, FIRST)), voters);
+        assert_int_equal(faults_of(regions, world_voters(world, FIRST), voters / 2), best);
+        world_destroy(world);
+    }
+}
+
+static void test_operations_refuse_a_wrong_policy(void **state) {
+    (void)state;
+    static const struct catalog_policy wrong[] = {
+        {.voters = 2},
+        {.voters = 11},
+        {.allowed = "a,"},
+        {.allowed = "a,a"},
+        {.leaders = "a b"},
+        {.allowed = "a", .leaders = "b"},
+        {.leaders = "1,2,3,4,5,6,7,8,9"},
+    };
+    struct world *world = world_create("a");
+    assert_int_equal(world_alter(world, &wrong[0]), STATUS_NOT_FOUND);
+    world_keyspace(world, 1, 1);
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_int_equal(world_alter(world, &wrong[i]), STATUS_INVALID_ARGUMENT);
+    }
+    world_destroy(world);
+}
+
+static void test_operations_let_orders_by_hand_rest(void **state) {
+    (void)state;
+    struct world *world = world_create("aaa");
+    world_keyspace(world, 9, 3);
+    world_run(world, 200);
+    const struct catalog_place_shard order = {{FIRST}, 1, 1, {{{1}, SHARD_VOTER}}};
+    assert_int_equal(kit_place(world->catalog, &order).status, STATUS_OK);
+    for (uint32_t id = FIRST; id < FIRST + 9; id++) {
+        world->shards[id].term += world->shards[id].leader != 3;
+        world->shards[id].leader = 3;
+    }
+    world_run(world, 900);
+    world->driver = 2;
+    world_run(world, 880);
+    assert_int_equal(world_voters(world, FIRST), 2);
+    assert_in_range(world->handovers, 0, 3);  // only those that node 3 has led all along
+    world_run(world, 60);
+    assert_int_equal(count_of(world_voters(world, FIRST)), 3);
+    assert_in_range(world_leads(world, 3), 2, 4);
+    world_destroy(world);
+}
+
+static void test_operations_switches_stop_each_part(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    world_set(world, CATALOG_KEY_REPAIR, 0);
+    world_set(world, CATALOG_KEY_BALANCE, 0);
+    world_set(world, CATALOG_KEY_LEADERS, 0);
+    world_keyspace(world, 12, 0);
+    world_join(world, "aaa");
+    world_run(world, 200);
+    assert_int_equal(world->moves, 0);
+    assert_true(world_says(world, OPERATIONS_SHARD, FIRST, "the setting repair is off"));
+    world_set(world, CATALOG_KEY_REPAIR, 1);
+    world_run(world, 2000);
+    assert_int_equal(world->moves, 24);
+    assert_int_equal(world_leads(world, 1), 12);
+    world_destroy(world);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
+        cmocka_unit_test(test_operations_sizes_that_waver_move_nothing),
+        cmocka_unit_test(test_operations_balance_counts_moves_under_way),
+        cmocka_unit_test(test_operations_follow_a_policy_and_keep_what_cannot_move),
+        cmocka_unit_test(test_operations_placement_equals_an_exhaustive_search),
+        cmocka_unit_test(test_operations_refuse_a_wrong_policy),
+        cmocka_unit_test(test_operations_let_orders_by_hand_rest),
+        cmocka_unit_test(test_operations_switches_stop_each_part),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
