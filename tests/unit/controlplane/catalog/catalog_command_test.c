@@ -268,7 +268,10 @@ static void test_catalog_apply_truncated_command_is_invalid(void **state) {
     }
     for (uint32_t kind = 0; kind < 256; kind++) {
         uint8_t byte = (uint8_t)kind;
-        assert_int_equal(kit_apply(catalog, slice_make(&byte, 1)).status, STATUS_INVALID_ARGUMENT);
+        // TAKE_ID is whole with one byte, and needs a later version of the cluster.
+        assert_int_equal(kit_apply(catalog, slice_make(&byte, 1)).status,
+                         kind == CATALOG_TAKE_ID ? STATUS_FAILED_PRECONDITION
+                                                 : STATUS_INVALID_ARGUMENT);
     }
     assert_int_equal(catalog_digest(catalog), before);
     catalog_destroy(catalog);
