@@ -101,7 +101,8 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         self->call.budget_ns = BUDGET_NS;
         if (self->call.payload.size > 0) { sim_call_begin(&self->call, gateway, 0); }
     }
-    retire(world, catalog);
+    // The last client counts on its gateway.
+    if (!world->clients_stop) { retire(world, catalog); }
 }
 
 // The next step reads the outcome off the catalogue.
