@@ -29,7 +29,7 @@ struct node_core;
 struct node_core_config {
     struct catalog_node self;  // id, incarnation, addresses, region ...
     uint32_t boot;             // of the data directory, from 1
-    uint32_t member_count;     // the catalogue's group
+    uint32_t member_count;     // the catalogue's group at the founding
     struct node_id members[SHARD_REPLICAS_MAX];
     uint32_t founded_version;  // of the cluster (cluster_version.h) when it was founded
     uint32_t cluster_version;  // the highest that this node has seen
