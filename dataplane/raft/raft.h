@@ -129,7 +129,7 @@ enum raft_event_type {
     RAFT_EVENT_FRONTIER,   // side channel: the leader of term has committed up to index
     RAFT_EVENT_CAMPAIGN,   // start an election now (first leader of a new shard)
     RAFT_EVENT_TRANSFER,   // leader: hand leadership to target
-    RAFT_EVENT_STEP_DOWN,  // leader: give up now (sick disk, shutdown)
+    RAFT_EVENT_STEP_DOWN,  // leader or candidate: give up now (sick disk, shutdown)
     // Leader: the transfer of a snapshot to a peer ended (the action RAFT_ACTION_SNAPSHOT began
     // it). With index != 0 the peer holds everything up to index, durable; 0 = it failed.
     RAFT_EVENT_SNAPSHOT_SENT,

@@ -55,6 +55,10 @@ static bool can_leave(const struct replica *self) {
     return raft_is_leader(self->raft) && voters_of(self) > 1;
 }
 
+static bool is_campaigning(const struct replica *self) {
+    return raft_role(self->raft) == RAFT_PRECANDIDATE || raft_role(self->raft) == RAFT_CANDIDATE;
+}
+
 void replica_table_set_sick(struct replica_table *self, bool sick) {
     self->sick = sick;
     self->config.support->withhold = sick;
@@ -65,6 +69,8 @@ void replica_table_resign(struct replica_table *self, bool sick) {
     if (sick) { replica_table_set_sick(self, true); }
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
+        // A campaign that is under way would win later, and nothing would end that leadership.
+        if (sick && is_campaigning(replica) && voters_of(replica) > 1) { step_down(replica); }
         if (!can_leave(replica)) { continue; }
         replica->events.leave = sick ? RAFT_REASON_DISK : RAFT_REASON_STOP;
         // Whoever has everything hears of it before the release, and wins without a rival.

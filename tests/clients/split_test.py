@@ -41,7 +41,6 @@ class SplitTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(4)).found()
-        cls.cli("cluster", "settings", "ranges.size_max_mb=2")
 
     @classmethod
     def cli(cls, *words, **more):
@@ -158,6 +157,7 @@ class SplitTest(unittest.TestCase):
         rows = [(f"user/{number:05d}", os.urandom(500).hex()) for number in range(16000)]
         random.shuffle(rows)
         self.cli("kv", "import", self.name, "-", stdin="".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in rows), timeout=120)
+        self.cli("cluster", "settings", "ranges.size_max_mb=2")  # nodes flush at a change of the catalogue, and only files count
         wait(lambda: len(self.shards()) >= 4, 120, "shards of at most 2 MiB")
         pages = self.cluster.nodes[3].data_service.Scan(pb.ScanRequest(keyspace=self.name), timeout=60)
         self.assertTrue([(row.key.decode(), row.value.decode()) for page in pages for row in page.rows] == sorted(rows))

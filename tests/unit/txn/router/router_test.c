@@ -228,16 +228,15 @@ static void test_router_catalogue_commands_pass_through(void **state) {
     }
 }
 
-static void test_router_several_shards_are_not_supported(void **state) {
+static void test_router_refuses_keys_of_several_shards(void **state) {
     (void)state;
     const struct command_mutation puts[] = {{COMMAND_PUT, KEY("a"), SLICE_EMPTY},
                                             {COMMAND_PUT, KEY("z"), SLICE_EMPTY}};
     const struct command_commit commit = {.mutations = puts, .mutation_count = 2};
     struct world_call call;
     world_commit(world_node(world, 4), &call, 1, 1000, &commit);
-    ends_with(&call, STATUS_NOT_SUPPORTED);
-    assert_string_equal(call.detail, "touches shards 16 and 17; transactions over several shards "
-                                     "are not available yet");
+    ends_with(&call, STATUS_STALE_SHARD_MAP);
+    assert_string_equal(call.detail, "the keys of the request lie in several shards");
     world_call_deinit(&call);
 }
 
@@ -256,7 +255,7 @@ static void test_router_a_range_up_to_the_border_is_one_shard(void **state) {
     read_back(4, KEY("m"), SLICE_LITERAL("1"));
     range.value = KEY("m\0");
     world_commit(world_node(world, 4), &call, 4, 1000, &commit);
-    ends_with(&call, STATUS_NOT_SUPPORTED);
+    ends_with(&call, STATUS_STALE_SHARD_MAP);
     world_call_deinit(&call);
 }
 
@@ -402,7 +401,7 @@ int main(void) {
         TEST(test_router_a_repeat_through_another_gateway_gets_the_first_outcome),
         TEST(test_router_txn_status_tells_the_outcome),
         TEST(test_router_catalogue_commands_pass_through),
-        TEST(test_router_several_shards_are_not_supported),
+        TEST(test_router_refuses_keys_of_several_shards),
         TEST(test_router_a_range_up_to_the_border_is_one_shard),
         TEST(test_router_keys_outside_the_shard_are_refused_by_the_replica),
         TEST(test_router_scan_pages_run_over_the_border),
