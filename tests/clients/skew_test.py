@@ -109,10 +109,20 @@ class SkewTest(unittest.TestCase):
     def test_no_majority_no_outcast(self):
         """Three clocks, all apart: nobody knows who is right, and all go on."""
         cluster = self.cluster()
-        shift(cluster.nodes[0], 400)
-        shift(cluster.nodes[1], -400)
-        for node in cluster.nodes:
-            wait(lambda node=node: state(node) == "DEGRADED", 10, "a degraded node")
+
+        def states():
+            return {state(node) for node in cluster.nodes}
+        # A comparison between the two shifts finds a majority, and its verdict stands: then the clocks are put back.
+        for _ in range(5):
+            shift(cluster.nodes[0], 400)
+            shift(cluster.nodes[1], -400)
+            wait(lambda: "SYNCED" not in states(), 10, "nodes that notice")
+            if states() == {"DEGRADED"}:
+                break
+            for node in cluster.nodes:
+                shift(node, 0)
+            wait(lambda: states() == {"SYNCED"}, 30, "clocks that agree again")
+        self.assertEqual(states(), {"DEGRADED"})
         for i, node in enumerate(cluster.nodes):
             put(node, "t", b"key%d" % i, b"1")
 
