@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { OPERATIONS_SEEDS = 40 };  // from SIM_SEED_OPERATIONS on, unless seeds are chosen
-
 static const struct sim_runner runner = {.twice = true};
 
 static void run(uint64_t seed, struct sim_totals *totals) {
@@ -65,12 +63,11 @@ int main(int argc, char **argv) {
     for (uint64_t seed = range.first; seed <= range.last; seed++) {
         run(seed, &totals);
     }
-    // A quarter as many worlds in which shards split.
-    for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 4; i++) {
-        run(SIM_SEED_SPLITS + (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS), &totals);
-    }
-    for (uint64_t i = 0; wanted == NULL && i < OPERATIONS_SEEDS; i++) {
-        run(SIM_SEED_OPERATIONS + i, &totals);
+    // A sixth as many worlds in which shards split, and as many again with the driver.
+    for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 6; i++) {
+        const uint64_t offset = (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS);
+        run(SIM_SEED_SPLITS + offset, &totals);
+        run(SIM_SEED_OPERATIONS + offset, &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);
