@@ -13,10 +13,11 @@
 #define HEARD_NS        UINT64_C(1000000000)
 
 // A member that was restarted holds what its store had flushed, which may be far behind what it
-// helped to commit: until it has caught up with a leader its version is no witness.
+// helped to commit: until it has caught up with a leader its version is no witness. Nor is that of
+// a former member, which starts without a catalogue while others may still take it for a founder.
 static bool is_settled(const struct node_core *self) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    return replica == NULL || replica_is_caught_up(replica);
+    return replica != NULL ? replica_is_caught_up(replica) : !node_core__may_regroup(self);
 }
 
 // Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).

@@ -115,8 +115,9 @@ static void count_leader(void *ctx, struct replica *replica) {
 static void describe(const struct node_operations *self, uint64_t now_ns,
                      struct operations_beat *out) {
     struct node_core *core = self->core;
-    *out = (struct operations_beat){
-        .health = {core->config.boot, self->free_percent, sickness_of(self, now_ns), 0, 0}};
+    *out = (struct operations_beat){.health = {core->config.boot, self->free_percent,
+                                               sickness_of(self, now_ns),
+                                               .replicas = replica_table_count(core->table)}};
     replica_table_each(core->table, count_leader, &out->health);
     for (uint32_t i = 0; i < core->heard_count; i++) {
         const uint64_t ago_ms = node_health_silence_ns(core, core->heard[i].node) / MS;

@@ -105,6 +105,7 @@ struct shard_range catalog_first_range(const struct catalog *self,
     ASSERT(!shard->split_off);
     struct shard_range range = shard_range_of(shard);
     if (shard->epoch == 1) { return range; }
+    ASSERT(range.start.data != NULL);
     const uint32_t keyspace = shard_keyspace_of(range.start);
     const struct shard_descriptor *next = catalog_shard(self, (struct shard_id){shard->id.v + 1});
     shard_keyspace_prefix(keyspace + 1, end);

@@ -12,6 +12,7 @@ void operations_beat_encode(struct codec_writer *w, const struct operations_beat
     codec_put_varint(w, self->health.sickness);
     codec_put_varint(w, self->health.leads);
     codec_put_varint(w, self->health.movable);
+    codec_put_varint(w, self->health.replicas);
     codec_put_varint(w, self->heard_count);
     for (uint32_t i = 0; i < self->heard_count; i++) {
         codec_put_varint(w, self->heard[i].node.v);
@@ -44,6 +45,7 @@ enum status operations_beat_decode(struct slice body, struct operations_beat *ou
     out->health.sickness = (enum operations_sickness)get_up_to(&r, OPERATIONS_SICKNESS_COUNT - 1);
     out->health.leads = get_up_to(&r, INT32_MAX);
     out->health.movable = get_up_to(&r, INT32_MAX);
+    out->health.replicas = get_up_to(&r, INT32_MAX);
     out->heard_count = get_up_to(&r, CATALOG_NODES_MAX);
     for (uint32_t i = 0; i < out->heard_count; i++) {
         out->heard[i].node.v = get_up_to(&r, UINT32_MAX);

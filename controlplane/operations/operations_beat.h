@@ -20,8 +20,9 @@ struct operations_health {
     uint32_t boot;
     uint32_t free_percent;  // of the fuller of its disks
     enum operations_sickness sickness;
-    uint32_t leads;    // shards of keyspaces
-    uint32_t movable;  // groups that it leads and that have another voter, the catalogue's too
+    uint32_t leads;     // shards of keyspaces
+    uint32_t movable;   // groups that it leads and that have another voter, the catalogue's too
+    uint32_t replicas;  // that are open there
 };
 
 enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };

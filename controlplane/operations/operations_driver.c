@@ -45,7 +45,9 @@ static enum catalog_node_state next_state(const struct operations *self,
     const struct catalog_node *node = place->node;
     const int64_t silence = operations__silence_ns(self, node->id);
     if (catalog_node_departs(node)) {
-        return place->holds == 0 ? CATALOG_NODE_DECOMMISSIONED : node->state;
+        // A leader that goes by an order which was taken back may have made the node a member.
+        const bool keeps = place->alive && operations__node(self, node->id)->health.replicas > 0;
+        return place->holds == 0 && !keeps ? CATALOG_NODE_DECOMMISSIONED : node->state;
     }
     if (place->alive) {
         return operations__is_drained(self, node) ? CATALOG_NODE_DRAINED : CATALOG_NODE_LIVE;

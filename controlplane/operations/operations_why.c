@@ -166,6 +166,9 @@ static bool judge_node(struct operations_survey *survey, const struct operations
     if (node->state == CATALOG_NODE_DEAD && place->holds == 0) {
         (void)snprintf(why, LINE_SIZE, "it holds nothing; start it, or decommission it");
         out->done = true;
+    } else if (node->state == CATALOG_NODE_LEAVING && place->holds == 0 && health->replicas > 0) {
+        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas wait to hear that they were removed",
+                       health->replicas);
     } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
                (place->full && place->alive && !drained)) {
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }

@@ -102,7 +102,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         if (self->call.payload.size > 0) { sim_call_begin(&self->call, gateway, 0); }
     }
     // The last client counts on its gateway.
-    if (!world->clients_stop) { retire(world, catalog); }
+    if (!world->clients_stop || self->last_client_done) { retire(world, catalog); }
 }
 
 // The next step reads the outcome off the catalogue.

@@ -14,6 +14,7 @@ struct sim_steward {
     struct prng prng;
     struct sim_event step;
     struct sim_call call;
+    bool last_client_done;
 };
 
 void sim_steward_init(struct sim_steward *self, struct sim_world *world);

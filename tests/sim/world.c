@@ -489,6 +489,7 @@ static void settle(struct sim_world *self) {
     self->clients_stop = true;
     if (!settle_majority(self)) { return; }
     self->broken = 0;
+    self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     if (self->plan.streams) {

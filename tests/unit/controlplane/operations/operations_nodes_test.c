@@ -127,8 +127,13 @@ static void test_operations_decommission_gives_up_nothing_whole(void **state) {
     assert_int_equal(world_state(world, 2, CATALOG_NODE_LEAVING), STATUS_OK);
     assert_int_equal(world_state(world, 1, CATALOG_NODE_LEAVING), STATUS_FAILED_PRECONDITION);
     world_join(world, "aa");
+    world->nodes[3].health.replicas = 1;  // which the catalogue does not show
     world_run(world, 60);
     assert_int_equal(world->moves, 12);
+    assert_true(world_says(world, OPERATIONS_NODE, 3, "1 replicas wait to hear"));
+    assert_int_equal(world_state_of(world, 3), CATALOG_NODE_LEAVING);
+    world->nodes[3].health.replicas = 0;
+    world_run(world, 3);
     assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
     assert_int_equal(world_state(world, 3, CATALOG_NODE_LIVE), STATUS_FAILED_PRECONDITION);
     assert_int_equal(kit_register(world->catalog, &moved).status, STATUS_FAILED_PRECONDITION);
