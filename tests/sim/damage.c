@@ -62,7 +62,8 @@ static bool shard_spares(const struct sim_world *world, const struct shard_descr
         voters++;
         lost += there == NULL || there->damaged || there == node;
     }
-    return lost <= (voters - 1) / 2;
+    // The driver may hand a shard of one voter to its learner, which must not be lost just then.
+    return lost <= (voters - 1) / 2 && (voters > 1 || !world->plan.operates);
 }
 
 bool sim_damage_allowed(struct sim_world *world, struct sim_node *node) {

@@ -85,6 +85,7 @@ static void keep(struct sim_storm_state *self, struct sim_node *from, struct sim
     bytes_unref(kept->body);
     *kept = (struct sim_storm_kept){.from = from,
                                     .to = to,
+                                    .from_id = from->id,
                                     .from_boot = from->boot,
                                     .to_boot = to->boot,
                                     .sent_ns = self->world->now_ns,
@@ -92,10 +93,11 @@ static void keep(struct sim_storm_state *self, struct sim_node *from, struct sim
                                     .body = bytes_copy(body)};
 }
 
-// No connection outlives a process.
+// No connection outlives a process. The node that takes a wiped one's place counts its boots anew.
 static bool may_come(const struct sim_storm_kept *kept) {
-    return kept->body != NULL && kept->from->boot == kept->from_boot &&
-           kept->to->boot == kept->to_boot && kept->from->up && kept->to->up;
+    return kept->body != NULL && node_id_equal(kept->from->id, kept->from_id) &&
+           kept->from->boot == kept->from_boot && kept->to->boot == kept->to_boot &&
+           kept->from->up && kept->to->up;
 }
 
 static void again(struct sim_storm_state *self, const struct sim_storm_kept *kept,

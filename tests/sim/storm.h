@@ -16,6 +16,7 @@ enum { SIM_STORM_KEPT_MAX = 64 };
 struct sim_storm_kept {
     struct sim_node *from;
     struct sim_node *to;
+    struct node_id from_id;
     uint32_t from_boot;
     uint32_t to_boot;
     uint64_t sent_ns;
