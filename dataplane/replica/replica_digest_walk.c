@@ -79,9 +79,12 @@ void replica__walk_drop(struct replica *self) {
 
 static void give_up(struct replica *self, enum status why) {
     MARK("replica.digest.given_up");
-    LOG_WARN("replica.digest.failed", LOG_U64("shard", self->descriptor.id.v),
-             LOG_U64("index", self->walk->index), LOG_U64("size", self->walk->size),
-             LOG_STATUS("status", why));
+    // A split ends the walk, and that is no fault.
+    if (why != STATUS_FAILED_PRECONDITION) {
+        LOG_WARN("replica.digest.failed", LOG_U64("shard", self->descriptor.id.v),
+                 LOG_U64("index", self->walk->index), LOG_U64("size", self->walk->size),
+                 LOG_STATUS("status", why));
+    }
     if (self->walk->size > self->digest_size) { self->digest_size = self->walk->size; }
     replica__walk_drop(self);
 }
