@@ -115,6 +115,9 @@ bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinary
 // call has failed.
 struct admin_call *admin__keyspace_changed(struct router_call *router,
                                            const struct router_result *result);
+// Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
+// admin__wait does until all nodes hold that version, then calls reply.
+void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
 // admin_topic.c
 void admin__topic_create(struct admin_call *call);
 void admin__topic_list(struct admin_call *call);

@@ -55,6 +55,22 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
     return call;
 }
 
+static bool is_held(struct admin_call *call) {
+    return node_core_all_hold(admin__core(call), call->version);
+}
+
+static void changed(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__keyspace_changed(router, result);
+    if (call == NULL) { return; }
+    call->version = call->keyspace_id;  // what the result of such a command names
+    admin__wait(call, is_held, call->finish);
+}
+
+void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call)) {
+    call->finish = reply;
+    admin__propose(call, changed);
+}
+
 static void created(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__keyspace_changed(router, result);
     if (call != NULL) { admin__wait(call, is_known, reply_created); }

@@ -210,17 +210,6 @@ static void reply_changed(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static bool is_known(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
-static void changed(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call == NULL) { return; }
-    call->version = call->keyspace_id;  // what the result of this command names
-    admin__wait(call, is_known, reply_changed);
-}
-
 static void change_nodes(struct admin_call *call) {
     const Lightcone__V1__NodeChangeRequest *request = (const void *)call->request;
     const struct operations *operations = operations_of(call);
@@ -246,7 +235,7 @@ static void change_nodes(struct admin_call *call) {
         codec_writer_init(&w, &call->payload);
         catalog_set_state_encode(&w, &order);
         ASSERT(w.status == STATUS_OK);
-        admin__propose(call, changed);
+        admin__change(call, reply_changed);
     }
 }
 

@@ -62,17 +62,6 @@ static void reply(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static bool is_known(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
-static void altered(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call == NULL) { return; }
-    call->version = call->keyspace_id;  // what the result of this command names
-    admin__wait(call, is_known, reply);
-}
-
 void admin__keyspace_alter(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
@@ -91,5 +80,5 @@ void admin__keyspace_alter(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_alter_keyspace_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
-    admin__propose(call, altered);
+    admin__change(call, reply);
 }

@@ -34,17 +34,6 @@ static void reply(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-static bool is_known(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
-static void changed(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call == NULL) { return; }
-    call->version = call->keyspace_id;  // what the result of this command names
-    admin__wait(call, is_known, reply);
-}
-
 void admin__cluster_settings(struct admin_call *call) {
     const Lightcone__V1__ClusterSettingsRequest *request = (const void *)call->request;
     call->version = 0;
@@ -69,5 +58,5 @@ void admin__cluster_settings(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_set_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
-    admin__propose(call, changed);
+    admin__change(call, reply);
 }

@@ -100,10 +100,6 @@ void admin__topic_list(struct admin_call *call) {
 
 // --- Settings ---
 
-static bool is_altered(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
 static void reply_altered(struct admin_call *call) {
     const Lightcone__V1__TopicAlterRequest *request = (const void *)call->request;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
@@ -113,13 +109,6 @@ static void reply_altered(struct admin_call *call) {
     Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
     response.topic = topic_of(call, admin__keyspace_of(call, request->keyspace, 0), request->name);
     admin__reply(call, &response.base);
-}
-
-static void altered(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call == NULL) { return; }
-    call->version = call->keyspace_id;  // what the result of this command names
-    admin__wait(call, is_altered, reply_altered);
 }
 
 void admin__topic_alter(struct admin_call *call) {
@@ -155,6 +144,6 @@ void admin__topic_alter(struct admin_call *call) {
     } else if (w.status != STATUS_OK) {
         admin__fail(call, w.status, NULL, "no memory for the request");
     } else {
-        admin__propose(call, altered);
+        admin__change(call, reply_altered);
     }
 }
