@@ -22,7 +22,7 @@
 
 enum {
     SETTLE_S = 5,         // removals of one moment go together
-    AGAIN_S = 300,        // after an attempt that left some: a full disk, or an unreadable block
+    AGAIN_S_MAX = 300,    // after attempts that left some: a full disk, or an unreadable block
     FORCE_OPTIMIZED = 3,  // BottommostLevelCompaction::kForceOptimized
 };
 
@@ -198,11 +198,15 @@ static void *run(void *arg) {
     struct rocksdb_engine *self = arg;
     struct rocksdb_ranges *ranges = &self->ranges;
     (void)pthread_setname_np(pthread_self(), "ranges");
+    time_t pause_s = SETTLE_S;
     while (!atomic_load(&ranges->stopping)) {
         wait_for_some(ranges);
-        sleep_up_to(ranges, SETTLE_S);
+        sleep_up_to(ranges, pause_s);
         if (atomic_load(&ranges->stopping)) { break; }
-        if (!rocksdb_ranges__sweep(self)) { sleep_up_to(ranges, AGAIN_S); }
+        // A sweep that new deletions have overtaken has not failed.
+        const uint64_t ended = atomic_load(&ranges->ended);
+        const bool failed = !rocksdb_ranges__sweep(self) && ended == atomic_load(&ranges->begun);
+        pause_s = !failed ? SETTLE_S : 2 * pause_s < AGAIN_S_MAX ? 2 * pause_s : AGAIN_S_MAX;
     }
     return NULL;
 }

@@ -272,6 +272,44 @@ static void test_rocksdb_clear_leaves_no_range_for_few_rows(void **state) {
     engine_close(engine);
 }
 
+// Goal: a few rows that are large go by range too, so their files are compacted soon.
+static void test_rocksdb_clear_takes_a_range_for_large_rows(void **state) {
+    struct fixture *f = *state;
+    static uint8_t value[1 << 20];
+    char low[16];
+    char high[16];
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_batch *batch = engine_batch_create(engine);
+    for (int i = 0; i < 5; i++) {
+        engine_put(batch, ENGINE_LOCAL, key_at(i, low), slice_make(value, sizeof(value)));
+    }
+    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+    engine_batch_clear(batch);
+    engine_clear(engine, batch, ENGINE_LOCAL, key_at(0, low), key_at(5, high));
+    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+    assert_false(is_clean(engine));
+    assert_rows(engine, ENGINE_LOCAL, 0);
+    engine_batch_destroy(batch);
+    engine_close(engine);
+}
+
+// Goal: deletions keep coming while the thread sweeps, and it does not take that for a failure,
+// after which it would rest for minutes.
+static void test_rocksdb_sweep_follows_deletions_that_overtake_it(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    const atomic_uint_fast64_t *flushes = &((struct rocksdb_engine *)(void *)engine)->flushes;
+    for (int after = 0; after<20; after += atomic_load(flushes)> 0) {
+        remove_rows(engine, ENGINE_LOCAL, 0, ROWS);
+        usleep(atomic_load(flushes) > 0 ? 100 : 2000);
+    }
+    for (int tenths = 0; !is_clean(engine); tenths++) {
+        assert_true(tenths < 600);
+        usleep(100000);
+    }
+    engine_close(engine);
+}
+
 // Moves what is in level 0 to a level between it and the rows.
 static void sink_level0(const char *path) {
     char *error = NULL;
@@ -433,6 +471,8 @@ int main(void) {
         TEST(test_rocksdb_cursor_damage_beside_range_deletions_is_told),
         TEST(test_rocksdb_point_cursor_damaged_block_is_told),
         TEST(test_rocksdb_clear_leaves_no_range_for_few_rows),
+        TEST(test_rocksdb_clear_takes_a_range_for_large_rows),
+        TEST(test_rocksdb_sweep_follows_deletions_that_overtake_it),
         TEST(test_rocksdb_removed_ranges_do_not_come_back),
         TEST(test_rocksdb_ranges_go_by_themselves),
         TEST(test_rocksdb_ranges_removed_by_another_program_are_seen),
