@@ -35,6 +35,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
         "//deploy/bazel/sys:uthash",

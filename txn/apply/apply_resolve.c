@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
 #include "txn/apply/apply_internal.h"
 
 // One resolution on its way: what the shard holds of the transaction, and what is to be told.
@@ -118,6 +119,13 @@ static void tell_committed(struct resolving *self) {
     tell_outcome(self);
 }
 
+// Only a shard that has lost entries in a recovery leads to an order against the record. The record
+// stands: stopping here would stop every replica, at each start.
+static void tell_contradiction(const struct resolving *self, const char *order) {
+    LOG_ERROR("apply.contradiction", LOG_U64("shard", self->shard->id.v), LOG_STR("order", order),
+              LOG_STR("why", "a transaction ended otherwise here than on another of its shards"));
+}
+
 static void on_commit(struct resolving *self) {
     if (self->holder != NULL && self->order == 0) {
         commit_prepared(self);
@@ -126,9 +134,15 @@ static void on_commit(struct resolving *self) {
         return;
     }
     if (self->recorded && self->order == 0) {
-        ASSERT(self->record.state == COMMAND_TXN_COMMITTED);
-        ASSERT(hlc_equal(self->record.commit, self->item->commit));
-        tell_committed(self);
+        const bool committed = self->record.state == COMMAND_TXN_COMMITTED;
+        if (!committed || !hlc_equal(self->record.commit, self->item->commit)) {
+            tell_contradiction(self, "commit");
+        }
+        if (committed) {
+            tell_committed(self);
+        } else {
+            tell(self, COMMAND_TXN_ABORTED, COMMAND_REASON_SUPERSEDED);
+        }
         return;
     }
     // Committed and forgotten long ago.
@@ -161,7 +175,7 @@ static void on_abort(struct resolving *self, bool probe) {
         // Behind the horizon a participant that has dropped what it was told to forget answers a
         // late probe ABORTED, and whoever probed believes it.
         const bool late = apply__is_old(self->apply, self->item->begin, self->now);
-        ASSERT(probe || late);
+        if (!probe && !late) { tell_contradiction(self, "abort"); }
         tell_committed(self);
         return;
     }
