@@ -143,7 +143,10 @@ void admin__cluster_status(struct admin_call *call) {
         response.cluster_version = catalog_cluster_version(catalog);
         add_spoken(call, catalog, &response);
         response.catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
-        response.keyspace_count = catalog_keyspace_count(catalog);
+        for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+            response.keyspace_count +=
+                !catalog_keyspace_is_deleted(catalog_keyspace_at(catalog, i));
+        }
         response.shard_count = catalog_shard_count(catalog);
         fill_liveness(call, catalog, &response);
         fill_incomplete(call, core, &response);

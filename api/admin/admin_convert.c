@@ -21,6 +21,24 @@ char *admin__text(struct admin_call *call, const char *text) {
     return copy;
 }
 
+enum status admin__take_text(const char *field, const char *text, char *out, size_t size,
+                             struct err *err) {
+    for (size_t i = 0; text[i] != '\0'; i++) {
+        if (i + 1 == size || text[i] < ' ' || text[i] > '~') {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: at most %zu bytes of printable ASCII",
+                           field, size - 1);
+        }
+    }
+    memcpy(out, text, strlen(text) + 1);
+    return STATUS_OK;
+}
+
+Lightcone__V1__ReplicaHealth admin__health(enum raft_health health) {
+    if (health == RAFT_HOLLOW) { return LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_HOLLOW; }
+    return health == RAFT_DAMAGED ? LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_DAMAGED
+                                  : LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE;
+}
+
 static ProtobufCBinaryData bytes_field(struct admin_call *call, const struct bytes *bytes) {
     ProtobufCBinaryData data = {.len = bytes->size, .data = admin__alloc(call, bytes->size)};
     if (bytes->size > 0) { memcpy(data.data, bytes->data, bytes->size); }
@@ -73,6 +91,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->replicas = keyspace->replicas;
     out->version = keyspace->version;
     out->policy = admin__policy(call, keyspace);
+    out->deletion = admin__deletion(call, keyspace);
     return out;
 }
 

@@ -8,6 +8,7 @@
 
 #include "api/admin/admin.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "controlplane/catalog/catalog_removal.h"
 
 struct admin_call {
     struct loop_task task;  // first
@@ -74,6 +75,10 @@ struct node_core *admin__core(const struct admin_call *call);
 // Conversions; memory comes from the call's arena.
 void *admin__alloc(struct admin_call *call, size_t size);
 char *admin__text(struct admin_call *call, const char *text);
+// Copies a text of the request into an array. INVALID_ARGUMENT: it is too long, or not printable.
+NODISCARD enum status admin__take_text(const char *field, const char *text, char *out, size_t size,
+                                       struct err *err);
+Lightcone__V1__ReplicaHealth admin__health(enum raft_health health);
 Lightcone__V1__Node *admin__node(struct admin_call *call, const struct catalog_node *node);
 Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace);
@@ -118,6 +123,20 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
+// admin_delete.c
+void admin__keyspace_delete(struct admin_call *call);
+void admin__keyspace_restore(struct admin_call *call);
+void admin__keyspace_erase(struct admin_call *call);
+// Returns the keyspace of that name which was deleted last, or NULL.
+const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog, const char *name);
+// Returns NULL for a keyspace that is not deleted.
+Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
+                                         const struct catalog_keyspace *keyspace);
+// admin_recover.c
+void admin__shard_unsafe_recover(struct admin_call *call);
+// Returns NULL for a shard that was never recovered.
+Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,
+                                              const struct shard_descriptor *shard);
 // admin_topic.c
 void admin__topic_create(struct admin_call *call);
 void admin__topic_list(struct admin_call *call);
@@ -140,6 +159,8 @@ bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t i
                            uint32_t *out_id);
 // Returns 0 for the catalogue's shard.
 uint32_t admin__shard_keyspace(const struct shard_descriptor *shard);
+// Tells whether the shard is the catalogue's, or one of a keyspace that is not deleted.
+bool admin__shard_is_shown(const struct catalog *catalog, const struct shard_descriptor *shard);
 void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);
 void admin__shard_transfer_leader(struct admin_call *call);

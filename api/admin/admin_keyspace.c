@@ -156,12 +156,15 @@ void admin__keyspace_create(struct admin_call *call) {
 }
 
 void admin__keyspace_list(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceListRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__KeyspaceListResponse response = LIGHTCONE__V1__KEYSPACE_LIST_RESPONSE__INIT;
-    response.n_keyspaces = catalog_keyspace_count(catalog);
-    response.keyspaces = admin__alloc(call, response.n_keyspaces * sizeof(*response.keyspaces));
-    for (uint32_t i = 0; i < response.n_keyspaces; i++) {
-        response.keyspaces[i] = admin__keyspace(call, catalog_keyspace_at(catalog, i));
+    const uint32_t count = catalog_keyspace_count(catalog);
+    response.keyspaces = admin__alloc(call, count * sizeof(*response.keyspaces));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (catalog_keyspace_is_deleted(keyspace) != (request->deleted != 0)) { continue; }
+        response.keyspaces[response.n_keyspaces++] = admin__keyspace(call, keyspace);
     }
     admin__reply(call, &response.base);
 }
@@ -170,7 +173,7 @@ const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const
                                                   uint32_t id) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *keyspace =
-        name[0] == '\0' ? catalog_keyspace_by_id(catalog, id)
+        name[0] == '\0' ? catalog_keyspace_shown(catalog, id)
                         : catalog_keyspace_by_name(catalog, slice_from_string(name));
     if (keyspace == NULL) { admin__fail(call, STATUS_NOT_FOUND, "keyspace", "no such keyspace"); }
     return keyspace;

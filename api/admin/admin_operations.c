@@ -54,7 +54,11 @@ static bool add_difference(void *ctx, const struct operations_difference *differ
     out->why = admin__text(call, difference->why);
     out->done = difference->done;
     if (difference->subject == OPERATIONS_KEYSPACE) {
-        out->name = admin__text(call, catalog_keyspace_by_id(catalog, (uint32_t)out->id)->name);
+        const struct catalog_keyspace *keyspace =
+            catalog_keyspace_by_id(catalog, (uint32_t)out->id);
+        out->name = admin__text(call, keyspace->name);
+        out->since = keyspace->deletion.since.v;
+        out->by = admin__text(call, keyspace->deletion.by);
     } else if (difference->subject == OPERATIONS_NODE) {
         const struct catalog_node *node =
             catalog_node(catalog, (struct node_id){(uint32_t)out->id});
@@ -107,12 +111,17 @@ static bool find_subject(struct admin_call *call, enum operations_subject *out, 
         return false;
     }
     if (*out == OPERATIONS_KEYSPACE) {
-        const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->name, 0);
+        const struct catalog_keyspace *keyspace = admin__deleted_last(catalog, request->name);
+        if (keyspace == NULL ||
+            catalog_keyspace_by_name(catalog, slice_from_string(request->name)) != NULL) {
+            keyspace = admin__keyspace_of(call, request->name, 0);
+        }
         if (keyspace != NULL) { *out_id = keyspace->id; }
         return keyspace != NULL;
     }
     const struct node_id node = {request->id <= UINT32_MAX ? (uint32_t)request->id : 0};
-    if ((*out == OPERATIONS_NODE && catalog_node(catalog, node) == NULL) ||
+    if ((*out == OPERATIONS_NODE && catalog_node(catalog, node) == NULL &&
+         !catalog_node_is_removed(catalog, node)) ||
         (*out == OPERATIONS_SHARD && catalog_shard(catalog, (struct shard_id){*out_id}) == NULL)) {
         char text[TEXT_SIZE];
         (void)snprintf(text, sizeof(text), "there is no %s %" PRIu64, SUBJECTS[*out], *out_id);
@@ -172,18 +181,15 @@ static enum status make_order(struct admin_call *call, const struct operations *
         request->action > LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_CANCEL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "action: it is none that this node knows");
     }
-    for (size_t i = 0; request->by[i] != '\0'; i++) {
-        if (i + 1 == sizeof(out->by) || request->by[i] < ' ' || request->by[i] > '~') {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "by: at most 63 bytes of printable ASCII");
-        }
-        out->by[i] = request->by[i];
-    }
+    const enum status st = admin__take_text("by", request->by, out->by, sizeof(out->by), err);
+    if (st != STATUS_OK) { return st; }
     out->since = hlc_from_wall(node_core_wall_us(admin__core(call)));
     for (; out->count < request->n_nodes; out->count++) {
         const struct node_id id = {request->nodes[out->count]};
         const struct catalog_node *node = catalog_node(catalog, id);
         if (node == NULL) {
-            return err_set(err, STATUS_NOT_FOUND, "there is no node %" PRIu32, id.v);
+            return err_set(err, STATUS_NOT_FOUND, "there is no node %" PRIu32 "%s", id.v,
+                           catalog_node_is_removed(catalog, id) ? ": it was decommissioned" : "");
         }
         const enum catalog_node_state to = state_after(request->action, node);
         if (to == CATALOG_NODE_JOINING) {

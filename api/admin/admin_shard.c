@@ -28,6 +28,11 @@ uint32_t admin__shard_keyspace(const struct shard_descriptor *shard) {
     return prefix;
 }
 
+bool admin__shard_is_shown(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    const uint32_t keyspace = admin__shard_keyspace(shard);
+    return keyspace == 0 || catalog_keyspace_shown(catalog, keyspace) != NULL;
+}
+
 void admin__shard_list(struct admin_call *call) {
     const Lightcone__V1__ShardListRequest *request = (const void *)call->request;
     uint32_t keyspace = 0;
@@ -46,7 +51,8 @@ void admin__shard_list(struct admin_call *call) {
     const struct shard_descriptor *at =
         shard_map_at_or_after(map, slice_make(request->resume.data, request->resume.len));
     while (at != NULL && response.n_shards < limit) {
-        if (keyspace == 0 || admin__shard_keyspace(at) == keyspace) {
+        if (keyspace == 0 ? admin__shard_is_shown(catalog, at)
+                          : admin__shard_keyspace(at) == keyspace) {
             // The catalogue's own entry shows what was ordered, too; the map routes.
             const struct shard_descriptor *entry = catalog_shard(catalog, at->id);
             response.shards[response.n_shards++] = admin__shard(call, entry != NULL ? entry : at);
@@ -81,10 +87,7 @@ static Lightcone__V1__RaftRole role_of(enum raft_role role) {
 static void fill_whole(Lightcone__V1__ReplicaStatus *out, const struct replica_frontiers *f) {
     out->incarnation = f->incarnation;
     out->config_epoch = f->config_epoch;
-    out->health = f->health == RAFT_HOLLOW ? LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_HOLLOW
-                  : f->health == RAFT_DAMAGED
-                      ? LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_DAMAGED
-                      : LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE;
+    out->health = admin__health(f->health);
     out->snapshot_in = f->snapshot_in;
     out->snapshot_in_bytes = f->snapshot_in_bytes;
     out->snapshot_in_total = f->snapshot_in_total;
@@ -185,6 +188,7 @@ static void shown(struct node_status_call *status, const struct node_replica_sta
     }
     Lightcone__V1__ShardShowResponse response = LIGHTCONE__V1__SHARD_SHOW_RESPONSE__INIT;
     response.shard = admin__shard(call, shard);
+    response.recovery = admin__recovery(call, shard);
     response.members = members_of(call, &status->members);
     response.replicas =
         admin__alloc(call, (shard->replica_count + count) * sizeof(*response.replicas));
@@ -293,7 +297,7 @@ void admin__map_get(struct admin_call *call) {
         admin__alloc(call, catalog_keyspace_count(catalog) * sizeof(*response.keyspaces));
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
-        if (keyspace->version > request->since_version) {
+        if (keyspace->version > request->since_version && !catalog_keyspace_is_deleted(keyspace)) {
             response.keyspaces[response.n_keyspaces++] = admin__keyspace(call, keyspace);
         }
     }

@@ -91,6 +91,7 @@ void admin__topic_list(struct admin_call *call) {
     response.topics = admin__alloc(call, sizeof(*response.topics) * CATALOG_TOPICS_MAX * count);
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = all ? catalog_keyspace_at(catalog, i) : named;
+        if (catalog_keyspace_is_deleted(keyspace)) { continue; }
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {
             response.topics[response.n_topics++] = topic_of(call, keyspace, keyspace->topics[k]);
         }

@@ -51,12 +51,32 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
     cli_json_string(object, "name", keyspace->name);
     cli_json_u64(object, "replicas", keyspace->replicas);
     cli_json_u64(object, "version", keyspace->version);
+    if (keyspace->deletion != NULL) {
+        json_t *deletion = json_object();
+        cli_json_timestamp(deletion, "since", keyspace->deletion->since);
+        cli_json_string(deletion, "by", keyspace->deletion->by);
+        cli_json_u64(deletion, "left_ms", keyspace->deletion->left_ms);
+        (void)json_object_set_new(object, "deletion", deletion);
+    }
     const Lightcone__V1__Policy *policy = keyspace->policy;
     if (policy == NULL) { return object; }
     (void)json_object_set_new(object, "policy",
                               json_pack("{s:i,s:s,s:s,s:s}", "voters", (int)policy->voters,
                                         "survive", policy->survive, "regions", policy->regions,
                                         "leaders", policy->leaders));
+    return object;
+}
+
+json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery) {
+    json_t *object = json_object();
+    cli_json_u64(object, "survivor", recovery->survivor);
+    cli_json_u64(object, "last_term", recovery->last_term);
+    cli_json_u64(object, "last_index", recovery->last_index);
+    cli_json_u64(object, "config_epoch", recovery->config_epoch);
+    if (recovery->since == 0) { return object; }
+    cli_json_timestamp(object, "since", recovery->since);
+    cli_json_string(object, "by", recovery->by);
+    cli_json_string(object, "reason", recovery->reason);
     return object;
 }
 

@@ -17,6 +17,7 @@ json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica);
 const char *admin_json_raft_role(Lightcone__V1__RaftRole role);
 json_t *admin_json_node(const Lightcone__V1__Node *node);
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace);
+json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery);
 // "cluster_id" as hexadecimal digits, null when there is none.
 void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id);
 

@@ -3,6 +3,7 @@
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/session.h"
+#include "api/cli/text.h"
 
 #include <inttypes.h>
 
@@ -15,20 +16,31 @@ static enum cli_exit run_list(struct cli *cli) {
     struct err err = {0};
     static const struct table_column columns[] = {{.title = "ID", .right = true},
                                                   {.title = "NAME", .elastic = true},
-                                                  {.title = "REPLICAS", .right = true}};
+                                                  {.title = "REPLICAS", .right = true},
+                                                  {.title = "DELETED"},
+                                                  {.title = "BY"},
+                                                  {.title = "ERASED IN", .right = true}};
+    request.deleted = args_flag(&cli->args, "deleted");
     struct table table;
-    table_init(&table, columns, 3);
+    table_init(&table, columns, request.deleted ? 6 : 3);
     json_t *keyspaces = json_array();
     if (lc_admin_keyspace_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     }
     for (size_t i = 0; list != NULL && i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
+        // A node of a former release lists the others.
+        if (request.deleted && keyspace->deletion == NULL) { continue; }
         (void)json_array_append_new(keyspaces, admin_json_keyspace(keyspace));
         table_cell(&table, "%" PRIu32, keyspace->id);
         table_cell(&table, "%s", keyspace->name);
         table_cell(&table, "%" PRIu32,
                    keyspace->policy != NULL ? keyspace->policy->voters : keyspace->replicas);
+        if (!request.deleted) { continue; }
+        char text[TEXT_SIZE];
+        table_cell(&table, "%s", text_format_timestamp(keyspace->deletion->since, text));
+        table_cell(&table, "%s", keyspace->deletion->by);
+        table_cell(&table, "%s", text_format_duration(keyspace->deletion->left_ms * 1000000, text));
     }
     if (exit == CLI_OK && cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
@@ -42,11 +54,16 @@ static enum cli_exit run_list(struct cli *cli) {
     return exit;
 }
 
+static const struct args_option options[] = {
+    {.name = "deleted", .kind = ARGS_FLAG, .help = "those that are deleted and can be restored"},
+};
+
 const struct cli_command commands_keyspace_list = {
     .noun = "keyspace",
     .verb = "list",
     .operands = "",
     .summary = "the keyspaces of the cluster",
     .examples = "  lightcone keyspace list\n",
+    .options = {options, 1},
     .run = run_list,
 };

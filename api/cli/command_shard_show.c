@@ -90,6 +90,9 @@ static void print_json(struct cli *cli, const struct showing *self) {
     (void)json_object_set_new(object, "shard", admin_json_shard(self->show->shard, NULL));
     (void)json_object_set_new(object, "replicas", replicas);
     (void)json_object_set_new(object, "members", members_json(self->show->members));
+    if (self->show->recovery != NULL) {
+        (void)json_object_set_new(object, "recovery", admin_json_recovery(self->show->recovery));
+    }
     cli_json_timestamp(object, "hlc", self->hlc);
     (void)json_object_del(json_object_get(object, "shard"), "keyspace");
     cli_print_json(cli, object);
@@ -149,6 +152,13 @@ static void print_shard(struct cli *cli, const struct showing *self) {
     add_leader(&table, self);
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
+    const Lightcone__V1__ShardRecovery *recovery = self->show->recovery;
+    char text[TEXT_SIZE];
+    if (recovery == NULL) { return; }
+    (void)fprintf(cli->out,
+                  "recovered unsafely at %s (%s), from entry %" PRIu64 " of node %" PRIu32 ": %s\n",
+                  text_format_timestamp(recovery->since, text), recovery->by, recovery->last_index,
+                  recovery->survivor, recovery->reason);
 }
 
 // The order that is under way, and how far the leader is with it.

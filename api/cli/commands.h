@@ -69,6 +69,9 @@ bool commands_stands_alone(const char *noun);
     X(keyspace_create)       \
     X(keyspace_list)         \
     X(keyspace_alter)        \
+    X(keyspace_delete)       \
+    X(keyspace_restore)      \
+    X(keyspace_erase)        \
     X(shard_list)            \
     X(shard_hot)             \
     X(shard_show)            \
@@ -79,6 +82,7 @@ bool commands_stands_alone(const char *noun);
     X(shard_split)           \
     X(shard_transfer)        \
     X(shard_transfer_leader) \
+    X(shard_unsafe_recover)  \
     X(op_list)               \
     X(op_why)                \
     X(op_cancel)             \

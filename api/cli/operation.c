@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PAUSE_NS = 50000000, PAUSE_NS_MAX = 800000000, BY_SIZE = 64, WHY_SIZE = 800 };
+enum { PAUSE_NS = 50000000, PAUSE_NS_MAX = 800000000, WHY_SIZE = 800 };
 
 static struct lc_admin_call list_call(const struct cli *cli,
                                       const Lightcone__V1__OpListRequest *subject) {
@@ -129,12 +129,12 @@ enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest
 
 // --- Orders about nodes
 
-static void name_operator(char out[BY_SIZE]) {
+void operation_name_operator(char out[OPERATION_BY_SIZE]) {
     struct passwd entry;
     struct passwd *found = NULL;
     char space[4096];
     (void)getpwuid_r(geteuid(), &entry, space, sizeof(space), &found);
-    (void)snprintf(out, BY_SIZE, "%s", found != NULL ? found->pw_name : "");
+    (void)snprintf(out, OPERATION_BY_SIZE, "%s", found != NULL ? found->pw_name : "");
     for (char *at = out; *at != '\0'; at++) {
         if (*at < ' ' || *at > '~') { *at = '?'; }
     }
@@ -190,7 +190,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__NodeChangeResponse 
 
 enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_order *order) {
     uint32_t nodes[OPERATION_NODES_MAX];
-    char by[BY_SIZE];
+    char by[OPERATION_BY_SIZE];
     Lightcone__V1__NodeChangeRequest request = LIGHTCONE__V1__NODE_CHANGE_REQUEST__INIT;
     for (size_t i = order->first_operand; i < cli->args.operand_count; i++) {
         uint64_t node = 0;
@@ -198,7 +198,7 @@ enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_orde
         if (exit != CLI_OK) { return exit; }
         nodes[request.n_nodes++] = (uint32_t)node;
     }
-    name_operator(by);
+    operation_name_operator(by);
     request.nodes = nodes;
     request.action = order->action;
     request.plan = order->plan;

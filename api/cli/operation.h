@@ -9,7 +9,7 @@
 
 #include "api/cli/shard_order.h"
 
-enum { OPERATION_NODES_MAX = 64 };
+enum { OPERATION_NODES_MAX = 64, OPERATION_BY_SIZE = 64 };
 
 #define OPERATION_WAIT_OPTION \
     { .name = "wait", .kind = ARGS_FLAG, .help = "wait for the end, and tell what it waits for" }
@@ -19,6 +19,9 @@ enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest
 // Waits until nothing is left to do about the subject, by a catalogue of at least that version.
 enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest *subject,
                              uint64_t version);
+
+// Writes the name of the user that runs the command.
+void operation_name_operator(char out[OPERATION_BY_SIZE]);
 
 struct operation_order {
     Lightcone__V1__NodeAction action;

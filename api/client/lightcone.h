@@ -51,8 +51,9 @@ NODISCARD enum status lc_connect(const struct lc_config *config, struct lc_clien
 // a callback; nothing else may be running in the client. Waits. NULL is allowed.
 void lc_close(struct lc_client *self);
 
-// Returns the number that requests name a keyspace by. Asks the cluster when the name is new;
-// waits.
+// Returns the number that requests name a keyspace by. Asks the cluster when the name is new,
+// and waits. A keyspace that was deleted and made again has another number: after NOT_FOUND, call
+// this again.
 NODISCARD enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                                   struct err *err);
 // Makes a transaction id. It begins with the time, which spares the servers work; any 16 bytes that

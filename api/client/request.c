@@ -196,6 +196,8 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     if (st == STATUS_UNKNOWN_OUTCOME) { request->maybe_applied = true; }
     // Whatever else was sent under a settled id has not happened, and never will.
     if (error->settled) { request->maybe_applied = false; }
+    // The keyspace was deleted, and its name may be another's by now: lc_keyspace asks again.
+    if (st == STATUS_NOT_FOUND) { self->keyspace_count = 0; }
     // After an attempt without an answer only the transaction's fate ends the request early.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;
     bool final = error->settled || !lc__may_retry(st) ||

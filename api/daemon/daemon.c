@@ -12,6 +12,7 @@
 #include "api/node/node_health.h"
 #include "api/proto/services.descriptor.h"
 #include "api/stream/stream.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -56,15 +57,18 @@ static void add_topics(struct directory *directory, const struct catalog_keyspac
 
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
-    uint32_t count = catalog_keyspace_count(catalog);
-    struct directory_entry *entries = mem_alloc_array(count + 1, sizeof(*entries));
-    for (uint32_t i = 0; i < count; i++) {
+    const uint32_t all = catalog_keyspace_count(catalog);
+    struct directory_entry *entries = mem_alloc_array(all + 1, sizeof(*entries));
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all; i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
-        entries[i] = (struct directory_entry){keyspace->id, slice_from_string(keyspace->name)};
+        if (catalog_keyspace_is_deleted(keyspace)) { continue; }
+        entries[count++] =
+            (struct directory_entry){keyspace->id, slice_from_string(keyspace->name)};
     }
     struct directory *directory = directory_create(entries, count);
     for (uint32_t i = 0; i < count; i++) {
-        add_topics(directory, catalog_keyspace_at(catalog, i));
+        add_topics(directory, catalog_keyspace_by_id(catalog, entries[i].id));
     }
     data_set_directory(self->data, directory);
     mem_free(entries);

@@ -249,7 +249,7 @@ static void on_catalog_changed(void *ctx) {
     const struct catalog *catalog = node_core_catalog(self->core);
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
-        if (node_id_equal(node->id, self->self.id)) { continue; }
+        if (node_id_equal(node->id, self->self.id) || node->fenced) { continue; }
         enum status st = transport_set_peer(self->transport, node->id, node->peer_address);
         if (st == STATUS_OK) {
             st = transport_set_peer_incarnation(self->transport, node->id, node->incarnation);
@@ -258,6 +258,7 @@ static void on_catalog_changed(void *ctx) {
             LOG_WARN("node.peer.address", LOG_U64("node", node->id.v), LOG_STATUS("status", st));
         }
     }
+    self->peers.is_pruned = false;
     if (self->options.catalog_changed != NULL) { self->options.catalog_changed(self->options.ctx); }
 }
 

@@ -3,6 +3,7 @@
 #include "api/node/node_backlog.h"
 
 #include "api/node/node_core_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/outbox/outbox.h"
 
@@ -21,7 +22,7 @@ static bool is_counted(const struct node_core *core, const struct shard_descript
         return false;
     }
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(core->catalog, shard_keyspace_of(start));
+        catalog_keyspace_shown(core->catalog, shard_keyspace_of(start));
     return keyspace != NULL && keyspace->topic_count > 0;
 }
 

@@ -161,8 +161,14 @@ static void register_joiner(struct node *self, struct node_joiner *joiner) {
 
 static struct node_joiner *remember_joiner(struct node *self, const struct catalog_node *asker) {
     struct node_joiner *joiner = joiner_of(self, asker->incarnation);
+    // A joiner that has its id gives its place up. If it asks again, the catalogue tells the same.
+    for (uint32_t i = 0; joiner == NULL && self->joiner_count == NODE_JOINERS_MAX; i++) {
+        if (i == NODE_JOINERS_MAX) { return NULL; }
+        if (self->joiners[i].given.v == 0) { continue; }
+        joiner = &self->joiners[i];
+        joiner->given.v = 0;
+    }
     if (joiner == NULL) {
-        if (self->joiner_count == NODE_JOINERS_MAX) { return NULL; }
         joiner = &self->joiners[self->joiner_count++];
         buf_init(&joiner->payload, JOIN_BODY_SIZE_MAX);
     }

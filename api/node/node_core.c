@@ -8,8 +8,10 @@
 #include "api/node/node_core.h"
 
 #include "api/node/node_core_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -258,6 +260,8 @@ fail:
 }
 
 void node_core_destroy(struct node_core *self) {
+    node_core__recoveries_end(self);
+    timer_stop(&self->timers, &self->erase.timer);
     node_core__streams_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
@@ -301,6 +305,7 @@ static void take_catalog(struct node_core *self) {
     if (!self->catalog_dirty) { return; }
     self->catalog_dirty = false;
     node_core__version_learn(self);
+    node_core__take_removals(self);
     node_core__place_replicas(self);
     if (node_core__may_regroup(self)) { node_core__group_peers(self); }
     node_core__skew_peers(self);
@@ -316,6 +321,9 @@ static void take_catalog(struct node_core *self) {
 enum status node_core_on_message(struct node_core *self, struct node_id from,
                                  enum peer_message_type type, struct bytes *owner,
                                  struct slice body) {
+    if (catalog_node_is_gone(self->catalog, from) && !MUTANT(RECOVER_UNFENCED)) {
+        return STATUS_OK;
+    }
     switch (type) {
     case PEER_SUPPORT_REQUEST:
     case PEER_SUPPORT_REPLY:
@@ -338,6 +346,8 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return node_core__on_version(self, from, body);
     case PEER_BEAT:
         return node_core__on_beat(self, from, body);
+    case PEER_RECOVER:
+        return node_core__on_recover(self, from, body);
     case PEER_TAKE:
         return dispatch_on_take(self->dispatch, from, body);
     case PEER_EFFECTS:

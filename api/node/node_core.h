@@ -172,6 +172,9 @@ bool node_core_is_current(struct node_core *self);
 // catalogue, and serve by it.
 bool node_core_all_hold(const struct node_core *self, uint64_t version);
 
+// True while the node looks for what is left of erased keyspaces.
+bool node_core_is_erasing(const struct node_core *self);
+
 // What one node says about its replica of a shard.
 struct node_replica_status {
     struct node_id node;

@@ -38,6 +38,15 @@ struct node_clock {
     int64_t kept_us;   // what the latest majority moved it by, while it is quarantined
 };
 
+// How far the sweep for erased keyspaces is.
+struct node_erase {
+    struct timer timer;
+    uint64_t version;   // of the removal that it serves
+    uint32_t position;  // in the list of erased shards
+    uint32_t gap;       // between the keyspaces that are held
+    uint32_t count;     // replicas that went, and have not been logged
+};
+
 struct node_core {
     struct node_core_config config;  // its env is the one below
     const struct env *outer;         // as given
@@ -89,6 +98,9 @@ struct node_core {
     bool waits_for_catalog;   // a replica was not opened for a gap in it
     bool removal_waits;       // of a replica, for a flush
     struct node_splits *splits;
+    struct node_erase erase;
+    struct node_recover_call *recoveries;  // that are being planned here
+    struct timer recover_timer;
     uint64_t gossip_due_ns;
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
@@ -191,6 +203,16 @@ bool node_core__is_removed(const struct node_core *self, const struct shard_desc
 void node_core__describe_shard(struct node_core *self, struct shard_id shard);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);
+
+// node_erase.c
+// After a change of the catalogue.
+void node_core__take_removals(struct node_core *self);
+
+// node_recover.c
+enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
+// Has the replica here go on alone, if the catalogue orders that.
+void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
+void node_core__recoveries_end(struct node_core *self);
 
 // node_split.c
 void node_core__splits_create(struct node_core *self);

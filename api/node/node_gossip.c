@@ -8,6 +8,7 @@
 // that waits for its snapshot applies deltas.
 
 #include "api/node/node_core_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 
 #define CURRENT_WAIT_NS UINT64_C(3000000000)
 #define HEARD_NS        UINT64_C(1000000000)
@@ -47,7 +48,10 @@ static void send_catalog(struct node_core *self, struct node_id to, bool with_de
 }
 
 static void send_to_others(struct node_core *self, struct node_id node) {
-    if (!node_id_equal(node, self->config.self.id)) { send_catalog(self, node, false, 0); }
+    if (node_id_equal(node, self->config.self.id) || catalog_node_is_gone(self->catalog, node)) {
+        return;
+    }
+    send_catalog(self, node, false, 0);
 }
 
 void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns) {

@@ -92,16 +92,14 @@ void node_core__group_peers(struct node_core *self) {
 }
 
 // A member's catalogue comes from the log, and the log of a member that was removed ends before the
-// entry that reports it. So the news can come only in a delta, which is read into a copy.
+// entry that reports it. So the news can come only in a delta.
 void node_core__group_check(struct node_core *self, struct slice delta) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    if (replica == NULL) { return; }
-    struct catalog *news = catalog_create();
-    const struct shard_descriptor *group =
-        catalog_apply_delta(news, delta) == STATUS_OK ? catalog_shard(news, SHARD_CATALOG) : NULL;
-    if (group != NULL && node_core__is_removed(self, group, replica_incarnation(replica))) {
+    struct shard_descriptor group;
+    if (replica == NULL || !catalog_delta_group(delta, &group)) { return; }
+    if (node_core__is_removed(self, &group, replica_incarnation(replica))) {
         const enum status st = replica_table_remove(self->table, SHARD_CATALOG);
         ASSERT(st == STATUS_OK);
     }
-    catalog_destroy(news);
+    shard_descriptor_deinit(&group);
 }

@@ -93,6 +93,7 @@ struct node_peers {
     uint64_t mark_due_ns;  // when they hear of another one
     bool is_told;          // the table, to every peer that can be reached
     bool is_kept;          // on the disk, or with the job
+    bool is_pruned;        // nodes that are gone have been cut off
     uint64_t seek_due_ns;
     uint64_t seek_wait_ns;
 };

@@ -185,6 +185,10 @@ const struct operations *node_core_operations(struct node_core *self) {
     return self->operations->operations;
 }
 
+uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace) {
+    return operations_left_ms(self->operations->operations, keyspace);
+}
+
 bool node_core_has_beats(const struct node_core *self) {
     for (uint32_t i = 0; i < catalog_node_count(self->catalog) && is_running(self); i++) {
         const struct node_id node = catalog_node_at(self->catalog, i)->id;
@@ -208,6 +212,11 @@ enum status node_core__on_beat(struct node_core *self, struct node_id from, stru
 // --- The driver ---------------------------------------------------------------------------------
 
 static void tell_orders(const struct operations_orders *orders) {
+    if (orders->states.count == 0 && orders->retire.keyspace != 0 &&
+        orders->retire.step == CATALOG_RETIRE_ERASE) {
+        LOG_INFO("keyspace.erased", LOG_U64("keyspace", orders->retire.keyspace),
+                 LOG_STR("by", ""));
+    }
     for (uint32_t i = 0; i < orders->states.count; i++) {
         const struct catalog_state_item *item = &orders->states.items[i];
         LOG_INFO("operations.node", LOG_U64("subject", item->node.v),
@@ -239,6 +248,8 @@ static void drive(struct node_operations *self, uint64_t now_ns) {
     if (self->orders.states.count > 0) {
         self->orders.states.since = hlc_from_wall(node_core_wall_us(self->core));
         catalog_set_state_encode(&w, &self->orders.states);
+    } else if (self->orders.retire.keyspace != 0) {
+        catalog_retire_encode(&w, &self->orders.retire);
     } else if (self->orders.steer.count > 0) {
         catalog_steer_encode(&w, &self->orders.steer);
     } else {

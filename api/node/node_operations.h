@@ -18,3 +18,5 @@ const struct operations *node_core_operations(struct node_core *self);
 bool node_core_has_beats(const struct node_core *self);
 // Takes how much of the fuller disk is free; 100 until it is told.
 void node_core_set_free_percent(struct node_core *self, uint32_t percent);
+// Returns how long a deleted keyspace is kept from now on, as of the latest round.
+uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace);

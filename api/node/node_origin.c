@@ -66,3 +66,8 @@ void node_origins_forget_boot(struct node_origins *self, struct node_id node) {
     origin->mark = HLC_ZERO;
     origin->is_introduced = false;
 }
+
+void node_origins_remove(struct node_origins *self, struct node_id node) {
+    struct node_origin *origin = find(self, node);
+    if (origin != NULL) { *origin = self->items[--self->count]; }
+}

@@ -37,3 +37,5 @@ void node_origins_introduce(struct node_origins *self, struct node_id node, uint
 bool node_origins_is_old_copy(const struct node_origins *self, struct node_id node);
 // The node was cut off: what is heard of it next is another process.
 void node_origins_forget_boot(struct node_origins *self, struct node_id node);
+// Forgets a node that has left the cluster.
+void node_origins_remove(struct node_origins *self, struct node_id node);

@@ -15,6 +15,7 @@
 // answers. So the file is written without a sync, and one that does not decode is forgotten.
 
 #include "api/node/node_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 
@@ -150,9 +151,17 @@ _Noreturn static void stop_as_old_copy(struct node *self) {
           self->data_dir, self->self.id.v);
 }
 
+// The directory stays as it is: it may hold writes that the cluster has lost.
+_Noreturn static void stop_as_gone(const struct node *self) {
+    FATAL("node %u was decommissioned or given up as gone, and cannot come back; remove %s, and a "
+          "new node joins",
+          self->self.id.v, self->data_dir);
+}
+
 void node__on_refused(void *ctx, enum transport_refusal refusal) {
     bool is_old = refusal == TRANSPORT_REFUSAL_OLD_BOOT || refusal == TRANSPORT_REFUSAL_OLD_COPY;
     if (is_old) { stop_as_old_copy(ctx); }
+    if (refusal == TRANSPORT_REFUSAL_REMOVED) { stop_as_gone(ctx); }
 }
 
 static void judge(struct node *self, struct node_id node) {
@@ -260,6 +269,7 @@ void node__on_address(void *ctx) {
     struct node *self = ctx;
     self->peers.is_told = false;
     self->peers.is_kept = false;
+    self->peers.is_pruned = false;
 }
 
 static void tell(struct node *self, bool with_tables) {
@@ -308,8 +318,21 @@ static void seek(struct node *self, uint64_t now_ns) {
     }
 }
 
+// Cuts off the nodes that are gone. One that dials again is refused, and stops.
+static void prune(struct node *self) {
+    const struct catalog *catalog = node_core_catalog(self->core);
+    self->peers.is_pruned = true;
+    if (catalog_node_is_gone(catalog, self->self.id)) { stop_as_gone(self); }
+    for (struct node_id node = {1}; node.v < catalog_node_next(catalog); node.v++) {
+        if (!catalog_node_is_gone(catalog, node)) { continue; }
+        transport_remove_peer(self->transport, node);
+        node_origins_remove(&self->peers.origins, node);
+    }
+}
+
 void node__peers_on_time(struct node *self, uint64_t now_ns) {
     if (self->core == NULL) { return; }
+    if (!self->peers.is_pruned) { prune(self); }
     tell_news(self, now_ns);
     if (!self->peers.is_kept) { keep(self); }
     seek(self, now_ns);

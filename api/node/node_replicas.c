@@ -130,8 +130,24 @@ static bool remove_if_removed(struct node_core *self, const struct shard_descrip
     return st == STATUS_OK;
 }
 
+// The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
+// place_ranged sees to shards with a record of their range.
+static void remove_leftover(struct node_core *self, const struct shard_descriptor *at) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_7) ||
+        shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
+        bounds_of(self, at->id).removed_incarnation == 0 || incarnation_here(self, at) != 0 ||
+        !apply_has_state(self->apply, at->id) || must_wait(self, at)) {
+        return;
+    }
+    MARK("node.leftover_state");
+    const struct state_machine *machine = apply_machine(self->apply);
+    node_core__describe_shard(self, at->id);
+    machine->remove(machine->ctx, at->id);
+}
+
 static void place_replica(struct node_core *self, const struct shard_descriptor *at) {
     if (replica_table_find(self->table, at->id) == NULL) {
+        remove_leftover(self, at);
         if (incarnation_here(self, at) == 0 || must_wait(self, at)) { return; }
         // An older incarnation may have a SPLIT to apply before it goes.
         const struct log_bounds bounds = bounds_of(self, at->id);
@@ -199,6 +215,7 @@ void node_core__place_replicas(struct node_core *self) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
         if (at->map_version <= seen) { continue; }
         place_replica(self, at);
+        node_core__recover_here(self, at);
         node_core__watch(self, at->id);
     }
 }

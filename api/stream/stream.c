@@ -2,6 +2,7 @@
 // Pollers set bits, and the first one posts the stream's task. A beat each second sends a sign of
 // life, by which a client tells a frozen node from a quiet one.
 #include "api/stream/stream_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/tables.h"
 
 enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8 };
@@ -65,6 +66,10 @@ static void flush(void *ctx) {
 
 static void beat(void *ctx) {
     struct stream *self = ctx;
+    if (catalog_keyspace_shown(node_core_catalog(self->core), self->keyspace) == NULL) {
+        stream__end(self, STATUS_NOT_FOUND, "the keyspace was deleted");
+        return;
+    }
     self->stalls = self->kind->is_stalled(self) ? self->stalls + 1 : 0;
     if (self->stalls == STALLS_MAX) {
         stream__end(self, STATUS_UNAVAILABLE, "shards of the keyspace do not answer this node");
@@ -96,12 +101,14 @@ void stream__end(struct stream *self, enum status st, const char *text) {
     }
 }
 
-enum status stream__keyspace(const struct stream *self, struct slice name, uint32_t id,
+enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                              const struct catalog_keyspace **out, struct err *err) {
     const struct catalog *catalog = node_core_catalog(self->core);
     *out = name.size > 0 ? catalog_keyspace_by_name(catalog, name)
-                         : catalog_keyspace_by_id(catalog, id);
-    return *out != NULL ? STATUS_OK : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
+                         : catalog_keyspace_shown(catalog, id);
+    if (*out == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
+    self->keyspace = (*out)->id;
+    return STATUS_OK;
 }
 
 enum status stream__garbage(struct err *err) {

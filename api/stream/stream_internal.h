@@ -36,6 +36,7 @@ struct stream {
     uint32_t message_count;
     struct timer flush;
     struct timer beat;
+    uint32_t keyspace;
     uint32_t stalls;  // beats in a row
     bool owes_sign;
     bool writing;
@@ -53,7 +54,7 @@ void stream__wake(void *stream);
 // Ends the call; `text` is for a status other than OK.
 void stream__end(struct stream *self, enum status st, const char *text);
 // Finds a keyspace by name, or without one by id. NOT_FOUND.
-NODISCARD enum status stream__keyspace(const struct stream *self, struct slice name, uint32_t id,
+NODISCARD enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                                        const struct catalog_keyspace **out, struct err *err);
 NODISCARD enum status stream__garbage(struct err *err);
 

@@ -33,6 +33,7 @@ static void catalog_free_contents(struct catalog *self) {
     mem_free(self->keyspaces);
     mem_free(self->by_name);
     mem_free(self->nodes);
+    mem_free(self->removals.shards);
 }
 
 void catalog_destroy(struct catalog *self) {
@@ -138,6 +139,12 @@ enum status catalog__put_node(struct catalog *self, const struct catalog_node *n
     return STATUS_OK;
 }
 
+void catalog__drop_node(struct catalog *self, struct node_id id) {
+    const uint32_t at = catalog_node_position(self, id.v);
+    self->node_count--;
+    memmove(&self->nodes[at], &self->nodes[at + 1], (self->node_count - at) * sizeof(*self->nodes));
+}
+
 // --- Keyspaces ----------------------------------------------------------------------------------
 
 static uint32_t catalog_keyspace_position(const struct catalog *self, uint32_t id) {
@@ -157,7 +164,7 @@ static uint32_t catalog_keyspace_position(const struct catalog *self, uint32_t i
 // Position in by_name of the first keyspace whose name is not below name.
 static uint32_t catalog_name_position(const struct catalog *self, struct slice name) {
     uint32_t low = 0;
-    uint32_t high = self->keyspace_count;
+    uint32_t high = self->name_count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         const char *held = self->keyspaces[self->by_name[middle]].name;
@@ -173,7 +180,7 @@ static uint32_t catalog_name_position(const struct catalog *self, struct slice n
 const struct catalog_keyspace *catalog_keyspace_by_name(const struct catalog *self,
                                                         struct slice name) {
     uint32_t at = catalog_name_position(self, name);
-    if (at == self->keyspace_count) { return NULL; }
+    if (at == self->name_count) { return NULL; }
     const struct catalog_keyspace *found = &self->keyspaces[self->by_name[at]];
     return slice_equal(slice_from_string(found->name), name) ? found : NULL;
 }
@@ -201,20 +208,31 @@ static void catalog_reserve_keyspace(struct catalog *self) {
     self->keyspace_capacity = capacity;
 }
 
-// A new keyspace at position `at`: everything behind it moves up, in by_name too.
-static void catalog_insert_keyspace(struct catalog *self, uint32_t at,
-                                    const struct catalog_keyspace *keyspace) {
-    uint32_t name_at = catalog_name_position(self, slice_from_string(keyspace->name));
+static void catalog_unname(struct catalog *self, uint32_t at) {
+    if (catalog_keyspace_is_deleted(&self->keyspaces[at])) { return; }
+    const uint32_t place = catalog_name_position(self, slice_from_string(self->keyspaces[at].name));
+    self->name_count--;
+    memmove(&self->by_name[place], &self->by_name[place + 1],
+            (self->name_count - place) * sizeof(*self->by_name));
+}
+
+static void catalog_name(struct catalog *self, uint32_t at) {
+    if (catalog_keyspace_is_deleted(&self->keyspaces[at])) { return; }
+    const uint32_t place = catalog_name_position(self, slice_from_string(self->keyspaces[at].name));
+    memmove(&self->by_name[place + 1], &self->by_name[place],
+            (self->name_count - place) * sizeof(*self->by_name));
+    self->by_name[place] = at;
+    self->name_count++;
+}
+
+// Makes room at position `at`: everything behind it moves up, in by_name too.
+static void catalog_insert_keyspace(struct catalog *self, uint32_t at) {
     catalog_reserve_keyspace(self);
     memmove(&self->keyspaces[at + 1], &self->keyspaces[at],
             (self->keyspace_count - at) * sizeof(*self->keyspaces));
-    self->keyspaces[at] = *keyspace;
-    for (uint32_t i = 0; i < self->keyspace_count; i++) {
+    for (uint32_t i = 0; i < self->name_count; i++) {
         if (self->by_name[i] >= at) { self->by_name[i]++; }
     }
-    memmove(&self->by_name[name_at + 1], &self->by_name[name_at],
-            (self->keyspace_count - name_at) * sizeof(*self->by_name));
-    self->by_name[name_at] = at;
     self->keyspace_count++;
 }
 
@@ -222,17 +240,31 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
     ASSERT(keyspace->id != 0);
     const struct catalog_keyspace *named =
         catalog_keyspace_by_name(self, slice_from_string(keyspace->name));
-    if (named != NULL && named->id != keyspace->id) { return STATUS_CORRUPT; }
+    if (named != NULL && named->id != keyspace->id && !catalog_keyspace_is_deleted(keyspace)) {
+        return STATUS_CORRUPT;
+    }
     uint32_t at = catalog_keyspace_position(self, keyspace->id);
     if (at < self->keyspace_count && self->keyspaces[at].id == keyspace->id) {
-        // LIMIT: keyspaces are not renamed; another name for a known id cannot be right.
-        if (named == NULL) { return STATUS_CORRUPT; }
-        self->keyspaces[at] = *keyspace;
-        return STATUS_OK;
+        catalog_unname(self, at);
+    } else if (self->keyspace_count == CATALOG_KEYSPACES_MAX) {
+        return STATUS_RESOURCE_EXHAUSTED;
+    } else {
+        catalog_insert_keyspace(self, at);
     }
-    if (self->keyspace_count == CATALOG_KEYSPACES_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
-    catalog_insert_keyspace(self, at, keyspace);
+    self->keyspaces[at] = *keyspace;
+    catalog_name(self, at);
     return STATUS_OK;
+}
+
+void catalog__drop_keyspace(struct catalog *self, uint32_t id) {
+    const uint32_t at = catalog_keyspace_position(self, id);
+    catalog_unname(self, at);
+    self->keyspace_count--;
+    memmove(&self->keyspaces[at], &self->keyspaces[at + 1],
+            (self->keyspace_count - at) * sizeof(*self->keyspaces));
+    for (uint32_t i = 0; i < self->name_count; i++) {
+        if (self->by_name[i] > at) { self->by_name[i]--; }
+    }
 }
 
 // --- Shards -------------------------------------------------------------------------------------
@@ -311,7 +343,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     // One object at a time through one buffer: chaining the hashes makes the order matter, and the
     // encoding of the whole never has to fit in memory.
     struct buf buf;
-    buf_init(&buf, (size_t)SHARD_KEY_SIZE_MAX * 4);
+    buf_init(&buf, CATALOG__OBJECT_SIZE_MAX);
     struct codec_writer w;
     codec_writer_init(&w, &buf);
     codec_put_u64(&w, self->version);
@@ -320,6 +352,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     codec_put_u64(&w, self->next_shard);
     if (self->cluster_version > CLUSTER_VERSION_1) { codec_put_u32(&w, self->cluster_version); }
     if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
+    if (self->removals.version > 0) { catalog__removals_encode(&w, &self->removals); }
     uint64_t digest = hash64(buf_slice(&buf), 0);
     for (uint32_t i = 0; i < self->node_count; i++) {
         buf_reset(&buf);
@@ -356,7 +389,8 @@ static bool catalog_keyspaces_are_sound(const struct catalog *self) {
         struct slice name = slice_from_string(keyspace->name);
         if (keyspace->id >= self->next_keyspace) { return false; }
         if (i > 0 && self->keyspaces[i - 1].id >= keyspace->id) { return false; }
-        if (catalog_keyspace_by_name(self, name) != keyspace) { return false; }
+        const bool named = catalog_keyspace_by_name(self, name) == keyspace;
+        if (named == catalog_keyspace_is_deleted(keyspace)) { return false; }
     }
     return true;
 }

@@ -82,6 +82,15 @@ struct catalog_node {
     enum catalog_node_state state;
     uint64_t version;  // of its last change
     struct catalog_intent intent;
+    bool fenced;  // decommissioned by a recovery: no node listens to it any more
+};
+
+// What hides a keyspace until it is restored or erased.
+struct catalog_deletion {
+    uint64_t version;  // that deleted it; 0 = it is not deleted, and the rest is zero
+    uint64_t kept_ms;  // how long it has been kept at least
+    struct hlc_ts since;
+    char by[CATALOG_BY_SIZE];
 };
 
 struct catalog_keyspace {
@@ -90,6 +99,7 @@ struct catalog_keyspace {
     uint32_t replicas;
     uint64_t version;
     struct catalog_policy policy;
+    struct catalog_deletion deletion;
     uint32_t topic_count;
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
     struct command_topic settings[CATALOG_TOPICS_MAX];
@@ -122,6 +132,7 @@ const struct catalog_node *catalog_node(const struct catalog *self, struct node_
 // In the order of ids; position counts from 0.
 const struct catalog_node *catalog_node_at(const struct catalog *self, uint32_t position);
 uint32_t catalog_node_count(const struct catalog *self);
+// A deleted keyspace has given its name up; by id and by position it is found until it is erased.
 const struct catalog_keyspace *catalog_keyspace_by_name(const struct catalog *self,
                                                         struct slice name);
 const struct catalog_keyspace *catalog_keyspace_by_id(const struct catalog *self, uint32_t id);
@@ -144,8 +155,11 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
 // repeated and reordered. STATUS_CORRUPT: nothing was changed; only of a delta that decodes, but
 // contradicts itself or what is held, a part may have been taken, and never the version.
 // A catalogue that a catalog_machine feeds learns from its log alone: deltas are checked, and
-// skipped with STATUS_OK.
+// skipped with STATUS_OK. From cluster version 7 on, a delta behind a gap is skipped as a whole: it
+// could bring back what has been removed.
 NODISCARD enum status catalog_apply_delta(struct catalog *self, struct slice delta);
+// Finds the catalogue's own group in a delta, whatever it starts from. The caller owns *out.
+bool catalog_delta_group(struct slice delta, struct shard_descriptor *out);
 
 // --- Commands: proposed to SHARD_CATALOG as payload, applied deterministically ------------------
 enum catalog_command_kind {
@@ -161,6 +175,8 @@ enum catalog_command_kind {
     CATALOG_SET_NODE_STATE,  // likewise, as are the next two; catalog_orders.h
     CATALOG_STEER_SHARDS,
     CATALOG_ALTER_KEYSPACE,
+    CATALOG_RETIRE_KEYSPACE,  // from version 7 on; catalog_removal.h
+    CATALOG_RECOVER_SHARD,    // likewise; catalog_recover.h
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,

@@ -27,6 +27,11 @@ static bool catalog_is_member(const struct catalog *self, struct node_id id) {
     return group != NULL && shard_descriptor_has_node(group, id);
 }
 
+static enum status catalog_refuse_former(struct node_id id, struct err *err) {
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "id: node %u was decommissioned and cannot come back", id.v);
+}
+
 // Whether the id that a node claims is its own: either on record with its incarnation, or that of
 // a founding member that has not registered yet.
 static enum status catalog_check_claim(const struct catalog *self, const struct catalog_node *node,
@@ -45,6 +50,7 @@ static enum status catalog_check_claim(const struct catalog *self, const struct 
                        node->id.v);
     }
     if (catalog_is_member(self, node->id)) { return STATUS_OK; }
+    if (catalog_node_is_removed(self, node->id)) { return catalog_refuse_former(node->id, err); }
     return err_set(err, STATUS_FAILED_PRECONDITION, "id: node %u was never given out", node->id.v);
 }
 
@@ -67,8 +73,7 @@ static enum status catalog_apply_register(struct catalog *self,
     node.state = CATALOG_NODE_LIVE;
     if (known != NULL) {
         if (known->state == CATALOG_NODE_DECOMMISSIONED) {
-            return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "id: node %u was decommissioned and cannot come back", known->id.v);
+            return catalog_refuse_former(known->id, err);
         }
         node.id = known->id;
         if (known->state == CATALOG_NODE_DRAINED || known->state == CATALOG_NODE_LEAVING) {
@@ -80,7 +85,10 @@ static enum status catalog_apply_register(struct catalog *self,
             MARK("catalog.register.repeated");
             return STATUS_OK;
         }
-    } else if (self->node_count == CATALOG_NODES_MAX) {
+    } else {
+        catalog__remove_former_nodes(self);  // with one of them gone, nothing is refused below
+    }
+    if (known == NULL && self->node_count == CATALOG_NODES_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "nodes: at most %d in a cluster",
                        CATALOG_NODES_MAX);
     }
@@ -296,6 +304,12 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_STEER_SHARDS) {
         return catalog__apply_steer(self, command->steer, err);
     }
+    if (command->kind == CATALOG_RETIRE_KEYSPACE) {
+        return catalog__apply_retire(self, &command->retire, err);
+    }
+    if (command->kind == CATALOG_RECOVER_SHARD) {
+        return catalog__apply_recover(self, &command->recover, err);
+    }
     return catalog__apply_alter_keyspace(self, &command->alter_keyspace, err);
 }
 
@@ -347,6 +361,8 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_SET_NODE_STATE:
         case CATALOG_STEER_SHARDS:
         case CATALOG_ALTER_KEYSPACE:
+        case CATALOG_RETIRE_KEYSPACE:
+        case CATALOG_RECOVER_SHARD:
             st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;

@@ -121,6 +121,12 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_ALTER_KEYSPACE) {
         out->kind = CATALOG_ALTER_KEYSPACE;
         catalog__alter_keyspace_decode(&r, &out->alter_keyspace);
+    } else if (kind == CATALOG_RETIRE_KEYSPACE) {
+        out->kind = CATALOG_RETIRE_KEYSPACE;
+        catalog__retire_decode(&r, &out->retire);
+    } else if (kind == CATALOG_RECOVER_SHARD) {
+        out->kind = CATALOG_RECOVER_SHARD;
+        catalog__recover_decode(&r, &out->recover);
     } else {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);

@@ -7,19 +7,37 @@
 // A delta is decoded twice, first without effect, so that a corrupt one changes nothing; a copy of
 // the reader costs nothing, while an undo would have to be written and tested.
 //
-// LIMIT: nothing is ever deleted from a catalogue, so deltas have no tombstones; and a delta is one
-// message: a full one of 16384 shards is about 2 MB with short keys.
+// When something was removed after `since`, a flag in the format announces the removals and the ids
+// of the nodes and keyspaces that stay, in front of the objects.
+//
+// LIMIT: a delta is one message: a full one of 16384 shards is about 2 MB with short keys.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
+enum { DELTA_REMOVES = 0x80 };  // added to the format
+
+static void put_removals(const struct catalog *self, struct codec_writer *w) {
+    catalog__removals_encode(w, &self->removals);
+    codec_put_varint(w, self->node_count);
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        codec_put_u32(w, self->nodes[i].id.v);
+    }
+    codec_put_varint(w, self->keyspace_count);
+    for (uint32_t i = 0; i < self->keyspace_count; i++) {
+        codec_put_u32(w, self->keyspaces[i].id);
+    }
+}
 
 void catalog_encode_delta(const struct catalog *self, uint64_t since, struct codec_writer *w) {
     const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
     const bool settings = self->settings.version > since;
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
-    codec_put_u8(w, settings ? DELTA_FORMAT_SETTINGS : plain);
+    const bool removes = self->removals.version > since && !MUTANT(DELETION_MISSED);
+    codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
@@ -27,6 +45,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     codec_put_u64(w, self->next_shard);
     if (versioned) { codec_put_u32(w, self->cluster_version); }
     if (settings) { catalog__settings_encode(w, &self->settings); }
+    if (removes) { put_removals(self, w); }
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
         count += self->nodes[i].version > since ? 1 : 0;
@@ -63,10 +82,26 @@ struct catalog_delta_head {
     uint64_t next_shard;
     uint32_t cluster_version;
     struct catalog__settings settings;
+    struct catalog__removals removals;  // owned
+    struct slice nodes;                 // with removals: the ids that stay, as u32
+    struct slice keyspaces;
+    struct shard_descriptor *group;  // takes the catalogue's own shard; may be NULL
 };
 
+static struct slice get_ids(struct codec_reader *r) {
+    return codec_get_raw(r, codec_get_count(r, sizeof(uint32_t)) * sizeof(uint32_t));
+}
+
+static bool has_id(struct slice ids, uint32_t id) {
+    for (size_t at = 0; at < ids.size; at += sizeof(id)) {
+        if (codec_load_u32(ids.data + at) == id) { return true; }
+    }
+    return false;
+}
+
 static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
-    const uint8_t format = codec_get_u8(r);
+    const uint8_t first = codec_get_u8(r);
+    const uint8_t format = first % DELTA_REMOVES;
     if (format < DELTA_FORMAT || format > DELTA_FORMAT_SETTINGS) { codec_fail(r); }
     struct catalog_delta_head head = {.since = codec_get_varint(r)};
     head.version = codec_get_varint(r);
@@ -76,7 +111,15 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const bool versioned = format >= DELTA_FORMAT_VERSIONED;
     head.cluster_version = versioned ? codec_get_u32(r) : CLUSTER_VERSION_1;
     if (format == DELTA_FORMAT_SETTINGS) { catalog__settings_decode(r, &head.settings); }
-    if (head.settings.version > head.version) { codec_fail(r); }
+    if (first >= DELTA_REMOVES) {
+        catalog__removals_decode(r, &head.removals);
+        head.nodes = get_ids(r);
+        head.keyspaces = get_ids(r);
+        if (head.cluster_version < CLUSTER_VERSION_7) { codec_fail(r); }
+    }
+    if (head.settings.version > head.version || head.removals.version > head.version) {
+        codec_fail(r);
+    }
     if (head.next_node == 0 || head.next_keyspace == 0 ||
         head.next_shard < CATALOG_FIRST_DATA_SHARD) {
         codec_fail(r);
@@ -88,6 +131,11 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
 static bool catalog_delta_fits(const struct catalog_delta_head *head, uint64_t version,
                                bool below) {
     return below && version > 0 && version <= head->version;
+}
+
+// Tells whether objects may have been removed or renamed, in the catalogue or in the delta.
+static bool is_shrinking(const struct catalog *self, const struct catalog_delta_head *head) {
+    return self->cluster_version >= CLUSTER_VERSION_7 || head->cluster_version >= CLUSTER_VERSION_7;
 }
 
 static void catalog_delta_node(struct catalog *self, const struct catalog_delta_head *head,
@@ -111,12 +159,16 @@ static void catalog_delta_keyspace(struct catalog *self, const struct catalog *s
     const struct catalog_keyspace *held = catalog_keyspace_by_id(seen, keyspace.id);
     const struct catalog_keyspace *named =
         catalog_keyspace_by_name(seen, slice_from_string(keyspace.name));
-    if (held != named ||
+    if ((held != named && !is_shrinking(seen, head)) ||
         !catalog_delta_fits(head, keyspace.version, keyspace.id < head->next_keyspace)) {
         codec_fail(r);
         return;
     }
     if (self == NULL || (held != NULL && held->version >= keyspace.version)) { return; }
+    // The name's former holder has changed too, and comes later in this delta.
+    if (named != NULL && named->id > keyspace.id && !catalog_keyspace_is_deleted(&keyspace)) {
+        catalog__drop_keyspace(self, named->id);
+    }
     if (catalog__put_keyspace(self, &keyspace) != STATUS_OK) { codec_fail(r); }
 }
 
@@ -133,6 +185,10 @@ static void catalog_delta_shard(struct catalog *self, const struct catalog_delta
             catalog__put_shard(self, &shard) != STATUS_OK) {
             codec_fail(r);
         }
+    }
+    if (fits && head->group != NULL && shard_id_equal(shard.id, SHARD_CATALOG)) {
+        shard_descriptor_deinit(head->group);
+        shard_descriptor_copy(head->group, &shard);
     }
     shard_descriptor_deinit(&shard);
 }
@@ -156,30 +212,64 @@ static enum status catalog_delta_walk(struct catalog *self, const struct catalog
     return codec_finish(r);
 }
 
+// Comes before the objects, which may need the room.
+static void take_removals(struct catalog *self, struct catalog_delta_head *head) {
+    for (uint32_t i = self->node_count; i > 0; i--) {
+        const struct node_id id = self->nodes[i - 1].id;
+        if (!has_id(head->nodes, id.v)) { catalog__drop_node(self, id); }
+    }
+    for (uint32_t i = self->keyspace_count; i > 0; i--) {
+        const uint32_t id = self->keyspaces[i - 1].id;
+        if (!has_id(head->keyspaces, id)) { catalog__drop_keyspace(self, id); }
+    }
+    catalog__take_removals(self, &head->removals);
+}
+
+static enum status take(struct catalog *self, struct catalog_delta_head *head,
+                        struct codec_reader *r) {
+    const bool follows = head->since <= self->version && head->version > self->version;
+    if (head->since > self->version) { MARK("catalog.delta.gap"); }
+    if (!follows && is_shrinking(self, head)) { return STATUS_OK; }
+    if (head->removals.version > self->removals.version) { take_removals(self, head); }
+    const enum status st = catalog_delta_walk(self, self, head, r);
+    if (st != STATUS_OK) { return st; }
+    if (head->next_node > self->next_node) { self->next_node = head->next_node; }
+    if (head->next_keyspace > self->next_keyspace) { self->next_keyspace = head->next_keyspace; }
+    if (head->next_shard > self->next_shard) { self->next_shard = head->next_shard; }
+    if (head->cluster_version > self->cluster_version) {
+        self->cluster_version = head->cluster_version;
+    }
+    if (head->settings.version > self->settings.version) { self->settings = head->settings; }
+    if (follows) {
+        self->version = head->version;
+        shard_map_note_version(self->map, head->version);
+    }
+    return STATUS_OK;
+}
+
 enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
     struct codec_reader r;
     codec_reader_init(&r, delta);
     struct catalog_delta_head head = catalog_delta_head(&r);
     struct codec_reader again = r;
     enum status st = catalog_delta_walk(NULL, self, &head, &r);
-    if (st != STATUS_OK) { return st; }
-    if (self->machine_fed) {
+    if (st == STATUS_OK && self->machine_fed) {
         MARK("catalog.delta.machine_fed");
-        return STATUS_OK;
+    } else if (st == STATUS_OK) {
+        st = take(self, &head, &again);
     }
-    st = catalog_delta_walk(self, self, &head, &again);
-    if (st != STATUS_OK) { return st; }
-    if (head.next_node > self->next_node) { self->next_node = head.next_node; }
-    if (head.next_keyspace > self->next_keyspace) { self->next_keyspace = head.next_keyspace; }
-    if (head.next_shard > self->next_shard) { self->next_shard = head.next_shard; }
-    if (head.cluster_version > self->cluster_version) {
-        self->cluster_version = head.cluster_version;
-    }
-    if (head.settings.version > self->settings.version) { self->settings = head.settings; }
-    if (head.since <= self->version && head.version > self->version) {
-        self->version = head.version;
-        shard_map_note_version(self->map, head.version);
-    }
-    if (head.since > self->version) { MARK("catalog.delta.gap"); }
-    return STATUS_OK;
+    mem_free(head.removals.shards);
+    return st;
+}
+
+bool catalog_delta_group(struct slice delta, struct shard_descriptor *out) {
+    static const struct catalog empty;
+    struct codec_reader r;
+    codec_reader_init(&r, delta);
+    struct catalog_delta_head head = catalog_delta_head(&r);
+    *out = (struct shard_descriptor){.id = {0}};
+    head.group = out;
+    if (catalog_delta_walk(NULL, &empty, &head, &r) != STATUS_OK) { shard_descriptor_deinit(out); }
+    mem_free(head.removals.shards);
+    return out->id.v != 0;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_internal.h - what the files of this package share: the state and its building blocks.
 // Invariants: nodes, keyspaces and shards are sorted by id; by_name holds the positions of the
-//             keyspaces in the order of names; no id reaches its next_ counter.
+//             keyspaces that are not deleted, in the order of names; no id reaches its next_
+//             counter.
 // Ownership:  as in catalog.h.
 // Thread:     as in catalog.h.
 // See:        controlplane/catalog/catalog.h
@@ -9,6 +10,8 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_recover.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/shard/shard_split.h"
 
@@ -16,6 +19,15 @@ struct catalog__settings {
     uint64_t version;          // of their last change; 0 = there was none, and nothing is encoded
     struct catalog_set given;  // those that differ from their default, in the order of keys
 };
+
+struct catalog__removals {
+    uint64_t version;  // of the latest; 0 = there was none, and nothing is encoded
+    uint32_t count;
+    struct shard_id *shards;  // owned; those erased last
+};
+
+// The largest encoding of one object: that of the removals.
+enum { CATALOG__OBJECT_SIZE_MAX = 16 * CATALOG_ERASED_SHARDS_MAX };
 
 struct catalog {
     uint64_t version;
@@ -28,11 +40,13 @@ struct catalog {
     struct catalog_keyspace *keyspaces;
     uint32_t keyspace_count;
     uint32_t keyspace_capacity;
-    uint32_t *by_name;  // keyspace_count positions in keyspaces[], ordered by name
+    uint32_t name_count;
+    uint32_t *by_name;  // positions in keyspaces[], ordered by name
     struct shard_descriptor *shards;
     uint32_t shard_count;
     uint32_t shard_capacity;
     struct catalog__settings settings;
+    struct catalog__removals removals;
     struct shard_map *map;    // derived from shards, plus hints
     uint64_t shards_version;  // of the newest shard
     bool machine_fed;         // the log is the only source of changes
@@ -46,6 +60,9 @@ NODISCARD enum status catalog__put_keyspace(struct catalog *self,
                                             const struct catalog_keyspace *keyspace);
 NODISCARD enum status catalog__put_shard(struct catalog *self,
                                          const struct shard_descriptor *descriptor);
+// Both take an id that is held.
+void catalog__drop_node(struct catalog *self, struct node_id id);
+void catalog__drop_keyspace(struct catalog *self, uint32_t id);
 struct shard_descriptor *catalog__shard(const struct catalog *self, struct shard_id id);
 // Whether the invariants hold; for what a disk gave.
 bool catalog__is_sound(const struct catalog *self);
@@ -85,6 +102,8 @@ struct catalog__command {
     struct catalog_set set;
     struct catalog_set_state set_state;
     struct catalog_alter_keyspace alter_keyspace;
+    struct catalog_retire retire;
+    struct catalog_recover recover;
     struct catalog_steer *steer;  // owned
     struct slice *splits;         // owned; views into the input
 };
@@ -111,8 +130,11 @@ NODISCARD enum status catalog__apply_report_split(struct catalog *self,
                                                   struct err *err);
 
 // --- Operations (catalog_state.c, catalog_steer.c, catalog_policy.c) ----------------------------
-// FAILED_PRECONDITION below cluster version 6.
-NODISCARD enum status catalog__check_operations(const struct catalog *self, struct err *err);
+// FAILED_PRECONDITION below that version of the cluster.
+NODISCARD enum status catalog__check_version(const struct catalog *self,
+                                             enum cluster_version version, struct err *err);
+// Tells whether the node is a member or a target of a shard.
+bool catalog__holds_replicas(const struct catalog *self, struct node_id node);
 void catalog__set_state_decode(struct codec_reader *r, struct catalog_set_state *out);
 NODISCARD enum status catalog__apply_set_state(struct catalog *self,
                                                const struct catalog_set_state *command,
@@ -129,6 +151,26 @@ void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter
 NODISCARD enum status catalog__apply_alter_keyspace(struct catalog *self,
                                                     const struct catalog_alter_keyspace *command,
                                                     struct err *err);
+
+// --- Removals (catalog_removal.c) ---------------------------------------------------------------
+void catalog__removals_encode(struct codec_writer *w, const struct catalog__removals *self);
+// Replaces *out, which the caller frees in every case.
+void catalog__removals_decode(struct codec_reader *r, struct catalog__removals *out);
+// Moves the removals into the catalogue, and drops the shards of keyspaces that it does not hold.
+void catalog__take_removals(struct catalog *self, struct catalog__removals *removals);
+// Drops decommissioned nodes that hold nothing, as a part of the next version.
+void catalog__remove_former_nodes(struct catalog *self);
+void catalog__deletion_encode(struct codec_writer *w, const struct catalog_deletion *self);
+void catalog__deletion_decode(struct codec_reader *r, struct catalog_deletion *out);
+void catalog__retire_decode(struct codec_reader *r, struct catalog_retire *out);
+NODISCARD enum status catalog__apply_retire(struct catalog *self,
+                                            const struct catalog_retire *command, struct err *err);
+
+// --- Recovery (catalog_recover.c) ---------------------------------------------------------------
+void catalog__recover_decode(struct codec_reader *r, struct catalog_recover *out);
+NODISCARD enum status catalog__apply_recover(struct catalog *self,
+                                             const struct catalog_recover *command,
+                                             struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);

@@ -6,7 +6,8 @@
 //
 // Keys in ENGINE_LOCAL: 0xC0 (the counters), 0xC1 + node id, 0xC2 + keyspace id, 0xC3 + shard id,
 // ids big-endian. Values are sealed envelopes whose kind is the key's first byte. 0xC0 0x01 stands
-// while a snapshot is being taken in, 0xC0 0x02 is the base of the latest one.
+// while a snapshot is being taken in, 0xC0 0x02 is the base of the latest one. The removals
+// stand where shard 0 would.
 //
 // A snapshot is the stored records as they are. They are decoded into a catalogue of their own
 // while they come, and only when that is whole and has the digest that the sender stored does it
@@ -39,7 +40,7 @@ enum {
     FORMAT_VERSION_META = 2,      // with the cluster's version, once that is above 1
     FORMAT_VERSION_SETTINGS = 3,  // and with the settings, once one was given
     RESULT_SIZE_MAX = 1024,
-    VALUE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX,
+    VALUE_SIZE_MAX = CATALOG__OBJECT_SIZE_MAX,
 };
 
 // Records on their way into a catalogue; the counters come first.
@@ -78,6 +79,14 @@ static struct slice machine_key(uint8_t out[KEY_SIZE_MAX], uint8_t kind, uint64_
     return slice_make(out, 1 + size);
 }
 
+static uint64_t machine_key_id(struct slice key) {
+    uint64_t id = 0;
+    for (size_t i = 1; i < key.size; i++) {
+        id = id << 8 | key.data[i];
+    }
+    return id;
+}
+
 static struct slice meta_key(uint8_t out[KEY_SIZE_MAX], uint8_t second) {
     return machine_key(out, KEY_META, second, 1);
 }
@@ -114,8 +123,38 @@ static void machine_write(struct catalog_machine *self) {
     engine_batch_clear(self->batch);
 }
 
+static bool is_held(const struct catalog *catalog, struct slice key) {
+    const uint64_t id = machine_key_id(key);
+    if (key.data[0] == KEY_NODE) {
+        return catalog_node(catalog, (struct node_id){(uint32_t)id}) != NULL;
+    }
+    if (key.data[0] == KEY_KEYSPACE) {
+        return catalog_keyspace_by_id(catalog, (uint32_t)id) != NULL;
+    }
+    return id == 0 || catalog_shard(catalog, (struct shard_id){id}) != NULL;
+}
+
+static void machine_put_removals(struct catalog_machine *self) {
+    const struct catalog *catalog = self->config.catalog;
+    const uint8_t first = KEY_NODE;
+    struct engine_cursor *cursor = engine_cursor_create(self->config.engine, ENGINE_LOCAL);
+    engine_cursor_seek(cursor, slice_make(&first, 1));
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        if (key.data[0] >= KEY_END) { break; }
+        if (!is_held(catalog, key)) { engine_remove(self->batch, ENGINE_LOCAL, key); }
+    }
+    const enum status st = engine_cursor_status(cursor);
+    if (st != STATUS_OK) { FATAL("the catalogue cannot be read: %s", status_text(st)); }
+    engine_cursor_destroy(cursor);
+    struct codec_writer w = machine_writer(self);
+    catalog__removals_encode(&w, &catalog->removals);
+    machine_put(self, &w, KEY_SHARD, 0);
+}
+
 static void machine_put_objects(struct catalog_machine *self) {
     const struct catalog *catalog = self->config.catalog;
+    if (catalog->removals.version > self->version_stored) { machine_put_removals(self); }
     for (uint32_t i = 0; i < catalog->node_count; i++) {
         const struct catalog_node *node = &catalog->nodes[i];
         if (node->version <= self->version_stored) { continue; }
@@ -179,14 +218,6 @@ static void machine_become_hollow(struct catalog_machine *self) {
 
 // --- Loading ------------------------------------------------------------------------------------
 
-static uint64_t machine_key_id(struct slice key) {
-    uint64_t id = 0;
-    for (size_t i = 1; i < key.size; i++) {
-        id = id << 8 | key.data[i];
-    }
-    return id;
-}
-
 static enum status load_meta(struct catalog_load *self, uint8_t format, struct codec_reader *r) {
     struct catalog *catalog = self->catalog;
     self->applied = codec_get_u64(r);
@@ -218,6 +249,9 @@ static enum status load_object(struct catalog_load *self, struct slice key,
         st = catalog__keyspace_decode(r, &keyspace);
         if (st == STATUS_OK) { st = catalog__put_keyspace(catalog, &keyspace); }
         id = st == STATUS_OK ? keyspace.id : 0;
+    } else if (key.data[0] == KEY_SHARD && machine_key_id(key) == 0) {
+        catalog__removals_decode(r, &catalog->removals);
+        st = r->status;
     } else if (key.data[0] == KEY_SHARD) {
         struct shard_descriptor shard = {.id = {0}};
         st = shard_descriptor_decode(r, &shard);
@@ -438,7 +472,8 @@ static enum status machine_ingest(void *ctx, struct shard_id shard, struct slice
 }
 
 // The node's copy becomes like what came in. Its address stays: others hold it.
-static void machine_replace(struct catalog *to, const struct catalog *from) {
+static void machine_replace(struct catalog *to, struct catalog *from) {
+    const uint64_t digest = catalog_digest(from);
     enum status st = STATUS_OK;
     catalog__reset(to);
     to->version = from->version;
@@ -457,7 +492,8 @@ static void machine_replace(struct catalog *to, const struct catalog *from) {
         st = catalog__put_shard(to, &from->shards[i]);
     }
     ASSERT(st == STATUS_OK);  // it fitted once
-    ASSERT(catalog_digest(to) == catalog_digest(from));
+    catalog__take_removals(to, &from->removals);
+    ASSERT(catalog_digest(to) == digest);
 }
 
 static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,

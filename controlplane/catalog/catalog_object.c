@@ -45,14 +45,15 @@ void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out) {
     out->longitude_microdegrees = (int32_t)codec_get_u32(r);
 }
 
-enum { HAS_INTENT = 0x80 };
+enum { HAS_INTENT = 0x80, IS_FENCED = 0x40 };
 
 // A node without an intent is encoded as version 1 has it.
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node) {
     catalog__put_node_self(w, node);
     const struct catalog_intent *intent = &node->intent;
     const bool has_intent = intent->since.v != 0 || intent->boot != 0 || intent->by[0] != '\0';
-    codec_put_u8(w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0)));
+    codec_put_u8(
+        w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0) | (node->fenced ? IS_FENCED : 0)));
     codec_put_varint(w, node->version);
     if (!has_intent) { return; }
     codec_put_u64(w, intent->since.v);
@@ -65,6 +66,8 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     catalog__get_node_self(r, &node);
     uint8_t state = codec_get_u8(r);
     node.version = codec_get_varint(r);
+    node.fenced = (state & IS_FENCED) != 0;
+    state &= (uint8_t)~IS_FENCED;
     if ((state & HAS_INTENT) != 0) {
         state -= HAS_INTENT;
         node.intent.since.v = codec_get_u64(r);
@@ -80,7 +83,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     return STATUS_OK;
 }
 
-enum { HAS_POLICY = 1 << 14, HAS_SETTINGS = 1 << 15 };
+enum { HAS_DELETION = 1 << 13, HAS_POLICY = 1 << 14, HAS_SETTINGS = 1 << 15 };
 
 static bool has_settings(const struct catalog_keyspace *keyspace) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
@@ -96,8 +99,11 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     catalog__put_text(w, keyspace->name, sizeof(keyspace->name));
     const uint32_t settings = has_settings(keyspace) ? HAS_SETTINGS : 0;
     const uint32_t policy = keyspace->policy.version != 0 ? HAS_POLICY : 0;
-    codec_put_u32(w, keyspace->replicas | policy | settings | keyspace->topic_count << 16);
+    const uint32_t deletion = catalog_keyspace_is_deleted(keyspace) ? HAS_DELETION : 0;
+    codec_put_u32(w,
+                  keyspace->replicas | deletion | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
+    if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }
     if (policy != 0) {
         codec_put_varint(w, keyspace->policy.version);
         catalog__policy_encode(w, &keyspace->policy);
@@ -112,9 +118,10 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_POLICY;
+    keyspace.replicas = counts % HAS_DELETION;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
+    if ((counts & HAS_DELETION) != 0) { catalog__deletion_decode(r, &keyspace.deletion); }
     if ((counts & HAS_POLICY) != 0) {
         keyspace.policy.version = codec_get_varint(r);
         catalog__policy_decode(r, &keyspace.policy);

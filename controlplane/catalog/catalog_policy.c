@@ -102,7 +102,7 @@ static enum status check_regions(const char *field, const char *list, const char
 enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                          const struct catalog_alter_keyspace *self,
                                          struct err *err) {
-    enum status st = catalog__check_operations(catalog, err);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }

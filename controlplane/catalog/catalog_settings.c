@@ -42,6 +42,9 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
                                        "time a replica or leader stays after a move"},
     [CATALOG_KEY_PLACEMENT_SETTLE_MS] = {"placement.settle_ms", false, 120000, 0, WEEK_MS,
                                          "time a node runs before it balances"},
+    [CATALOG_KEY_KEYSPACES_KEEP_MS] = {"keyspaces.keep_ms", false, 86400000, 0,
+                                       UINT64_C(52) * WEEK_MS,
+                                       "time a deleted keyspace can be restored"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
@@ -171,6 +174,10 @@ enum status catalog_set_check(const struct catalog *catalog, const struct catalo
     if (catalog->cluster_version < CLUSTER_VERSION_6) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "settings need version 6 of the cluster: run `lightcone cluster upgrade`");
+    }
+    if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL &&
+        catalog->cluster_version < CLUSTER_VERSION_7) {
+        return catalog__check_version(catalog, CLUSTER_VERSION_7, err);
     }
     return check_bounds(self, err);
 }

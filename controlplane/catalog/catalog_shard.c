@@ -197,6 +197,11 @@ static enum status find_shard(const struct catalog *self, struct shard_id id,
 
 static enum status check_place(const struct catalog *catalog, const struct shard_descriptor *shard,
                                const struct catalog_place_shard *self, struct err *err) {
+    struct shard_recovery order;
+    if (shard_recovery_is_pending(shard, &order)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "shard: node %u is recovering it",
+                       order.survivor.v);
+    }
     const enum status st = check_targets(catalog, shard, self, err);
     if (st != STATUS_OK || same_targets(shard, self)) { return st; }
     if (shard->target_count > 0 || shard_descriptor_is_joint(shard)) {
@@ -357,6 +362,10 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
     enum status st = find_shard(self, command->shard, &shard, err);
     const bool own_group = shard != NULL && self->cluster_version >= CLUSTER_VERSION_6;
     if (st != STATUS_OK && !own_group) { return st; }
+    struct shard_recovery order;
+    if (shard_recovery_is_pending(shard, &order) && command->config_epoch < order.epoch) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "shard: these members were given up");
+    }
     struct shard_descriptor changed = *shard;
     if (command->config_epoch == shard->config_epoch && same_members(shard, command)) {
         // An operation whose targets are the present members: one that was cancelled in time.

@@ -22,10 +22,12 @@ bool catalog_node_departs(const struct catalog_node *node) {
     return departs(node->state);
 }
 
-enum status catalog__check_operations(const struct catalog *self, struct err *err) {
-    if (self->cluster_version >= CLUSTER_VERSION_6) { return STATUS_OK; }
+enum status catalog__check_version(const struct catalog *self, enum cluster_version version,
+                                   struct err *err) {
+    if (self->cluster_version >= (uint32_t)version) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "this needs version 6 of the cluster: run `lightcone cluster upgrade`");
+                   "this needs version %d of the cluster: run `lightcone cluster upgrade`",
+                   version);
 }
 
 void catalog_set_state_encode(struct codec_writer *w, const struct catalog_set_state *self) {
@@ -61,9 +63,11 @@ void catalog__set_state_decode(struct codec_reader *r, struct catalog_set_state 
     }
 }
 
-static bool holds_replicas(const struct catalog *self, struct node_id node) {
+bool catalog__holds_replicas(const struct catalog *self, struct node_id node) {
     for (uint32_t i = 0; i < self->shard_count; i++) {
-        if (shard_descriptor_has_node(&self->shards[i], node) ||
+        struct shard_recovery order;
+        if ((shard_recovery_is_pending(&self->shards[i], &order) && order.survivor.v == node.v) ||
+            shard_descriptor_has_node(&self->shards[i], node) ||
             shard_descriptor_target(&self->shards[i], node) != NULL) {
             return true;
         }
@@ -83,7 +87,7 @@ static enum status check_item(const struct catalog *self, const struct catalog_s
         return err_set(err, STATUS_FAILED_PRECONDITION, "node %u is %s", node->id.v,
                        catalog_node_state_name(node->state));
     }
-    if (item->to == CATALOG_NODE_DECOMMISSIONED && holds_replicas(self, node->id)) {
+    if (item->to == CATALOG_NODE_DECOMMISSIONED && catalog__holds_replicas(self, node->id)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "node %u still holds replicas", node->id.v);
     }
     return STATUS_OK;
@@ -99,7 +103,7 @@ static const struct catalog_state_item *item_of(const struct catalog_set_state *
 
 enum status catalog_set_state_check(const struct catalog *catalog,
                                     const struct catalog_set_state *self, struct err *err) {
-    enum status st = catalog__check_operations(catalog, err);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
     for (uint32_t i = 0; i < self->count && st == STATUS_OK; i++) {
         const struct catalog_state_item *item = &self->items[i];
         st = item_of(self, item->node) == item

@@ -7,6 +7,7 @@ lightcone_cc_library(
         "operations.c",
         "operations_balance.c",
         "operations_beat.c",
+        "operations_deleted.c",
         "operations_driver.c",
         "operations_internal.h",
         "operations_leaders.c",

@@ -4,6 +4,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
 
@@ -27,6 +28,7 @@ struct operations *operations_create(struct node_id self, const struct catalog *
 void operations_destroy(struct operations *self) {
     if (self == NULL) { return; }
     mem_free(self->shards);
+    mem_free(self->deleted);
     mem_free(self);
 }
 
@@ -175,7 +177,12 @@ static void look_at_members(const struct operations *self, const struct shard_de
     known->config_epoch = shard->config_epoch;
     known->moved = true;
     known->moved_ns = self->now_ns;
-    if (digest != known->steered) { known->ordered = shard->map_version; }
+    struct shard_recovery recovery;
+    if (shard_recovery_of(shard, &recovery) && recovery.epoch == shard->config_epoch) {
+        known->ordered = 0;
+    } else if (digest != known->steered) {
+        known->ordered = shard->map_version;
+    }
     known->steered = 0;
 }
 
@@ -196,10 +203,28 @@ static void look_at_leader(const struct operations *self,
 
 // --- Events -------------------------------------------------------------------------------------
 
+// Forgets the nodes and shards that have left the catalogue.
+static void forget_removed(struct operations *self) {
+    if (self->removal_version == catalog_removal_version(self->catalog)) { return; }
+    self->removal_version = catalog_removal_version(self->catalog);
+    for (uint32_t i = self->node_count; i > 0; i--) {
+        if (catalog_node(self->catalog, self->nodes[i - 1].id) != NULL) { continue; }
+        self->nodes[i - 1] = self->nodes[--self->node_count];
+    }
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        if (catalog_shard(self->catalog, self->shards[i].id) == NULL) { continue; }
+        self->shards[kept++] = self->shards[i];
+    }
+    self->shard_count = kept;
+}
+
 void operations_look(struct operations *self, const struct operations_replicas *replicas,
                      uint64_t now_ns) {
     if ((int64_t)now_ns - self->now_ns > ASLEEP_NS) { self->awake_ns = (int64_t)now_ns; }
     self->now_ns = (int64_t)now_ns;
+    forget_removed(self);
+    operations__look_at_deleted(self);
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *node = catalog_node_at(self->catalog, i);
         struct operations_node *known = keep_node(self, node->id, self->now_ns);

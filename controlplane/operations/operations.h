@@ -9,6 +9,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/operations/operations_beat.h"
 
 struct operations;
@@ -52,9 +53,10 @@ enum operations_cause {
 };
 const char *operations_cause_name(enum operations_cause cause);
 
-// What a round wants proposed: states of nodes or targets of shards, never both.
+// What a round wants proposed: states of nodes, a step of a deleted keyspace, or targets of shards.
 struct operations_orders {
     struct catalog_set_state states;  // the caller sets `since`
+    struct catalog_retire retire;     // keyspace 0 = none
     struct catalog_steer steer;
     enum operations_cause causes[CATALOG_STEER_MAX];  // of the items of `steer`
 };

@@ -30,9 +30,22 @@ static double gain_of(const struct search *self, const double *weights, uint32_t
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
         const double gap =
             (survey->places[from].use[r] - survey->places[to].use[r]) / survey->mean[r];
+        if (MUTANT(BY_MEAN)) {
+            gain += survey->places[from].use[r] > survey->mean[r] &&
+                    survey->places[to].use[r] < survey->mean[r];
+            continue;
+        }
         gain += 2 * weights[r] * (gap - self->band - weights[r]);
     }
     return gain;
+}
+
+static uint32_t emptiest(const struct operations_survey *survey) {
+    uint32_t best = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        if (survey->places[i].holds < survey->places[best].holds) { best = i; }
+    }
+    return best;
 }
 
 static void weigh_moves(struct search *self, const struct shard_descriptor *shard) {
@@ -47,6 +60,7 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
         operations__weight(survey, shard, OPERATIONS_BY_SIZE),
         operations__weight(survey, shard, OPERATIONS_BY_NUMBER)};
     uint64_t takers = wish.takers & ~voters & ~operations__members(survey, shard, SHARD_LEARNER);
+    if (MUTANT(STARVED)) { takers &= operations__bit(emptiest(survey)); }
     for (; takers != 0; takers &= takers - 1) {
         const uint32_t to = operations__first(takers);
         // Balance takes one of a node's two turns at most, so that no repair waits for it.

@@ -201,7 +201,8 @@ void operations_drive(struct operations *self, struct operations_orders *out) {
     out->states = (struct catalog_set_state){.count = 0};
     out->steer.count = 0;
     judge_nodes(round.survey, &out->states);
-    if (out->states.count == 0 && count > 0) {
+    operations__retire(self, &out->retire);
+    if (out->states.count == 0 && out->retire.keyspace == 0 && count > 0) {
         steer_shards(&round);
         balance(&round);
         self->cursor = count > OPERATIONS_WINDOW ? (self->cursor + OPERATIONS_WINDOW) % count : 0;

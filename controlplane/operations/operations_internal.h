@@ -48,6 +48,14 @@ struct operations_shard {
     bool led_here;
 };
 
+// A deleted keyspace, as this node has first seen its record.
+struct operations_deleted {
+    uint32_t keyspace;
+    uint64_t version;
+    uint64_t kept_ms;
+    int64_t seen_ns;
+};
+
 struct operations {
     struct node_id self;
     const struct catalog *catalog;
@@ -60,7 +68,10 @@ struct operations {
     uint32_t shard_count;  // in the order of ids
     uint32_t shard_capacity;
     struct operations_shard *shards;
-    uint32_t cursor;  // where the window of the next round begins
+    uint64_t removal_version;  // of the catalogue at the latest look
+    uint32_t deleted_count;
+    struct operations_deleted *deleted;  // in the order of ids
+    uint32_t cursor;                     // where the window of the next round begins
 };
 
 // --- operations.c ---
@@ -78,6 +89,11 @@ bool operations__may_lead(const struct operations *self, const struct catalog_no
 // Returns NULL for the catalogue's own shard.
 const struct catalog_keyspace *operations__keyspace(const struct operations *self,
                                                     const struct shard_descriptor *shard);
+
+// --- operations_deleted.c ---
+void operations__look_at_deleted(struct operations *self);
+// Orders the first step that is due for a deleted keyspace; keyspace 0 when there is none.
+void operations__retire(const struct operations *self, struct catalog_retire *out);
 
 // --- operations_survey.c ---
 enum { OPERATIONS_BY_SIZE, OPERATIONS_BY_NUMBER, OPERATIONS_RESOURCES };

@@ -10,7 +10,7 @@ enum {
     BY_REGION_MAX = 200,  // leaders a second
     MORE_PERCENT = 120,
     PERCENT = 100,
-    FEWER_MIN = 3,
+    FEWER_MIN = 2,
     EVEN_WITHIN_S = 300,
 };
 

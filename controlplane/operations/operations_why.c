@@ -3,6 +3,7 @@
 // asks, or the sentence that the shard's leader has told in its beat.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -43,6 +44,14 @@ static const char *step_of(const struct operations *self, struct shard_id shard)
 // Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
 static const char *judge_shard(struct operations_survey *survey,
                                const struct shard_descriptor *shard, struct operations_plan *out) {
+    struct shard_recovery order;
+    if (shard_recovery_is_pending(shard, &order)) {
+        *out = (struct operations_plan){.blocked = true};
+        (void)snprintf(out->why, sizeof(out->why),
+                       "node %" PRIu32 " is to go on alone, and has not reported yet",
+                       order.survivor.v);
+        return "recovering";
+    }
     if (shard->target_count == 0 && !shard_descriptor_is_joint(shard)) {
         operations__plan(survey, shard, out);
         return out->cause == OPERATIONS_CAUSE_NONE ? NULL : operations_cause_name(out->cause);
@@ -122,9 +131,20 @@ static void summarise(struct operations_survey *survey, const struct shard_descr
                    plan.why);
 }
 
+static bool tell_deleted(const struct operations *self, const struct catalog_keyspace *keyspace,
+                         const struct operations_listener *to) {
+    char why[LINE_SIZE];
+    (void)snprintf(why, sizeof(why),
+                   "it is erased in %" PRIu64 " s; until then `keyspace restore` brings it back",
+                   (operations_left_ms(self, keyspace) + 999) / 1000);
+    return to->difference(to->ctx, &(struct operations_difference){
+                                       OPERATIONS_KEYSPACE, keyspace->id, "deleted", why, true});
+}
+
 static bool tell_keyspace(struct operations_survey *survey, const struct catalog_keyspace *keyspace,
                           const struct operations_listener *to) {
     const struct operations *self = survey->operations;
+    if (catalog_keyspace_is_deleted(keyspace)) { return tell_deleted(self, keyspace, to); }
     struct summary summary = {0};
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
@@ -162,7 +182,10 @@ static bool judge_node(struct operations_survey *survey, const struct operations
     const bool drained = node->state == CATALOG_NODE_DRAINED;
     *out = (struct operations_difference){OPERATIONS_NODE, node->id.v,
                                           catalog_node_state_name(node->state), why, false};
-    if (node->state == CATALOG_NODE_DECOMMISSIONED) { return false; }
+    if (node->state == CATALOG_NODE_DECOMMISSIONED && (!node->fenced || place->holds == 0)) {
+        return false;
+    }
+    if (node->fenced) { out->cause = "lost"; }
     if (node->state == CATALOG_NODE_DEAD && place->holds == 0) {
         (void)snprintf(why, LINE_SIZE, "it holds nothing; start it, or decommission it");
         out->done = true;
@@ -170,7 +193,7 @@ static bool judge_node(struct operations_survey *survey, const struct operations
         (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas wait to hear that they were removed",
                        health->replicas);
     } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
-               (place->full && place->alive && !drained)) {
+               node->fenced || (place->full && place->alive && !drained)) {
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }
         (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas left", place->holds);
         if (thorough) { describe_exodus(survey, node->id, why); }
@@ -236,7 +259,10 @@ static void tell_all(struct operations_survey *survey, const struct operations_l
 void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
                         const struct operations_listener *listener) {
     struct operations_survey *survey = operations__survey(self);
-    if (subject == OPERATIONS_NODE) {
+    if (subject == OPERATIONS_NODE &&
+        catalog_node_is_removed(self->catalog, (struct node_id){(uint32_t)id})) {
+        listener->fact(listener->ctx, "it was decommissioned, and has given its place up");
+    } else if (subject == OPERATIONS_NODE) {
         const uint64_t node = operations__set_of(survey, (struct node_id){(uint32_t)id});
         (void)tell_node(survey, &survey->places[operations__first(node)], listener);
         tell_node_facts(self, &survey->places[operations__first(node)], listener);
@@ -265,7 +291,7 @@ static void remark_on_keyspaces(const struct operations_survey *survey,
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
         const uint32_t voters = catalog_keyspace_voters(keyspace);
-        if (voters <= nodes) { continue; }
+        if (voters <= nodes || catalog_keyspace_is_deleted(keyspace)) { continue; }
         operations__say(to->fact, to->ctx,
                         "keyspace %s wants %" PRIu32 " voters; nodes missing: %" PRIu32,
                         keyspace->name, voters, voters - nodes);

@@ -42,3 +42,6 @@ void operations_preview(const struct operations *self, const struct catalog_set_
                         const struct operations_listener *listener);
 // Returns the latest boot that a node has told; 0 = none.
 uint32_t operations_boot(const struct operations *self, struct node_id node);
+
+// Returns how long a deleted keyspace is kept from now on.
+uint64_t operations_left_ms(const struct operations *self, const struct catalog_keyspace *keyspace);

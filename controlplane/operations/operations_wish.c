@@ -36,7 +36,7 @@ static uint32_t group_size(uint32_t nodes) {
 }
 
 // The group shrinks last, when a leaving voter holds nothing else: a decommission that is stuck and
-// then cancelled has not cost it a voter.
+// then cancelled has not cost it a voter. A fenced voter never returns, so it goes at once.
 static uint32_t group_voters(const struct operations_survey *survey,
                              const struct shard_descriptor *shard,
                              const struct operations_wish *wish) {
@@ -50,7 +50,7 @@ static uint32_t group_voters(const struct operations_survey *survey,
         const bool votes = (voters & operations__bit(i)) != 0;
         const bool leaves = place->state == CATALOG_NODE_LEAVING;
         staying += !leaves && place->state != CATALOG_NODE_DECOMMISSIONED;
-        left = left || (leaves && votes && place->holds == 1);
+        left = left || (votes && ((leaves && place->holds == 1) || place->node->fenced));
         able += votes ? place->alive && !leaves : (wish->takers & operations__bit(i)) != 0;
     }
     if (MUTANT(CATALOG_SHRINKS)) { return group_size(able); }

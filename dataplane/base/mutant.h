@@ -66,6 +66,13 @@
     X(RAISED_UNPREPARED, 63, "the cluster's version rises before old programs are ruled out")  \
     X(DRIVER_UNGUARDED, 54, "a late order of the driver is taken")                             \
     X(MARGIN_BY_PLAN, 4, "voters change although less can fail afterwards")                    \
+    X(DELETION_MISSED, 54, "a delta does not tell what has been removed")                      \
+    X(ERASE_UNGUARDED, 51, "a late order erases a keyspace that was restored")                 \
+    X(ERASE_OPEN_ONLY, 60, "a node erases only the replicas that are open")                    \
+    X(RECOVER_OLD_EPOCH, 52, "a recovery counts on from the survivor's own epoch and term")    \
+    X(RECOVER_UNFENCED, 54, "a node that was given up is still listened to")                   \
+    X(BY_MEAN, 54, "a replica goes from above the mean to below it, whatever it weighs")       \
+    X(STARVED, 54, "balance fills only the emptiest node, even one that a policy keeps empty") \
     X(NO_GRACE, 54, "a node that is silent for a moment is replaced")                          \
     X(DRAIN_LEADS, 17, "a drained node keeps its leaderships")                                 \
     X(CATALOG_SHRINKS, 54, "the catalogue drops voters that are silent")                       \

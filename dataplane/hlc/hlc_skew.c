@@ -107,6 +107,11 @@ bool hlc_skew_set_peer(struct hlc_skew *self, uint32_t node, bool counts, uint64
     return true;
 }
 
+void hlc_skew_remove_peer(struct hlc_skew *self, uint32_t node) {
+    struct hlc_skew_peer *peer = find(self, node);
+    if (peer != NULL) { *peer = self->peers[--self->peer_count]; }
+}
+
 void hlc_skew_forget(struct hlc_skew *self, uint64_t now_ns) {
     self->settled = false;
     self->outcast = false;

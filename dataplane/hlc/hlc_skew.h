@@ -103,6 +103,8 @@ struct hlc_skew {
 void hlc_skew_init(struct hlc_skew *self, const struct hlc_skew_config *config);
 // Makes a peer known or changes it; false when the table is full. `counts` = a node of the cluster.
 bool hlc_skew_set_peer(struct hlc_skew *self, uint32_t node, bool counts, uint64_t floor_us);
+// Forgets a peer. The last one takes its place.
+void hlc_skew_remove_peer(struct hlc_skew *self, uint32_t node);
 const struct hlc_skew_peer *hlc_skew_find(const struct hlc_skew *self, uint32_t node);
 
 // False when it tells nothing: unknown peer, a clock that was stepped while the exchange was on its

@@ -20,6 +20,7 @@ lightcone_cc_library(
         "replica_peers.c",
         "replica_propose.c",
         "replica_read.c",
+        "replica_recover.c",
         "replica_resign.c",
         "replica_room.c",
         "replica_share.c",
@@ -35,6 +36,7 @@ lightcone_cc_library(
     hdrs = [
         "replica.h",
         "replica_members.h",
+        "replica_recover.h",
         "replica_resign.h",
         "replica_room.h",
         "replica_split.h",

@@ -293,6 +293,8 @@ void replica__touch_machine(struct replica_table *table, const struct state_mach
 void replica__apply(struct replica *self);
 // Drives all replicas that something has happened to (replica_table.c).
 void replica__drive_all(struct replica_table *self);
+// Takes the replica out of the table and frees it. Its log and its state stay.
+void replica__close(struct replica *self);
 void replica__tell_outcomes(struct replica_table *table);
 
 // replica_frontier.c

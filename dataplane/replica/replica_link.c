@@ -68,6 +68,19 @@ void replica__links_serve(struct replica_table *table) {
     }
 }
 
+void replica_table_remove_peer(struct replica_table *self, struct node_id node) {
+    struct replica_peer *peer = peer_of(self, node);
+    while (peer != NULL && peer->line_head != NULL) {
+        (void)line_take(peer);
+    }
+    if (peer != NULL) { *peer = self->peers[--self->peer_count]; }
+    support_remove_peer(self->config.support, node);
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        self->peers[i].link = support_link(self->config.support, self->peers[i].node);
+    }
+    replica__leader_lost(self, node);
+}
+
 void replica__links_free(struct replica_table *table) {
     for (uint32_t i = 0; i < table->peer_count; i++) {
         while (table->peers[i].line_head != NULL) {

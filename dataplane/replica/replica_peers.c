@@ -194,6 +194,7 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
     case PEER_WATCH:
     case PEER_CHANGES:
     case PEER_BEAT:
+    case PEER_RECOVER:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }

@@ -231,20 +231,25 @@ static void table_drop(struct replica_table *self, struct replica *replica) {
     if (self->dirty_tail == replica) { self->dirty_tail = before; }
 }
 
+void replica__close(struct replica *self) {
+    struct replica_table *table = self->table;
+    if (self->sequence_submitted > table->sequence_high) {
+        table->sequence_high = self->sequence_submitted;
+    }
+    replica__tell_removed(self);
+    replica__fail_all(self);
+    replica__reads_confirmed(self, UINT64_MAX, false);
+    table_drop(table, self);
+    replica_free(self);
+}
+
 enum status replica_table_remove(struct replica_table *self, struct shard_id shard) {
     struct replica *replica = replica_table_find(self, shard);
     if (replica == NULL) { return STATUS_NOT_FOUND; }
     if (!replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
     const struct state_machine *machine = replica->machine;
     uint64_t incarnation = replica->incarnation;
-    if (replica->sequence_submitted > self->sequence_high) {
-        self->sequence_high = replica->sequence_submitted;
-    }
-    replica__tell_removed(replica);
-    replica__fail_all(replica);
-    replica__reads_confirmed(replica, UINT64_MAX, false);
-    table_drop(self, replica);
-    replica_free(replica);
+    replica__close(replica);
     machine->remove(machine->ctx, shard);
     self->config.log->remove(self->config.log->ctx, shard, incarnation);
     return STATUS_OK;

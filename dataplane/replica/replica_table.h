@@ -67,6 +67,8 @@ struct replica_table *replica_table_create(const struct replica_table_config *co
 void replica_table_destroy(struct replica_table *self);
 // Exchanges support, and with it the time of day, with a node whether they share a shard or not.
 void replica_table_add_peer(struct replica_table *self, struct node_id node);
+// Forgets a node that has left the cluster for good, and the support between the two.
+void replica_table_remove_peer(struct replica_table *self, struct node_id node);
 
 // Creates or recovers the replica that the descriptor places here. first_leader: campaign at once
 // when the shard is new. A replica that was added to a shard later than at its creation comes to

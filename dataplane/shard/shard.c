@@ -5,6 +5,7 @@
 #include "dataplane/shard/shard.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <assert.h>
 #include <string.h>
@@ -87,7 +88,9 @@ bool shard_descriptor_check(const struct shard_descriptor *self) {
         return false;
     }
     const bool ordered = self->end->size == 0 || slice_compare(start_of(self), end_of(self)) <= 0;
-    return ordered && replicas_are_sound(self) && targets_are_sound(self);
+    struct shard_recovery recovery;
+    return ordered && replicas_are_sound(self) && targets_are_sound(self) &&
+           (self->recovery == NULL || shard_recovery_of(self, &recovery));
 }
 
 bool shard_descriptor_is_empty(const struct shard_descriptor *self) {
@@ -105,11 +108,13 @@ void shard_descriptor_copy(struct shard_descriptor *dst, const struct shard_desc
     *dst = *src;
     (void)bytes_ref(dst->start);
     (void)bytes_ref(dst->end);
+    (void)bytes_ref(dst->recovery);
 }
 
 void shard_descriptor_deinit(struct shard_descriptor *self) {
     bytes_unref(self->start);
     bytes_unref(self->end);
+    bytes_unref(self->recovery);
     *self = (struct shard_descriptor){0};
 }
 
@@ -173,7 +178,7 @@ bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard
 
 // Format 1 began with the id, which is never 0; so a 0 there tells that a format follows.
 enum { FORMAT_FIRST = 1, FORMAT_MEMBERS = 2, ROLE_OUTGOING = 0x80 };
-enum { FORMAT_SPLIT_OFF = 0x80 };  // added to the format
+enum { FORMAT_SPLIT_OFF = 0x80, FORMAT_RECOVERED = 0x40 };  // added to the format
 
 static void put_members(struct codec_writer *w, const struct shard_descriptor *self) {
     codec_put_varint(w, self->replica_count);
@@ -194,7 +199,8 @@ static void put_members(struct codec_writer *w, const struct shard_descriptor *s
 void shard_descriptor_encode(struct codec_writer *w, const struct shard_descriptor *self) {
     ASSERT(shard_descriptor_check(self));
     codec_put_varint(w, 0);
-    codec_put_u8(w, FORMAT_MEMBERS | (self->split_off ? FORMAT_SPLIT_OFF : 0));
+    codec_put_u8(w, FORMAT_MEMBERS | (self->split_off ? FORMAT_SPLIT_OFF : 0) |
+                        (self->recovery != NULL ? FORMAT_RECOVERED : 0));
     codec_put_varint(w, self->id.v);
     codec_put_slice(w, start_of(self));
     codec_put_slice(w, end_of(self));
@@ -204,6 +210,7 @@ void shard_descriptor_encode(struct codec_writer *w, const struct shard_descript
     codec_put_varint(w, self->leader.v);
     codec_put_varint(w, self->map_version);
     put_members(w, self);
+    if (self->recovery != NULL) { codec_put_slice(w, bytes_slice(self->recovery)); }
 }
 
 static struct node_id get_node(struct codec_reader *r) {
@@ -251,11 +258,13 @@ static void get_targets(struct codec_reader *r, struct shard_descriptor *out) {
 enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descriptor *out) {
     struct shard_descriptor read = {0};
     uint8_t format = FORMAT_FIRST;
+    bool recovered = false;
     read.id.v = codec_get_varint(r);
     if (r->status == STATUS_OK && read.id.v == 0) {
         format = codec_get_u8(r);
         read.split_off = (format & FORMAT_SPLIT_OFF) != 0;
-        format &= (uint8_t)~FORMAT_SPLIT_OFF;
+        recovered = (format & FORMAT_RECOVERED) != 0;
+        format &= (uint8_t) ~(FORMAT_SPLIT_OFF | FORMAT_RECOVERED);
         if (format != FORMAT_MEMBERS) { codec_fail(r); }
         read.id.v = codec_get_varint(r);
     }
@@ -268,7 +277,10 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
     read.map_version = codec_get_varint(r);
     get_replicas(r, format, &read);
     if (format != FORMAT_FIRST) { get_targets(r, &read); }
+    const struct slice recovery =
+        recovered ? codec_get_slice(r, SHARD_RECOVERY_SIZE_MAX) : SLICE_EMPTY;
     if (r->status != STATUS_OK) { return r->status; }
+    if (recovered) { read.recovery = bytes_copy(recovery); }
     read.start = bytes_copy(start);
     read.end = bytes_copy(end);
     if (!shard_descriptor_check(&read)) {

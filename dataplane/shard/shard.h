@@ -115,7 +115,8 @@ struct shard_descriptor {
     // config_epoch when the operation was ordered: members with a larger incarnation were added by
     // it. 0 without targets.
     uint64_t targets_epoch;
-    bool split_off;  // it began as the right half of a split, not with its keyspace
+    bool split_off;          // it began as the right half of a split, not with its keyspace
+    struct bytes *recovery;  // the latest unsafe recovery, encoded (shard_recovery.h); NULL = none
 };
 
 // Start equals end, and is not empty: such a range holds no key (the catalogue's).

@@ -228,6 +228,22 @@ bool shard_map_put(struct shard_map *self, const struct shard_descriptor *descri
     return true;
 }
 
+void shard_map_drop(struct shard_map *self,
+                    bool (*goes)(const void *ctx, const struct shard_descriptor *shard),
+                    const void *ctx) {
+    size_t kept = 0;
+    for (size_t i = 0; i < self->range_count; i++) {
+        struct shard_map_entry *entry = self->ranges[i];
+        if (!goes(ctx, &entry->descriptor)) {
+            self->ranges[kept++] = entry;
+            continue;
+        }
+        HASH_DEL(self->by_id, entry);
+        entry_destroy(entry);
+    }
+    self->range_count = kept;
+}
+
 void shard_map_note_leader(struct shard_map *self, struct shard_id id, struct node_id leader,
                            uint64_t term) {
     struct shard_map_entry *entry = entry_by_id(self, id);

@@ -30,6 +30,10 @@ size_t shard_map_count(const struct shard_map *self);
 // version of the map stays: the catalogue, whose map is complete by definition, calls
 // shard_map_note_version after it.
 bool shard_map_put(struct shard_map *self, const struct shard_descriptor *descriptor);
+// Drops every range for which `goes` returns true.
+void shard_map_drop(struct shard_map *self,
+                    bool (*goes)(const void *ctx, const struct shard_descriptor *shard),
+                    const void *ctx);
 // Leader hint of a shard, unless its term is older than the one held; unknown shards are ignored.
 // node 0 forgets the leader of that very term.
 void shard_map_note_leader(struct shard_map *self, struct shard_id id, struct node_id leader,

@@ -128,6 +128,11 @@ bool support_add_peer(struct support *self, struct node_id peer) {
     return true;
 }
 
+void support_remove_peer(struct support *self, struct node_id peer) {
+    struct support_peer *found = support_find_mutable(self, peer);
+    if (found != NULL) { *found = self->peers[--self->peer_count]; }
+}
+
 const struct support_peer *support_find(const struct support *self, struct node_id peer) {
     for (uint32_t i = 0; i < self->peer_count; i++) {
         if (node_id_equal(self->peers[i].node, peer)) { return &self->peers[i]; }

@@ -113,6 +113,8 @@ void support_init(struct support *self, const struct support_config *config);
 void support_woke(struct support *self, uint64_t now_ns);
 // Makes a peer known; false when the table is full. Idempotent.
 bool support_add_peer(struct support *self, struct node_id peer);
+// Forgets a peer and all promises between it and this node. The last peer takes its place.
+void support_remove_peer(struct support *self, struct node_id peer);
 const struct support_peer *support_find(const struct support *self, struct node_id peer);
 // What a round trip to the peer takes at most, nearly always (distance.h); 0 = unknown, and for
 // this node itself.

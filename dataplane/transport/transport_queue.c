@@ -40,6 +40,7 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_WATCH:
     case PEER_CHANGES:
     case PEER_BEAT:
+    case PEER_RECOVER:
         return true;
     case PEER_REQUEST:
     case PEER_RESPONSE:

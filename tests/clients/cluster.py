@@ -272,6 +272,17 @@ class Cluster:
         return self.node_ids()[found[0]]
 
 
+def table_megabytes(node: Node) -> int:
+    """Returns the size of the tables and blobs of the node's data store."""
+    total = 0
+    for path in (node.data / "data").iterdir():
+        try:
+            total += path.stat().st_size if path.suffix in (".sst", ".blob") else 0
+        except FileNotFoundError:
+            pass  # a compaction has removed it
+    return total >> 20
+
+
 def put_request(keyspace, key, value, **more):
     return pb.CommitRequest(keyspace=keyspace, mutations=[pb.Mutation(put=pb.Put(key=key, value=value))], **more)
 

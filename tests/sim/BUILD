@@ -123,6 +123,7 @@ lightcone_cc_library(
         "clients_watches.c",
         "damage.c",
         "faults.c",
+        "losses.c",
         "net.c",
         "node.c",
         "operator.c",
@@ -149,6 +150,7 @@ lightcone_cc_library(
         "clients_watches.h",
         "damage.h",
         "faults.h",
+        "losses.h",
         "net.h",
         "node.h",
         "operator.h",
@@ -230,4 +232,43 @@ lightcone_cc_test(
     srcs = ["mutants_test.c"],
     tags = ["sim"],
     deps = [":world"],
+)
+
+lightcone_cc_library(
+    name = "fleet",
+    testonly = True,
+    srcs = ["fleet.c"],
+    hdrs = ["fleet.h"],
+    deps = [
+        "//api/node:node_core",
+        "//dataplane/base",
+        "//tests/sim/disk",
+    ],
+)
+
+lightcone_cc_test(
+    name = "fleet_test",
+    size = "medium",
+    srcs = ["fleet_test.c"],
+    deps = [
+        ":fleet",
+        "//api/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//tests/sim/disk",
+    ],
+)
+
+# Figures of 64 nodes, in some minutes.
+lightcone_cc_binary(
+    name = "scale",
+    testonly = True,
+    srcs = ["scale.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
 )

@@ -31,6 +31,7 @@ SUPPORT = "tests/unit/dataplane/support/"
 OPERATIONS = "tests/unit/controlplane/operations/"
 HLC = "tests/unit/dataplane/hlc/"
 SPLITS = 40000000
+LOSSES = 60000000
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),
@@ -96,6 +97,19 @@ MUTANTS = (
            open="it costs moves or time, which no judge counts"),
     Mutant("TWO_MINDS", 54, 300, (), OPERATIONS + "operations_placement_test",
            open="it costs moves or time, which no judge counts"),
+    Mutant("BY_MEAN", 54, 300, (), OPERATIONS + "operations_placement_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("STARVED", 54, 300, (), OPERATIONS + "operations_placement_test",
+           open="it costs moves or time, which no judge counts"),
+    Mutant("DELETION_MISSED", 54, 300, (60000000,), "tests/unit/controlplane/catalog/catalog_removal_test",
+           first=LOSSES),
+    Mutant("ERASE_UNGUARDED", 51, 300, (), "tests/unit/controlplane/catalog/catalog_removal_test",
+           open="no world keeps a keyspace that was restored", first=LOSSES),
+    Mutant("ERASE_OPEN_ONLY", 60, 300, (60000000,), "tests/sim/fleet_test", first=LOSSES),
+    Mutant("RECOVER_OLD_EPOCH", 52, 300, (), "tests/sim/fleet_test",
+           masked="survivors that hold all committed entries", first=LOSSES),
+    Mutant("RECOVER_UNFENCED", 54, 300, (), "tests/sim/fleet_test",
+           masked="lost nodes that never return", first=LOSSES),
     Mutant("READ_IGNORES_LOCKS", 42, 300, (6,), PARTICIPANT + "participant_locks_test"),
     Mutant("UNCERTAIN_BY_COMMIT", 30, 300, (20,), PARTICIPANT + "participant_locks_test"),
     Mutant("FOLLOWER_READS_EARLY", 26, 300, (14,), PARTICIPANT + "participant_follower_test"),

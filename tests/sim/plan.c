@@ -389,6 +389,15 @@ static void draw_operations(struct sim_plan *self) {
     self->clock_hours = false;
     if (self->seed % 2 == 0) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
     if (self->seed % 3 == 0 && self->old_version == 0) { self->member_count = 1; }
+    // A grant covers a round trip by the granter's clock and two intervals. Clocks that differ by
+    // more over that trip give no lease, and a move waits for one (docs/LIMITS.md).
+    const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
+    if (self->seed >= SIM_SEED_LOSSES && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
+    self->disasters =
+        self->seed >= SIM_SEED_LOSSES && self->seed % 3 != 0 && self->old_version == 0;
+    if (!self->disasters) { return; }
+    self->node_count = self->member_count = SIM_NODES_MAX;
+    self->replicas = 3;
 }
 
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {

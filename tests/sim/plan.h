@@ -159,6 +159,7 @@ struct sim_plan {
     bool clock_hours;
     enum sim_storm storm;
     bool operates;              // the driver runs, and a steward gives it orders
+    bool disasters;             // two nodes are lost at once, and shards are recovered
     bool heal_all;              // before liveness is asked for; else only a majority of each group
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
@@ -166,12 +167,14 @@ struct sim_plan {
 };
 
 // Seeds below SIM_SEED_SPLITS run programs of version 5, so that the seeds which are known to catch
-// a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well.
-enum { SIM_SEED_SPLITS = 40000000, SIM_SEED_OPERATIONS = 50000000 };
+// a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well,
+// in version 6. From SIM_SEED_LOSSES on majorities are lost, and the keyspace is erased in the end.
+enum { SIM_SEED_SPLITS = 40000000, SIM_SEED_OPERATIONS = 50000000, SIM_SEED_LOSSES = 60000000 };
 
 // Returns the version that the newest program of the world speaks.
 static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
-    return self->seed < SIM_SEED_SPLITS ? CLUSTER_VERSION_5 : CLUSTER_VERSION_MAX;
+    if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
+    return self->seed < SIM_SEED_LOSSES ? CLUSTER_VERSION_6 : CLUSTER_VERSION_MAX;
 }
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

@@ -47,6 +47,7 @@ static bool reached_all(const struct sim_range *range, const struct sim_totals *
     // The seeds of regressions.txt reach the rarest.
     const char *missed = totals->clock_steps == 0 ? "node.clock.stepped"
                                                   : sim_splits_path_missed(totals->split_paths);
+    if (totals->recoveries == 0) { missed = "a recovery"; }
     if (missed != NULL) { (void)printf("FAILED: no world reached %s\n", missed); }
     return missed == NULL;
 }
@@ -63,11 +64,12 @@ int main(int argc, char **argv) {
     for (uint64_t seed = range.first; seed <= range.last; seed++) {
         run(seed, &totals);
     }
-    // A sixth as many worlds in which shards split, and as many again with the driver.
+    // A sixth as many worlds in which shards split, as many with the driver, and with losses.
     for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 6; i++) {
         const uint64_t offset = (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS);
         run(SIM_SEED_SPLITS + offset, &totals);
         run(SIM_SEED_OPERATIONS + offset, &totals);
+        run(SIM_SEED_LOSSES + offset, &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);

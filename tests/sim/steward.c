@@ -5,6 +5,7 @@
 #include "tests/sim/steward.h"
 
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
@@ -20,7 +21,8 @@ static void write_settings(struct sim_steward *self, struct codec_writer *w) {
         {CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, SHORT_MS + SHORT_MS},
         {CATALOG_KEY_CATALOG_REPLACE_AFTER_MS, SHORT_MS},
         {CATALOG_KEY_CATALOG_GROW_AFTER_MS, prng_below(&self->prng, SHORT_MS)},
-        {CATALOG_KEY_CATALOG_VOTERS_MAX, prng_chance(&self->prng, 1, 2) ? 3 : 5},
+        {CATALOG_KEY_CATALOG_VOTERS_MAX,
+         prng_chance(&self->prng, 1, 2) && !self->world->plan.disasters ? 3 : 5},
         {CATALOG_KEY_PLACEMENT_REST_MS, prng_below(&self->prng, SHORT_MS + SHORT_MS)},
         {CATALOG_KEY_PLACEMENT_SETTLE_MS, prng_below(&self->prng, SHORT_MS)},
     };
@@ -71,7 +73,9 @@ static void retire(struct sim_world *world, const struct catalog *catalog) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         const struct catalog_node *known = catalog_node(catalog, node->id);
-        if (!node->up || known == NULL || known->state != CATALOG_NODE_DECOMMISSIONED) { continue; }
+        const bool former = known != NULL ? known->state == CATALOG_NODE_DECOMMISSIONED
+                                          : catalog_node_is_removed(catalog, node->id);
+        if (!node->up || !former) { continue; }
         sim_node_crash(node);  // the catalogue may have been its own
         sim_damage_wipe(world, node);
         return;

@@ -169,6 +169,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_operator_init(&self->operator, self);
     sim_splits_init(&self->splits, self);
     sim_steward_init(&self->steward, self);
+    sim_losses_init(&self->losses, self);
     sim_storm_init(&self->storm, self);
     sim_upgrade_init(&self->upgrade, self);
     sim_history_init(&self->history);
@@ -211,6 +212,7 @@ static void world_deinit(struct sim_world *self) {
     sim_operator_deinit(&self->operator);
     sim_splits_deinit(&self->splits);
     sim_steward_deinit(&self->steward);
+    sim_losses_deinit(&self->losses);
     sim_upgrade_deinit(&self->upgrade);
     while (heap_peek(&self->heap) != NULL) {
         struct sim_event *event = (struct sim_event *)heap_peek(&self->heap);
@@ -406,6 +408,7 @@ static void load(struct sim_world *self) {
     sim_operator_start(&self->operator);
     sim_splits_start(&self->splits);
     sim_steward_start(&self->steward);
+    sim_losses_start(&self->losses);
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
     (void)sim_world_until(self, self->plan.fault_ns, never);
@@ -473,6 +476,9 @@ static bool settle_majority(struct sim_world *self) {
     end_changes(self);
     self->broken = draw_broken(self);
     sim_faults_heal_but(&self->faults, self->broken);
+    if (self->plan.disasters && !within(self, 40, sim_losses_are_recovered, "shards recovered")) {
+        return false;
+    }
     if (!within(self, 15, clients_idle, "all calls ended")) { return false; }
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
@@ -579,6 +585,7 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->stats = self->stats;
     out->txns = self->txns.stats;
     out->restarts = self->restarts;
+    out->recoveries = self->losses.recoveries;
     out->upgrades = self->upgrade.raised;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {
         out->splits += self->checks.shards[i].split_off;
@@ -598,6 +605,7 @@ void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out) {
     load(self);
     settle(self);
     audit(self, out);
+    sim_losses_erase(&self->losses);
     fill_result(self, out);
     if (self->failed) { on_stop(self, self->failure); }
     world_deinit(self);

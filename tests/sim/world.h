@@ -17,6 +17,7 @@
 #include "tests/sim/clients_watches.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
@@ -44,6 +45,7 @@ struct sim_world {
     struct sim_operator operator;
     struct sim_splits splits;
     struct sim_steward steward;
+    struct sim_losses losses;
     struct sim_storm_state storm;
     struct sim_upgrade upgrade;
     struct sim_checks checks;
@@ -84,6 +86,7 @@ struct sim_result {
     uint64_t leader_changes;
     uint64_t restarts;
     uint64_t splits;
+    uint64_t recoveries;
     uint64_t upgrades;  // of the cluster's version
     uint64_t applied;
     uint64_t digests;

@@ -278,6 +278,31 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(get(away, "some", b"g", timeout=30), b"old")
             self.assertNotIn("replica.snapshot.receive", away.log_text())
 
+    def test_keyspaces_of_version_6_are_deleted_after_the_upgrade(self):
+        with begin([str(FORMER[6] / "lightconed")] * 3) as cluster:
+            cluster.found()
+            first = cluster.nodes[0]
+            for name in ("some", "other"):
+                cluster.create(name, 1)
+                put(first, name, b"key", b"old")
+            cli("shard", "split", str(Cluster.shards("some", first)[0].id), "f", address=first.rpc)
+            cli("cluster", "settings", "balance=off", address=first.rpc)
+            for node in cluster.nodes:
+                restart(cluster, node, NEW)
+            for words in (["keyspace", "delete", "some"], ["cluster", "settings", "keyspaces.keep_ms=5"],
+                          ["shard", "unsafe-recover", "16", "--gone", "3"]):
+                self.assertIn("cluster upgrade", cli(*words, address=first.rpc, check=False).stderr)
+            cli("cluster", "upgrade", address=first.rpc)
+            for verb in ("delete", "restore"):
+                cli("keyspace", verb, "some", address=first.rpc)
+            self.assertEqual(get(first, "some", b"key"), b"old")
+            for verb in ("delete", "erase"):
+                cli("keyspace", verb, "some", address=first.rpc)
+            for node in cluster.nodes:
+                restart(cluster, node, NEW)
+                wait(lambda: node.admin.NodeShow(pb.NodeShowRequest(), timeout=10).replica_count == 2)
+            self.assertEqual(get(first, "other", b"key"), b"old")
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
             with begin(programs) as cluster:

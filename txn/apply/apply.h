@@ -67,6 +67,10 @@ bool apply_is_free(const struct apply *self, struct shard_id shard,
 bool apply_awaits_split(const struct apply *self, struct slice key);
 // Makes a shard without a recorded range hollow. It holds no keys until a snapshot brings them.
 void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start);
+// Returns whether the store holds a state of the shard, or a part of one.
+bool apply_has_state(struct apply *self, struct shard_id id);
+// Removes the versions and effects of [start, end), which no shard holds any more.
+void apply_erase(struct apply *self, struct slice start, struct slice end);
 // Returns about how many bytes of the store's files the shard's versions and effects take.
 uint64_t apply_size(struct apply *self, struct shard_id id);
 // Returns the key that halves the shard's size best; NULL when it has fewer than two keys.

@@ -78,6 +78,24 @@ void apply__erase(struct apply *self, struct slice start, struct slice end) {
     engine_clear(self->engine, self->batch, ENGINE_EFFECT, from, to);
 }
 
+void apply_erase(struct apply *self, struct slice start, struct slice end) {
+    apply__write(self);
+    apply__erase(self, start, end);
+    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+}
+
+bool apply_has_state(struct apply *self, struct shard_id id) {
+    static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW};
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    bool has = false;
+    apply__write(self);
+    for (size_t i = 0; i < sizeof(kinds) && !has; i++) {
+        has = engine_get(self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], id, key),
+                         &self->scratch) != STATUS_NOT_FOUND;
+    }
+    return has;
+}
+
 static void forget_index(struct apply *self, const struct apply_shard *shard) {
     static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE};
     uint8_t key[APPLY_SHARD_KEY_SIZE];

@@ -398,6 +398,16 @@ class DeleteRange(_message.Message):
     start: bytes
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
+class Deletion(_message.Message):
+    __slots__ = ["by", "left_ms", "since"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    left_ms: int
+    since: int
+    def __init__(self, since: _Optional[int] = ..., by: _Optional[str] = ..., left_ms: _Optional[int] = ...) -> None: ...
+
 class DevBlockRequest(_message.Message):
     __slots__ = ["nodes"]
     NODES_FIELD_NUMBER: _ClassVar[int]
@@ -540,18 +550,20 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["id", "name", "policy", "replicas", "version"]
+    __slots__ = ["deletion", "id", "name", "policy", "replicas", "version"]
+    DELETION_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    deletion: Deletion
     id: int
     name: str
     policy: Policy
     replicas: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
     __slots__ = ["keyspace", "policy"]
@@ -588,14 +600,36 @@ class KeyspaceCreateResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ...) -> None: ...
 
 class KeyspaceListRequest(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["deleted"]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    deleted: bool
+    def __init__(self, deleted: bool = ...) -> None: ...
 
 class KeyspaceListResponse(_message.Message):
     __slots__ = ["keyspaces"]
     KEYSPACES_FIELD_NUMBER: _ClassVar[int]
     keyspaces: _containers.RepeatedCompositeFieldContainer[Keyspace]
     def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
+
+class KeyspaceRetireRequest(_message.Message):
+    __slots__ = ["by", "keyspace", "keyspace_id", "new_name"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    NEW_NAME_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    keyspace: str
+    keyspace_id: int
+    new_name: str
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., new_name: _Optional[str] = ..., by: _Optional[str] = ...) -> None: ...
+
+class KeyspaceRetireResponse(_message.Message):
+    __slots__ = ["catalog_version", "keyspace"]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    catalog_version: int
+    keyspace: Keyspace
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
 class LockedSpan(_message.Message):
     __slots__ = ["end", "mode", "start"]
@@ -1277,6 +1311,38 @@ class ShardPlan(_message.Message):
     voters_before: int
     def __init__(self, steps: _Optional[_Iterable[str]] = ..., voters_before: _Optional[int] = ..., alive_before: _Optional[int] = ..., voters_after: _Optional[int] = ..., alive_after: _Optional[int] = ..., blockers: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class ShardRecovery(_message.Message):
+    __slots__ = ["by", "config_epoch", "last_index", "last_term", "reason", "since", "survivor"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    LAST_INDEX_FIELD_NUMBER: _ClassVar[int]
+    LAST_TERM_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    SURVIVOR_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    config_epoch: int
+    last_index: int
+    last_term: int
+    reason: str
+    since: int
+    survivor: int
+    def __init__(self, survivor: _Optional[int] = ..., last_term: _Optional[int] = ..., last_index: _Optional[int] = ..., config_epoch: _Optional[int] = ..., since: _Optional[int] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class ShardRemains(_message.Message):
+    __slots__ = ["commit", "health", "last_index", "last_term", "node"]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    HEALTH_FIELD_NUMBER: _ClassVar[int]
+    LAST_INDEX_FIELD_NUMBER: _ClassVar[int]
+    LAST_TERM_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    commit: int
+    health: ReplicaHealth
+    last_index: int
+    last_term: int
+    node: int
+    def __init__(self, node: _Optional[int] = ..., health: _Optional[_Union[ReplicaHealth, str]] = ..., last_term: _Optional[int] = ..., last_index: _Optional[int] = ..., commit: _Optional[int] = ...) -> None: ...
+
 class ShardReplica(_message.Message):
     __slots__ = ["incarnation", "node", "outgoing", "role"]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -1296,14 +1362,16 @@ class ShardShowRequest(_message.Message):
     def __init__(self, shard: _Optional[int] = ...) -> None: ...
 
 class ShardShowResponse(_message.Message):
-    __slots__ = ["members", "replicas", "shard"]
+    __slots__ = ["members", "recovery", "replicas", "shard"]
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    RECOVERY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
     members: ShardMembers
+    recovery: ShardRecovery
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaStatus]
     shard: Shard
-    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., members: _Optional[_Union[ShardMembers, _Mapping]] = ...) -> None: ...
+    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., members: _Optional[_Union[ShardMembers, _Mapping]] = ..., recovery: _Optional[_Union[ShardRecovery, _Mapping]] = ...) -> None: ...
 
 class ShardSplitRequest(_message.Message):
     __slots__ = ["key", "shard"]
@@ -1374,6 +1442,32 @@ class ShardTroublesResponse(_message.Message):
     SHARDS_FIELD_NUMBER: _ClassVar[int]
     shards: _containers.RepeatedCompositeFieldContainer[ShardTrouble]
     def __init__(self, shards: _Optional[_Iterable[_Union[ShardTrouble, _Mapping]]] = ...) -> None: ...
+
+class ShardUnsafeRecoverRequest(_message.Message):
+    __slots__ = ["by", "confirm", "gone", "reason", "shard"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    GONE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    confirm: int
+    gone: _containers.RepeatedScalarFieldContainer[int]
+    reason: str
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., gone: _Optional[_Iterable[int]] = ..., confirm: _Optional[int] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class ShardUnsafeRecoverResponse(_message.Message):
+    __slots__ = ["catalog_version", "recovery", "remains", "token"]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    RECOVERY_FIELD_NUMBER: _ClassVar[int]
+    REMAINS_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    catalog_version: int
+    recovery: ShardRecovery
+    remains: _containers.RepeatedCompositeFieldContainer[ShardRemains]
+    token: int
+    def __init__(self, recovery: _Optional[_Union[ShardRecovery, _Mapping]] = ..., remains: _Optional[_Iterable[_Union[ShardRemains, _Mapping]]] = ..., token: _Optional[int] = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
 class SkewPeer(_message.Message):
     __slots__ = ["age_us", "agrees", "error_us", "measured", "node", "offset_us", "physics_violations", "round_trip_us"]

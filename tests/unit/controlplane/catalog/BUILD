@@ -26,6 +26,8 @@ lightcone_cc_library(
     "catalog_command_test",
     "catalog_delta_test",
     "catalog_range_test",
+        "catalog_recover_test",
+        "catalog_removal_test",
     "catalog_settings_test",
     "catalog_shard_test",
     "catalog_test",

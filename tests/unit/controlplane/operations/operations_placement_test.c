@@ -82,6 +82,30 @@ static void test_operations_balance_counts_moves_under_way(void **state) {
     world_destroy(world);
 }
 
+// A move would only turn the gap round (BY_MEAN).
+static void test_operations_shard_heavier_than_the_gap_stays(void **state) {
+    (void)state;
+    struct world *world = world_create("aa");
+    world_keyspace(world, 3, 1);
+    world_run(world, 300);
+    assert_int_equal(world->moves, 0);
+    world_destroy(world);
+}
+
+// The widest gap is that to node 2, and the policy wants it (STARVED).
+static void test_operations_gap_of_a_policy_hides_no_other(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    world_keyspace(world, 12, 1);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 1, .allowed = "a"}),
+                     STATUS_OK);
+    world_join(world, "ba");
+    world_run(world, 300);
+    assert_int_equal(world_holds(world, 2), 0);
+    assert_in_range(world_holds(world, 3), 5, 6);
+    world_destroy(world);
+}
+
 static void test_operations_follow_a_policy_and_keep_what_cannot_move(void **state) {
     (void)state;
     struct world *world = world_create("aabbccd");
@@ -206,6 +230,8 @@ int main(void) {
         cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
         cmocka_unit_test(test_operations_sizes_that_waver_move_nothing),
         cmocka_unit_test(test_operations_balance_counts_moves_under_way),
+        cmocka_unit_test(test_operations_shard_heavier_than_the_gap_stays),
+        cmocka_unit_test(test_operations_gap_of_a_policy_hides_no_other),
         cmocka_unit_test(test_operations_follow_a_policy_and_keep_what_cannot_move),
         cmocka_unit_test(test_operations_placement_equals_an_exhaustive_search),
         cmocka_unit_test(test_operations_refuse_a_wrong_policy),

@@ -371,6 +371,7 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
         return changes_on_watch(to->changes, letter->from, body);
     case PEER_CHANGES:
     case PEER_BEAT:
+    case PEER_RECOVER:
         return watches_on_page(&to->watches, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+// admin_delete.c - keyspaces are deleted, restored and erased.
+//
+// Each is answered when every node that can be heard goes by it.
+
+#include "api/admin/admin_internal.h"
+#include "api/node/node_operations.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/obs/log.h"
+
+#include <string.h>
+
+struct retiring {
+    const char *event;
+    struct catalog_retire command;
+    Lightcone__V1__Keyspace *before;
+};
+
+Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
+                                         const struct catalog_keyspace *keyspace) {
+    if (!catalog_keyspace_is_deleted(keyspace)) { return NULL; }
+    Lightcone__V1__Deletion *out = admin__alloc(call, sizeof(*out));
+    lightcone__v1__deletion__init(out);
+    out->since = keyspace->deletion.since.v;
+    out->by = admin__text(call, keyspace->deletion.by);
+    out->left_ms = node_core_left_ms(admin__core(call), keyspace);
+    return out;
+}
+
+const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog,
+                                                   const char *name) {
+    const struct catalog_keyspace *last = NULL;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (keyspace->deletion.version > (last != NULL ? last->deletion.version : 0) &&
+            strcmp(keyspace->name, name) == 0) {
+            last = keyspace;
+        }
+    }
+    return last;
+}
+
+// Finds the one keyspace that the request names, among the deleted or among the others.
+static enum status find(struct admin_call *call, bool deleted, const struct catalog_keyspace **out,
+                        struct err *err) {
+    const Lightcone__V1__KeyspaceRetireRequest *request = (const void *)call->request;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const bool by_id = request->keyspace_id != 0;
+    bool other_kind = false;
+    *out = NULL;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        const bool named = strcmp(keyspace->name, request->keyspace) == 0 ||
+                           (by_id && request->keyspace[0] == '\0');
+        if (!named || (by_id && keyspace->id != request->keyspace_id)) { continue; }
+        if (catalog_keyspace_is_deleted(keyspace) != deleted) {
+            other_kind = true;
+        } else if (*out == NULL) {
+            *out = keyspace;
+        } else {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "the deleted keyspaces %u and %u have this name: give the id",
+                           (*out)->id, keyspace->id);
+        }
+    }
+    if (*out != NULL) { return STATUS_OK; }
+    if (other_kind && deleted) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace \"%.64s\" is not deleted",
+                       request->keyspace);
+    }
+    return err_set(err, STATUS_NOT_FOUND,
+                   other_kind ? "keyspace \"%.64s\" is deleted already"
+                              : "there is no keyspace \"%.64s\"",
+                   request->keyspace);
+}
+
+static void reply(struct admin_call *call) {
+    const struct retiring *self = call->progress;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct catalog_keyspace *now = catalog_keyspace_by_id(catalog, self->command.keyspace);
+    LOG_INFO(self->event, LOG_U64("keyspace", self->command.keyspace),
+             LOG_STR("by", self->command.deletion.by));
+    if (catalog_version(catalog) < call->version) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "done, but this node has not heard so yet");
+        return;
+    }
+    Lightcone__V1__KeyspaceRetireResponse response = LIGHTCONE__V1__KEYSPACE_RETIRE_RESPONSE__INIT;
+    response.keyspace = now != NULL ? admin__keyspace(call, now) : self->before;
+    response.catalog_version = call->version;
+    admin__reply(call, &response.base);
+}
+
+static enum status make_command(struct admin_call *call, struct retiring *self, struct err *err) {
+    const Lightcone__V1__KeyspaceRetireRequest *request = (const void *)call->request;
+    struct catalog_retire *command = &self->command;
+    const bool deletes = command->step == CATALOG_RETIRE_DELETE;
+    const struct catalog_keyspace *keyspace = NULL;
+    enum status st = find(call, !deletes, &keyspace, err);
+    if (keyspace == NULL || st != STATUS_OK) { return st; }
+    self->before = admin__keyspace(call, keyspace);
+    command->keyspace = keyspace->id;
+    command->deletion.version = deletes ? keyspace->version : keyspace->deletion.version;
+    command->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
+    st = admin__take_text("by", request->by, command->deletion.by, CATALOG_BY_SIZE, err);
+    if (st != STATUS_OK) { return st; }
+    st = admin__take_text("new_name",
+                          request->new_name[0] != '\0' ? request->new_name : keyspace->name,
+                          command->name, CATALOG_KEYSPACE_NAME_SIZE_MAX + 1, err);
+    if (st != STATUS_OK) { return st; }
+    return catalog_retire_check(node_core_catalog(admin__core(call)), command, err);
+}
+
+static void retire(struct admin_call *call, enum catalog_retire_step step, const char *event) {
+    struct retiring *self = admin__alloc(call, sizeof(*self));
+    struct err err;
+    self->event = event;
+    self->command.step = step;
+    const enum status st = make_command(call, self, &err);
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, err.message);
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_retire_encode(&w, &self->command);
+    ASSERT(w.status == STATUS_OK);
+    call->progress = self;
+    admin__change(call, reply);
+}
+
+void admin__keyspace_delete(struct admin_call *call) {
+    retire(call, CATALOG_RETIRE_DELETE, "keyspace.deleted");
+}
+
+void admin__keyspace_restore(struct admin_call *call) {
+    retire(call, CATALOG_RETIRE_RESTORE, "keyspace.restored");
+}
+
+void admin__keyspace_erase(struct admin_call *call) {
+    retire(call, CATALOG_RETIRE_ERASE, "keyspace.erased");
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Deletes a keyspace, takes that back, or ends the time in which it can be taken back.
+#include "api/cli/admin_json.h"
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+
+static const struct args_option options[] = {
+    {.name = "id",
+     .kind = ARGS_NUMBER,
+     .placeholder = "ID",
+     .help = "which one, when several deleted keyspaces have the name",
+     .number_min = 1,
+     .number_max = UINT32_MAX},
+    {.name = "name",
+     .kind = ARGS_TEXT,
+     .placeholder = "NAME",
+     .help = "restore it under this name"},
+};
+
+static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, const char *outcome,
+                  bool is_kept) {
+    char text[TEXT_SIZE];
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, admin_json_keyspace(keyspace));
+        return;
+    }
+    (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %s", keyspace->name, keyspace->id,
+                  outcome);
+    if (is_kept && keyspace->deletion != NULL) {
+        (void)fprintf(cli->out, "; for %s, `lightcone keyspace restore %s` brings it back",
+                      text_format_duration(keyspace->deletion->left_ms * 1000000, text),
+                      keyspace->name);
+    }
+    (void)fputc('\n', cli->out);
+}
+
+struct step {
+    const char *method;
+    const char *outcome;
+    bool deletes;
+    const char *new_name;  // may be NULL
+};
+
+static enum cli_exit run(struct cli *cli, const struct step *step) {
+    char by[OPERATION_BY_SIZE];
+    Lightcone__V1__KeyspaceRetireRequest request = LIGHTCONE__V1__KEYSPACE_RETIRE_REQUEST__INIT;
+    operation_name_operator(by);
+    request.keyspace = cli->args.operands[0];
+    request.keyspace_id = step->deletes ? 0 : (uint32_t)args_number(&cli->args, "id");
+    request.new_name = step->new_name != NULL ? (char *)step->new_name : request.new_name;
+    request.by = by;
+    const struct lc_admin_call call = {.method = step->method,
+                                       .request = &request.base,
+                                       .response =
+                                           &lightcone__v1__keyspace_retire_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__KeyspaceRetireResponse *response = (const void *)message;
+    if (response->keyspace != NULL) {
+        print(cli, response->keyspace, step->outcome, step->deletes);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+static enum cli_exit run_delete(struct cli *cli) {
+    return run(cli, &(struct step){"KeyspaceDelete", "is deleted", .deletes = true});
+}
+
+static enum cli_exit run_restore(struct cli *cli) {
+    return run(cli, &(struct step){"KeyspaceRestore", "is restored",
+                                   .new_name = args_text(&cli->args, "name")});
+}
+
+static enum cli_exit run_erase(struct cli *cli) {
+    return run(cli, &(struct step){"KeyspaceErase", .outcome = "is erased"});
+}
+
+const struct cli_command commands_keyspace_delete = {
+    .noun = "keyspace",
+    .verb = "delete",
+    .operands = "KEYSPACE",
+    .summary = "hide a keyspace now, and erase it after a day",
+    .details =
+        "Clients get NOT_FOUND at once, and the name is free. The data stay for the time of\n"
+        "the setting keyspaces.keep_ms; `keyspace list --deleted` tells what is left of it.",
+    .examples = "  lightcone keyspace delete users\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .run = run_delete,
+};
+
+const struct cli_command commands_keyspace_restore = {
+    .noun = "keyspace",
+    .verb = "restore",
+    .operands = "KEYSPACE",
+    .summary = "bring a deleted keyspace back",
+    .details = "It comes back as it was: id, data, topics, effects and policy.",
+    .examples = "  lightcone keyspace restore users\n"
+                "  lightcone keyspace restore users --id 3 --name users-old\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, 2},
+    .run = run_restore,
+};
+
+const struct cli_command commands_keyspace_erase = {
+    .noun = "keyspace",
+    .verb = "erase",
+    .operands = "KEYSPACE",
+    .summary = "erase a deleted keyspace now, for good",
+    .details = "Each node frees the space in the background; one that is away, when it returns.",
+    .examples = "  lightcone keyspace delete users && lightcone keyspace erase users\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, 1},
+    .run = run_erase,
+};

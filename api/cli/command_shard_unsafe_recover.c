@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+// Recovers shards whose majority is lost. A run plans for each shard; one token stands for all the
+// plans, and only a run that is given this token orders anything.
+#include "api/cli/admin_json.h"
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+#include "api/cli/progress.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_NS = 50000000 };
+
+struct item {
+    uint64_t shard;
+    Lightcone__V1__ShardUnsafeRecoverResponse *plan;  // NULL: refused
+    struct err refusal;
+};
+
+struct recovering {
+    struct cli *cli;
+    struct lc_client *client;
+    struct shard_order_nodes gone;
+    struct item *items;
+    size_t count;
+    const struct item *refused;  // the first that was
+    size_t planned;
+    char token[TOKEN_SIZE];
+};
+
+// --- Which shards
+
+static bool lives(const struct recovering *self, const Lightcone__V1__MapGetResponse *map,
+                  uint32_t node) {
+    for (size_t i = 0; i < map->n_nodes; i++) {
+        if (map->nodes[i]->id != node) { continue; }
+        return map->nodes[i]->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED &&
+               !shard_order_has(&self->gone, node);
+    }
+    return false;
+}
+
+// The log may be a step ahead of the catalogue, so the voters that were ordered count too.
+static bool lacks_majority(const struct recovering *self, const Lightcone__V1__MapGetResponse *map,
+                           const Lightcone__V1__Shard *shard) {
+    int margins[3] = {0, 0, 0};
+    bool joint = false;
+    for (size_t i = 0; i < shard->n_replicas + shard->n_targets; i++) {
+        const bool member = i < shard->n_replicas;
+        const Lightcone__V1__ShardReplica *replica =
+            member ? shard->replicas[i] : shard->targets[i - shard->n_replicas];
+        const int vote = lives(self, map, replica->node) ? 1 : -1;
+        if (replica->role == LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER) {
+            margins[member ? 0 : 1] += vote;
+        }
+        if (replica->outgoing) { margins[2] += vote; }
+        joint = joint || replica->outgoing;
+    }
+    return margins[0] <= 0 || (shard->n_targets > 0 && margins[1] <= 0) ||
+           (joint && margins[2] <= 0);
+}
+
+static enum cli_exit find_shards(struct recovering *self) {
+    struct cli *cli = self->cli;
+    if (cli->args.operand_count > 0) {
+        self->items = mem_alloc_array(cli->args.operand_count, sizeof(*self->items));
+        enum cli_exit exit = CLI_OK;
+        for (; self->count < cli->args.operand_count && exit == CLI_OK; self->count++) {
+            exit = session_number(cli, self->count, "SHARD", UINT64_MAX - 1,
+                                  &self->items[self->count].shard);
+        }
+        return exit;
+    }
+    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    struct err err = {0};
+    if (lc_admin_map_get(self->client, 0, &request, &map, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
+    self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
+    for (size_t i = 0; i < map->n_shards; i++) {
+        if (lacks_majority(self, map, map->shards[i])) {
+            self->items[self->count++].shard = map->shards[i]->id;
+        }
+    }
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return CLI_OK;
+}
+
+// --- Plans and orders
+
+// Plans for the shard, or confirms the plan that it has.
+static void ask(struct recovering *self, struct item *item) {
+    char by[OPERATION_BY_SIZE];
+    Lightcone__V1__ShardUnsafeRecoverRequest request =
+        LIGHTCONE__V1__SHARD_UNSAFE_RECOVER_REQUEST__INIT;
+    request.shard = item->shard;
+    request.gone = self->gone.nodes;
+    request.n_gone = self->gone.count;
+    if (item->plan != NULL) {
+        operation_name_operator(by);
+        request.confirm = item->plan->token;
+        request.by = by;
+        request.reason = (char *)args_text(&self->cli->args, "reason");
+    }
+    const struct lc_admin_call call = {
+        .method = "ShardUnsafeRecover",
+        .request = &request.base,
+        .response = &lightcone__v1__shard_unsafe_recover_response__descriptor,
+        .only_reads = item->plan == NULL};
+    ProtobufCMessage *message = NULL;
+    const enum status st = lc_admin(self->client, &call, &message, &item->refusal);
+    lightcone__v1__shard_unsafe_recover_response__free_unpacked(item->plan, NULL);
+    item->plan = st == STATUS_OK ? (void *)message : NULL;
+    if (st == STATUS_OK) { return; }
+    err_wrap(&item->refusal, "shard %" PRIu64, item->shard);
+    if (self->refused == NULL) { self->refused = item; }
+}
+
+static void plan(struct recovering *self) {
+    uint64_t token = 0;
+    for (size_t i = 0; i < self->count; i++) {
+        ask(self, &self->items[i]);
+        if (self->items[i].plan == NULL) { continue; }
+        token += hash64_u64(self->items[i].plan->token);
+        self->planned++;
+    }
+    (void)snprintf(self->token, sizeof(self->token), "%016" PRIx64, token);
+}
+
+static bool has_recovered(const struct recovering *self, const struct item *item) {
+    Lightcone__V1__ShardShowResponse *show = NULL;
+    struct err err = {0};
+    const bool has = shard_order_show(self->client, item->shard, &show, &err) == STATUS_OK &&
+                     show->shard->config_epoch >= item->plan->recovery->config_epoch;
+    lightcone__v1__shard_show_response__free_unpacked(show, NULL);
+    return has;
+}
+
+static enum cli_exit confirm(struct recovering *self) {
+    struct cli *cli = self->cli;
+    if (strcmp(args_text(&cli->args, "confirm"), self->token) != 0) {
+        return cli_fail(cli,
+                        &(struct cli_error){STATUS_FAILED_PRECONDITION,
+                                            .message = "this is not the token of the plan",
+                                            .hint = "read the plan again: leave --confirm out"});
+    }
+    for (size_t i = 0; i < self->count; i++) {
+        if (self->items[i].plan != NULL) { ask(self, &self->items[i]); }
+    }
+    const uint64_t end_ns =
+        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
+    for (size_t i = 0; i < self->count; i++) {
+        while (self->items[i].plan != NULL && !has_recovered(self, &self->items[i])) {
+            if (progress_now_ns() >= end_ns) {
+                return cli_fail(cli,
+                                &(struct cli_error){STATUS_DEADLINE_EXCEEDED,
+                                                    .message = "a survivor has not reported",
+                                                    .hint = "the order stands: lightcone op list"});
+            }
+            (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+        }
+    }
+    return CLI_OK;
+}
+
+// --- Output
+
+static json_t *item_json(const struct item *item) {
+    json_t *object = json_object();
+    cli_json_u64(object, "shard", item->shard);
+    if (item->plan == NULL) {
+        cli_json_string(object, "refused", item->refusal.message);
+        return object;
+    }
+    json_t *list = json_array();
+    for (size_t i = 0; i < item->plan->n_remains; i++) {
+        const Lightcone__V1__ShardRemains *remains = item->plan->remains[i];
+        json_t *replica = json_object();
+        cli_json_u64(replica, "node", remains->node);
+        cli_json_string(replica, "health", admin_json_health(remains->health));
+        cli_json_u64(replica, "last_term", remains->last_term);
+        cli_json_u64(replica, "last_index", remains->last_index);
+        cli_json_u64(replica, "commit", remains->commit);
+        (void)json_array_append_new(list, replica);
+    }
+    (void)json_object_set_new(object, "recovery", admin_json_recovery(item->plan->recovery));
+    (void)json_object_set_new(object, "replicas", list);
+    return object;
+}
+
+static void print_item(struct cli *cli, const struct item *item, bool ordered) {
+    if (item->plan == NULL) {
+        (void)fprintf(cli->out, "refused: %s\n", item->refusal.message);
+        return;
+    }
+    (void)fprintf(cli->out, "shard %" PRIu64 " %s on node %" PRIu32 ", after entry %" PRIu64 "\n",
+                  item->shard, ordered ? "goes on" : "would go on", item->plan->recovery->survivor,
+                  item->plan->recovery->last_index);
+    for (size_t i = 0; i < item->plan->n_remains && !ordered; i++) {
+        const Lightcone__V1__ShardRemains *remains = item->plan->remains[i];
+        (void)fprintf(cli->out,
+                      "  node %" PRIu32 ": %s, last entry %" PRIu64 " of term %" PRIu64
+                      ", known as committed up to %" PRIu64 "\n",
+                      remains->node, admin_json_health(remains->health), remains->last_index,
+                      remains->last_term, remains->commit);
+    }
+}
+
+static void print(const struct recovering *self, bool ordered) {
+    struct cli *cli = self->cli;
+    json_t *shards = json_array();
+    for (size_t i = 0; i < self->count; i++) {
+        (void)json_array_append_new(shards, item_json(&self->items[i]));
+        if (cli->format != CLI_JSON) { print_item(cli, &self->items[i], ordered); }
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:b,s:s,s:O}", "ordered", ordered, "token", self->token,
+                                      "shards", shards));
+    } else if (self->count == 0) {
+        (void)fprintf(cli->out, "every shard has a majority without these nodes\n");
+    } else if (!ordered) {
+        (void)fprintf(
+            cli->out,
+            "Later entries are lost, even acknowledged ones, and a transaction over several\n"
+            "shards may be left in half. The gone nodes can never come back.\n"
+            "To go ahead, add: --confirm %s --reason TEXT\n",
+            self->token);
+    }
+    json_decref(shards);
+}
+
+static enum cli_exit recover(struct recovering *self) {
+    struct cli *cli = self->cli;
+    enum cli_exit exit = find_shards(self);
+    if (exit != CLI_OK) { return exit; }
+    plan(self);
+    if (self->planned == 0 && self->refused != NULL) {
+        return cli_fail_err(cli, &self->refused->refusal, NULL);
+    }
+    const bool orders = args_has(&cli->args, "confirm") && self->count > 0;
+    if (orders) { exit = confirm(self); }
+    if (exit != CLI_OK) { return exit; }
+    print(self, orders);
+    return orders && self->refused != NULL ? cli_fail_err(cli, &self->refused->refusal, NULL)
+                                           : CLI_OK;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct recovering self = {.cli = cli};
+    enum cli_exit exit = CLI_OK;
+    if (!args_has(&cli->args, "gone")) { return cli_usage(cli, "name the lost nodes: --gone 3,4"); }
+    if (args_has(&cli->args, "confirm") && !args_has(&cli->args, "reason")) {
+        return cli_usage(cli, "--confirm wants --reason, for the record");
+    }
+    if (!shard_order_parse(cli, "--gone", args_text(&cli->args, "gone"), &self.gone, &exit)) {
+        return exit;
+    }
+    struct session session;
+    exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    self.client = session.client;
+    exit = recover(&self);
+    for (size_t i = 0; i < self.count; i++) {
+        lightcone__v1__shard_unsafe_recover_response__free_unpacked(self.items[i].plan, NULL);
+    }
+    mem_free(self.items);
+    session_close(&session);
+    return exit;
+}
+
+static const struct args_option options[] = {
+    {.name = "gone",
+     .kind = ARGS_TEXT,
+     .placeholder = "A,B",
+     .help = "the nodes that are lost for good"},
+    {.name = "confirm",
+     .kind = ARGS_TEXT,
+     .placeholder = "TOKEN",
+     .help = "carry out the plan that printed this token"},
+    {.name = "reason",
+     .kind = ARGS_TEXT,
+     .placeholder = "TEXT",
+     .help = "why; `shard show` tells it from then on"},
+    SHARD_ORDER_LIMIT_OPTION,
+};
+
+const struct cli_command commands_shard_unsafe_recover = {
+    .noun = "shard",
+    .verb = "unsafe-recover",
+    .operands = "[SHARD ...]",
+    .summary = "go on without a majority; may lose writes",
+    .details =
+        "Without --confirm it only prints the plan. Without SHARD it takes every shard that\n"
+        "lacks a majority. The replica with the longest log goes on alone, and the cluster\n"
+        "adds replicas to it. If a lost node can be started again, do that instead.",
+    .examples = "  lightcone shard unsafe-recover --gone 3,4\n"
+                "  lightcone shard unsafe-recover --gone 3,4 --confirm TOKEN --reason fire\n",
+    .operand_max = SHARDS_MAX,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// The catalogue guards what it can know. Which replica is best, and whether the lost nodes are
+// silent, the node that proposes has asked (api/node/node_recover.c).
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+
+#include <assert.h>
+#include <string.h>
+
+void catalog_gone_encode(struct codec_writer *w, const struct catalog_gone *self) {
+    codec_put_varint(w, self->count);
+    for (uint32_t i = 0; i < self->count; i++) {
+        codec_put_u32(w, self->nodes[i].v);
+    }
+}
+
+void catalog_gone_decode(struct codec_reader *r, struct catalog_gone *out) {
+    const uint64_t count = codec_get_count(r, sizeof(uint32_t));
+    if (count > CATALOG_NODES_MAX) { codec_fail(r); }
+    for (out->count = 0; out->count < count && r->status == STATUS_OK; out->count++) {
+        out->nodes[out->count].v = codec_get_u32(r);
+    }
+}
+
+bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *self,
+                      struct node_id node) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (node_id_equal(self->nodes[i], node)) { return true; }
+    }
+    return catalog_node_is_gone(catalog, node);
+}
+
+enum status catalog_gone_check(const struct catalog *catalog, const struct catalog_gone *self,
+                               struct err *err) {
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_7, err);
+    if (st != STATUS_OK) { return st; }
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct node_id node = self->nodes[i];
+        if (catalog_node(catalog, node) == NULL && !catalog_node_is_removed(catalog, node)) {
+            return err_set(err, STATUS_NOT_FOUND, "there is no node %u", node.v);
+        }
+    }
+    const struct shard_descriptor *group = catalog_shard(catalog, SHARD_CATALOG);
+    int32_t margins[2] = {0, shard_descriptor_is_joint(group) ? 0 : 1};
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        const struct shard_replica *member = &group->replicas[i];
+        const int32_t vote = catalog_gone_has(catalog, self, member->node) ? -1 : 1;
+        margins[0] += member->role == SHARD_VOTER ? vote : 0;
+        margins[1] += member->outgoing ? vote : 0;
+    }
+    if (margins[0] > 0 && margins[1] > 0) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "the catalogue has no majority without these nodes, and cannot be recovered");
+}
+
+void catalog_recover_encode(struct codec_writer *w, const struct catalog_recover *self) {
+    codec_put_u8(w, CATALOG_RECOVER_SHARD);
+    codec_put_varint(w, self->shard.v);
+    codec_put_varint(w, self->epoch);
+    codec_put_varint(w, self->config_epoch);
+    catalog_gone_encode(w, &self->gone);
+    shard_recovery_encode(w, &self->recovery);
+}
+
+void catalog__recover_decode(struct codec_reader *r, struct catalog_recover *out) {
+    out->shard.v = codec_get_varint(r);
+    out->epoch = codec_get_varint(r);
+    out->config_epoch = codec_get_varint(r);
+    catalog_gone_decode(r, &out->gone);
+    shard_recovery_decode(r, &out->recovery);
+}
+
+static enum status check(const struct catalog *self, const struct shard_descriptor *shard,
+                         const struct catalog_recover *command, struct err *err) {
+    const struct node_id survivor = command->recovery.survivor;
+    const enum status st = catalog_gone_check(self, &command->gone, err);
+    if (st != STATUS_OK) { return st; }
+    if (shard == NULL || shard_id_equal(shard->id, SHARD_CATALOG)) {
+        return err_set(err, STATUS_NOT_FOUND, "there is no such shard");
+    }
+    // Targets may have changed: the driver reacts to the fence of an order for another shard.
+    struct shard_recovery former;
+    if (shard->epoch != command->epoch || shard->config_epoch != command->config_epoch ||
+        (shard_recovery_of(shard, &former) && former.epoch >= command->recovery.epoch)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the shard has changed meanwhile");
+    }
+    if (catalog_node(self, survivor) == NULL || catalog_gone_has(self, &command->gone, survivor) ||
+        command->recovery.epoch <= shard->config_epoch) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "node %u cannot go on with the shard",
+                       survivor.v);
+    }
+    return STATUS_OK;
+}
+
+static void fence(struct catalog *self, const struct catalog_recover *command) {
+    static_assert(SHARD_RECOVERY_BY_SIZE == (int)CATALOG_BY_SIZE, "one size for a name");
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        struct catalog_node *node = &self->nodes[i];
+        if (node->fenced || !catalog_gone_has(self, &command->gone, node->id)) { continue; }
+        node->fenced = true;
+        node->state = CATALOG_NODE_DECOMMISSIONED;
+        node->intent = (struct catalog_intent){.since = command->recovery.since};
+        memcpy(node->intent.by, command->recovery.by, sizeof(node->intent.by));
+        node->version = self->version;
+    }
+}
+
+static struct bytes *record_of(const struct shard_recovery *recovery) {
+    struct buf buf;
+    struct codec_writer w;
+    buf_init(&buf, SHARD_RECOVERY_SIZE_MAX);
+    codec_writer_init(&w, &buf);
+    shard_recovery_encode(&w, recovery);
+    ASSERT(w.status == STATUS_OK);
+    struct bytes *record = bytes_copy(buf_slice(&buf));
+    buf_deinit(&buf);
+    return record;
+}
+
+enum status catalog__apply_recover(struct catalog *self, const struct catalog_recover *command,
+                                   struct err *err) {
+    const struct shard_descriptor *shard = catalog_shard(self, command->shard);
+    struct bytes *record = record_of(&command->recovery);
+    const bool repeated =
+        shard != NULL && slice_equal(bytes_slice(shard->recovery), bytes_slice(record));
+    enum status st = repeated ? STATUS_OK : check(self, shard, command, err);
+    if (st == STATUS_OK && !repeated) {
+        struct shard_descriptor changed = *shard;  // keys are borrowed
+        changed.recovery = record;
+        changed.target_count = 0;
+        changed.targets_epoch = 0;
+        changed.map_version = ++self->version;
+        fence(self, command);
+        st = catalog__put_shard(self, &changed);
+    }
+    bytes_unref(record);
+    return st;
+}

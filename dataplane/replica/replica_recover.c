@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Raft has no step for this. The replica is closed, its log gets the entry that a leader would have
+// written, and it opens as after a restart. One log write holds all of it, so a crash leaves the
+// replica as it was or alone.
+#include "dataplane/replica/replica_recover.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_split_internal.h"
+#include "dataplane/shard/shard_split.h"
+
+enum { MEMBERSHIP_SIZE_MAX = 256 };
+
+uint64_t replica_last_term(const struct replica *self) {
+    return raft_last_term(self->raft);
+}
+
+void replica_each_split_ahead(const struct replica *self,
+                              void (*visit)(void *ctx, struct shard_id right), void *ctx) {
+    const struct log_store *log = self->table->config.log;
+    for (uint64_t index = self->applied + 1; index <= raft_last_index(self->raft); index++) {
+        struct log_entry entry = {0};
+        struct shard_split split;
+        uint32_t count = 0;
+        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
+                      &count) != STATUS_OK) {
+            return;
+        }
+        if (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload) &&
+            shard_split_decode(entry.payload, &split) == STATUS_OK) {
+            visit(ctx, split.right);
+        }
+        log_entry_unref(&entry);
+    }
+}
+
+// Makes the entry CONFIG that names this node alone. The caller unrefs it.
+static struct log_entry lone_entry(const struct replica *self, uint64_t epoch) {
+    const struct raft_membership members = {
+        epoch, 1, {{.node = self->table->config.self, .incarnation = epoch, .role = RAFT_VOTER}}};
+    struct buf encoded;
+    struct codec_writer w;
+    buf_init(&encoded, MEMBERSHIP_SIZE_MAX);
+    codec_writer_init(&w, &encoded);
+    raft_membership_encode(&w, &members);
+    ASSERT(w.status == STATUS_OK);
+    struct log_entry entry = {.index = raft_last_index(self->raft) + 1,
+                              .term = raft_term(self->raft) +
+                                      (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
+                              .shard_epoch = self->descriptor.epoch,
+                              .closed = self->closed,
+                              .ceiling = hlc_larger(self->ceiling_log, self->closed),
+                              .kind = LOG_ENTRY_CONFIG,
+                              .payload = buf_slice(&encoded)};
+    log_entry_seal(&entry);
+    buf_deinit(&encoded);
+    return entry;
+}
+
+enum status replica_table_go_alone(struct replica_table *self,
+                                   const struct shard_descriptor *descriptor,
+                                   const struct shard_recovery *order) {
+    struct replica *replica = replica_table_find(self, descriptor->id);
+    if (replica != NULL && replica->incarnation == order->epoch) { return STATUS_OK; }
+    if (replica == NULL || replica->incarnation != order->incarnation || replica->hollow) {
+        return STATUS_FAILED_PRECONDITION;
+    }
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
+    struct log_entry entry = lone_entry(replica, order->epoch);
+    const struct log_hard_state hard = {entry.term, .commit = f.commit,
+                                        .incarnation = order->epoch};
+    replica__close(replica);
+    const struct log_write write = {descriptor->id, ++self->sequence_high, .hard_state = &hard,
+                                    .entries = &entry, .entry_count = 1};
+    self->config.log->submit(self->config.log->ctx, &write, 1);
+    LOG_WARN("replica.goes_alone", LOG_U64("shard", descriptor->id.v),
+             LOG_U64("last", entry.index - 1), LOG_U64("config_epoch", order->epoch));
+    log_entry_unref(&entry);
+    return replica_table_open_as(self, descriptor, order->epoch, false);
+}

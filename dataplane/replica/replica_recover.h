@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_recover.h - a replica that has lost its majority tells what it holds, and goes on alone.
+// Invariants: all of its log commits, whether it had been committed or not; it goes on under a new
+//             incarnation and a far later term, so no former member can speak to it.
+// Ownership:  as in replica_table.h.
+// Thread:     as in replica_table.h.
+// See:        docs/protocols/replication.md "Recovery without a majority"; tests/sim/fleet_test.c
+#pragma once
+
+#include "dataplane/replica/replica_table.h"
+#include "dataplane/shard/shard_recovery.h"
+
+uint64_t replica_last_term(const struct replica *self);
+// Calls `visit` with the right half of each SPLIT that stands in the log and is not applied yet.
+void replica_each_split_ahead(const struct replica *self,
+                              void (*visit)(void *ctx, struct shard_id right), void *ctx);
+
+// Makes the replica the only voter, and opens it anew by the descriptor. No effect once it is.
+// FAILED_PRECONDITION: it is not whole, or another than the order names. UNAVAILABLE: a snapshot or
+// a flush has to end first. Never from a callback of that replica.
+NODISCARD enum status replica_table_go_alone(struct replica_table *self,
+                                             const struct shard_descriptor *descriptor,
+                                             const struct shard_recovery *order);

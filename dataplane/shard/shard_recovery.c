@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// A descriptor holds the record encoded, so a shard that was never recovered pays one pointer.
+#include "dataplane/shard/shard_recovery.h"
+
+#include <string.h>
+
+void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self) {
+    codec_put_u32(w, self->survivor.v);
+    codec_put_varint(w, self->incarnation);
+    codec_put_varint(w, self->epoch);
+    codec_put_varint(w, self->last_term);
+    codec_put_varint(w, self->last_index);
+    codec_put_u64(w, self->since.v);
+    codec_put_slice(w, slice_from_string(self->by));
+    codec_put_slice(w, slice_from_string(self->reason));
+}
+
+static void get_text(struct codec_reader *r, char *out, size_t size) {
+    const struct slice text = codec_get_slice(r, size - 1);
+    memset(out, 0, size);
+    if (text.size > 0) { memcpy(out, text.data, text.size); }
+}
+
+void shard_recovery_decode(struct codec_reader *r, struct shard_recovery *out) {
+    out->survivor.v = codec_get_u32(r);
+    out->incarnation = codec_get_varint(r);
+    out->epoch = codec_get_varint(r);
+    out->last_term = codec_get_varint(r);
+    out->last_index = codec_get_varint(r);
+    out->since.v = codec_get_u64(r);
+    get_text(r, out->by, sizeof(out->by));
+    get_text(r, out->reason, sizeof(out->reason));
+    if (out->survivor.v == 0 || out->incarnation == 0 || out->epoch <= out->incarnation) {
+        codec_fail(r);
+    }
+}
+
+bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recovery *out) {
+    if (shard->recovery == NULL) { return false; }
+    struct codec_reader r;
+    codec_reader_init(&r, bytes_slice(shard->recovery));
+    shard_recovery_decode(&r, out);
+    return codec_finish(&r) == STATUS_OK;
+}
+
+bool shard_recovery_is_pending(const struct shard_descriptor *shard, struct shard_recovery *out) {
+    return shard_recovery_of(shard, out) && shard->config_epoch < out->epoch;
+}

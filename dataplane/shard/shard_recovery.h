@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// shard_recovery.h - the order by which one replica goes on alone, and its record in a descriptor.
+// Invariants: the order is pending until the descriptor's config_epoch has reached its epoch; the
+//             record stays until the shard's next recovery.
+// Ownership:  values.
+// Thread:     any.
+// See:        docs/protocols/replication.md "Recovery without a majority";
+//             tests/unit/controlplane/catalog/catalog_recover_test.c
+#pragma once
+
+#include "dataplane/shard/shard.h"
+
+enum {
+    SHARD_RECOVERY_BY_SIZE = 64,
+    SHARD_RECOVERY_REASON_SIZE = 200,
+    SHARD_RECOVERY_SIZE_MAX = 512,
+    // Added to term and config_epoch: what the lost replicas reached unseen stays below it.
+    SHARD_RECOVERY_LEAP = 1 << 20,
+};
+
+struct shard_recovery {
+    struct node_id survivor;
+    uint64_t incarnation;  // of the survivor before
+    uint64_t epoch;        // config_epoch afterwards, and the survivor's incarnation
+    uint64_t last_term;    // of the survivor's last entry: what came after it is lost
+    uint64_t last_index;
+    struct hlc_ts since;
+    char by[SHARD_RECOVERY_BY_SIZE];
+    char reason[SHARD_RECOVERY_REASON_SIZE];
+};
+
+void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self);
+void shard_recovery_decode(struct codec_reader *r, struct shard_recovery *out);
+// Returns false for a shard without a record.
+bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recovery *out);
+// Returns true, with the order, while the survivor has not reported.
+bool shard_recovery_is_pending(const struct shard_descriptor *shard, struct shard_recovery *out);

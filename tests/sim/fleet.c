@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+// The worlds of the swarm have five nodes, and judges that know one keyspace and no loss. A fleet
+// has no judges: its user states what must hold.
+#include "tests/sim/fleet.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+#include "tests/sim/disk/sim_engine.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MS UINT64_C(1000000)
+enum { CALL_MS = 3000, FLUSH_MS = 1000, BUF_SIZE_MAX = 1 << 20, CALLS_MAX = 256 };
+
+struct fleet_letter {
+    uint32_t from;
+    uint32_t to;
+    enum peer_message_type type;
+    struct bytes *body;
+};
+
+// --- What a node finds around it ---
+
+static uint64_t env_clock(void *ctx) {
+    return ((struct fleet_node *)ctx)->fleet->now_ns;
+}
+
+static uint64_t env_wall(void *ctx) {
+    return UINT64_C(1795000000000000) + env_clock(ctx) / 1000;
+}
+
+static uint64_t env_bits(void *ctx) {
+    struct fleet_node *self = ctx;
+    return hash64_u64(++self->random);
+}
+
+static void env_post(void *ctx, struct node_id peer, enum peer_message_type type,
+                     struct slice body) {
+    const struct fleet_node *self = ctx;
+    struct fleet *fleet = self->fleet;
+    if (fleet->letter_count == fleet->letter_capacity) {
+        fleet->letter_capacity = 2 * fleet->letter_capacity + 64;
+        fleet->letters =
+            mem_realloc(fleet->letters, fleet->letter_capacity * sizeof(*fleet->letters));
+    }
+    fleet->letters[fleet->letter_count++] =
+        (struct fleet_letter){self->id.v, peer.v, type, bytes_copy(body)};
+    fleet->sent[type] += body.size;
+}
+
+static void write_log(void *ctx, struct raftlog_group *group) {
+    struct fleet_node *self = ctx;
+    raftlog_group_write(group);
+    raftlog_group_done(self->log, group);
+    self->touched = true;
+}
+
+static void log_durable(void *ctx, const struct log_completion *items, uint32_t count) {
+    node_core_on_durable(((struct fleet_node *)ctx)->core, items, count);
+}
+
+// --- Nodes ---
+
+static struct catalog_node describe(uint32_t id) {
+    struct catalog_node node = {.id = {id}, .incarnation = id, .state = CATALOG_NODE_LIVE};
+    (void)snprintf(node.peer_address, sizeof(node.peer_address), "n%u:1", id);
+    (void)snprintf(node.rpc_address, sizeof(node.rpc_address), "n%u:2", id);
+    return node;
+}
+
+void fleet_start(struct fleet *self, uint32_t node) {
+    struct fleet_node *at = &self->nodes[node];
+    const struct raftlog_config log = {.engine = at->log_engine,
+                                       .writer = {at, write_log},
+                                       .durable = log_durable,
+                                       .durable_ctx = at};
+    enum status st = raftlog_open(&log, &at->log, NULL);
+    ASSERT(st == STATUS_OK);
+    struct node_core_config config;
+    node_core_config_defaults(&config);
+    config.self = describe(node);
+    config.boot = ++at->boot;
+    config.member_count = self->founders;
+    for (uint32_t i = 0; i < self->founders; i++) {
+        config.members[i].v = i + 1;
+    }
+    config.founded_version = config.cluster_version = CLUSTER_VERSION_MAX;
+    config.env = &at->env;
+    config.data = at->data_engine;
+    config.log = at->log;
+    config.operates = true;
+    config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;
+    st = node_core_create(&config, &at->core, NULL);
+    ASSERT(st == STATUS_OK);
+    at->touched = true;
+}
+
+void fleet_stop(struct fleet *self, uint32_t node) {
+    struct fleet_node *at = &self->nodes[node];
+    node_core_destroy(at->core);
+    raftlog_destroy(at->log);
+    at->core = NULL;
+    sim_engine_crash_at(at->data_engine, sim_engine_durable(at->data_engine));
+}
+
+static uint32_t add(struct fleet *self) {
+    ASSERT(self->count < FLEET_IDS_MAX);
+    struct fleet_node *node = &self->nodes[++self->count];
+    *node = (struct fleet_node){
+        self, {self->count}, .flushes = true, .random = (uint64_t)self->count << 40};
+    node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL};
+    node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
+    node->data_engine = sim_engine_create(&(struct sim_engine_options){0, true});
+    fleet_start(self, self->count);
+    return self->count;
+}
+
+struct fleet *fleet_create(uint32_t founders) {
+    struct fleet *self = mem_alloc(sizeof(*self));
+    self->now_ns = 1000 * MS;
+    self->founders = founders;
+    buf_init(&self->payload, BUF_SIZE_MAX);
+    buf_init(&self->answer, BUF_SIZE_MAX);
+    while (self->count < founders) {
+        (void)add(self);
+    }
+    fleet_run(self, CALL_MS);
+    return self;
+}
+
+void fleet_destroy(struct fleet *self) {
+    for (uint32_t id = 1; id <= self->count; id++) {
+        if (self->nodes[id].core != NULL) { fleet_stop(self, id); }
+        engine_close(self->nodes[id].log_engine);
+        engine_close(self->nodes[id].data_engine);
+    }
+    for (uint32_t i = 0; i < self->letter_count; i++) {
+        bytes_unref(self->letters[i].body);
+    }
+    mem_free(self->letters);
+    buf_deinit(&self->payload);
+    buf_deinit(&self->answer);
+    mem_free(self);
+}
+
+struct catalog *fleet_catalog(struct fleet *self, uint32_t node) {
+    return node_core_catalog(self->nodes[node].core);
+}
+
+struct replica *fleet_replica(struct fleet *self, uint32_t node, uint64_t shard) {
+    struct node_core *core = self->nodes[node].core;
+    return core != NULL ? replica_table_find(node_core_table(core), (struct shard_id){shard})
+                        : NULL;
+}
+
+// --- Time ---
+
+static uint64_t cpu_ns(const struct fleet *self) {
+    return self->cpu_ns != NULL ? self->cpu_ns() : 0;
+}
+
+static void deliver(struct fleet *self, struct fleet_letter letter) {
+    struct fleet_node *to = &self->nodes[letter.to];
+    if (to->core != NULL && to->side == self->nodes[letter.from].side) {
+        const uint64_t begun_ns = cpu_ns(self);
+        const enum status st =
+            node_core_on_message(to->core, (struct node_id){letter.from}, letter.type, letter.body,
+                                 bytes_slice(letter.body));
+        ASSERT(st == STATUS_OK);
+        to->touched = true;
+        to->cpu_ns += cpu_ns(self) - begun_ns;
+    }
+    bytes_unref(letter.body);
+}
+
+static void turn(struct fleet *self, struct fleet_node *node) {
+    const uint64_t begun_ns = cpu_ns(self);
+    const bool flush_due = self->now_ns / MS % FLUSH_MS == 0 || node_core_flush_wanted(node->core);
+    if (node->flushes && flush_due) {
+        const bool begun = node_core_flush_begin(node->core);
+        sim_engine_make_durable(node->data_engine, sim_engine_sequence(node->data_engine));
+        if (begun) { node_core_flush_done(node->core, true); }
+    }
+    const bool due = node_core_deadline_ns(node->core) <= self->now_ns;
+    if (due) { node_core_on_time(node->core); }
+    if (due || node->touched) {
+        node->touched = false;
+        node_core_turn(node->core);
+    }
+    node->cpu_ns += cpu_ns(self) - begun_ns;
+}
+
+void fleet_run(struct fleet *self, uint32_t ms) {
+    for (uint32_t passed = 0; passed < ms; passed += FLEET_STEP_MS) {
+        self->now_ns += FLEET_STEP_MS * MS;
+        const uint32_t count = self->letter_count;
+        for (uint32_t i = 0; i < count; i++) {
+            deliver(self, self->letters[i]);
+        }
+        self->letter_count -= count;
+        if (count > 0) {
+            memmove(self->letters, self->letters + count,
+                    self->letter_count * sizeof(*self->letters));
+        }
+        for (uint32_t id = 1; id <= self->count; id++) {
+            if (self->nodes[id].core != NULL) { turn(self, &self->nodes[id]); }
+        }
+    }
+}
+
+// --- Calls ---
+
+struct fleet_call {
+    struct router_call call;  // first
+    struct fleet *fleet;
+    bool ended;
+    enum status status;
+};
+
+static void on_done(struct router_call *call, const struct router_result *result) {
+    struct fleet_call *self = (struct fleet_call *)call;
+    self->ended = true;
+    buf_reset(&self->fleet->answer);
+    self->status = buf_append(&self->fleet->answer, result->payload);
+    if (self->status == STATUS_OK) { self->status = result->status; }
+}
+
+static enum status call(struct fleet *self, uint32_t through, enum command_kind kind,
+                        struct slice key) {
+    struct fleet_call made = {{kind, key, .payload = buf_slice(&self->payload),
+                               .deadline_ns = self->now_ns + CALL_MS * MS, .done = on_done},
+                              .fleet = self};
+    gateway_start(node_core_gateway(self->nodes[through].core), &made.call);
+    self->nodes[through].touched = true;
+    while (!made.ended) {
+        fleet_run(self, FLEET_STEP_MS);
+    }
+    return made.status;
+}
+
+struct codec_writer fleet_writer(struct fleet *self) {
+    struct codec_writer w;
+    buf_reset(&self->payload);
+    codec_writer_init(&w, &self->payload);
+    return w;
+}
+
+enum status fleet_order(struct fleet *self, uint32_t through) {
+    return call(self, through, COMMAND_CATALOG, SLICE_EMPTY);
+}
+
+uint32_t fleet_join(struct fleet *self, uint32_t through) {
+    struct catalog_register_node command = {describe(self->count + 1)};
+    struct codec_writer w = fleet_writer(self);
+    command.node.id.v = 0;
+    catalog_register_node_encode(&w, &command);
+    return fleet_order(self, through) == STATUS_OK ? add(self) : 0;
+}
+
+enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards) {
+    struct catalog_create_keyspace command = {.shard_count = shards};
+    struct codec_writer w = fleet_writer(self);
+    (void)snprintf(command.name, sizeof(command.name), "%s", name);
+    catalog_create_keyspace_encode(&w, &command);
+    return fleet_order(self, 1);
+}
+
+enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value) {
+    const struct command_mutation put = {
+        .kind = COMMAND_PUT, .key = key, .value = slice_make(&value, sizeof(value))};
+    struct command_commit commit = {.mutation_count = 1, .mutations = &put};
+    struct codec_writer w = fleet_writer(self);
+    codec_store_u64(commit.txn.v, ++self->txn_count);
+    command_commit_encode(&w, &commit);
+    return call(self, through, COMMAND_COMMIT, key);
+}
+
+uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key) {
+    struct codec_writer w = fleet_writer(self);
+    command_read_encode(&w, &(struct command_read){.snapshot = {.consistency = COMMAND_STRONG},
+                                                   .key_count = 1,
+                                                   .keys = &key});
+    if (call(self, through, COMMAND_READ, key) != STATUS_OK) { return UINT64_MAX; }
+    struct codec_reader r;
+    struct command_row row = {0};
+    uint64_t value = 0;
+    codec_reader_init(&r, buf_slice(&self->answer));
+    const enum status st = command_read_row_decode(&r, &row);
+    ASSERT(st == STATUS_OK);
+    if (row.found) { memcpy(&value, row.value.data, sizeof(value)); }
+    return value;
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// fleet.h - up to 64 node cores at a time in virtual time, for directed stories and for figures.
+// Invariants: nothing is random: a message takes one step, a log write none; a node that stops
+//             loses what its data store has not flushed; node n has the id n.
+// Ownership:  the fleet owns its nodes and their disks.
+// Thread:     one.
+// See:        tests/sim/README.md "Fleets"
+#pragma once
+
+#include "api/node/node_core.h"
+
+enum { FLEET_IDS_MAX = 160, FLEET_STEP_MS = 5 };
+
+struct fleet_node {
+    struct fleet *fleet;
+    struct node_id id;
+    uint32_t boot;
+    uint32_t side;  // it hears the nodes of its own side
+    bool flushes;   // its data store is flushed each second
+    bool touched;
+    struct engine *log_engine;
+    struct engine *data_engine;
+    struct raftlog *log;
+    struct node_core *core;  // NULL while it is down
+    struct env env;
+    uint64_t random;
+    uint64_t cpu_ns;  // spent in its core, if the fleet has a `cpu_ns`
+};
+
+struct fleet {
+    uint64_t now_ns;
+    uint32_t founders;
+    uint32_t count;                              // of ids given
+    struct fleet_node nodes[FLEET_IDS_MAX + 1];  // by id
+    struct fleet_letter *letters;
+    uint32_t letter_count;
+    uint32_t letter_capacity;
+    uint64_t sent[PEER_MESSAGE_TYPE_COUNT];  // bytes
+    uint64_t (*cpu_ns)(void);                // may be NULL
+    uint64_t txn_count;
+    struct buf payload;  // of the next call
+    struct buf answer;   // of the latest
+};
+
+struct fleet *fleet_create(uint32_t founders);
+void fleet_destroy(struct fleet *self);
+// Returns the id of the new node, which runs; 0 when the catalogue refuses it.
+uint32_t fleet_join(struct fleet *self, uint32_t through);
+void fleet_stop(struct fleet *self, uint32_t node);
+void fleet_start(struct fleet *self, uint32_t node);
+void fleet_run(struct fleet *self, uint32_t ms);
+struct catalog *fleet_catalog(struct fleet *self, uint32_t node);
+// Returns NULL when the node is down or has none.
+struct replica *fleet_replica(struct fleet *self, uint32_t node, uint64_t shard);
+
+// Calls go through a node, and run the fleet until they end, for 3 s at most.
+//
+// Returns a writer for the command that fleet_order sends to the catalogue.
+struct codec_writer fleet_writer(struct fleet *self);
+enum status fleet_order(struct fleet *self, uint32_t through);
+enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards);
+// Keys are full keys.
+enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value);
+// Returns 0 when the key is absent, UINT64_MAX when the read fails.
+uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key);

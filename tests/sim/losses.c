@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+// Recovers as the Admin service does, through any node and under all faults. Recoveries that lose
+// entries are the matter of fleet_test.c: no judge of histories holds after one.
+#include "tests/sim/losses.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/replica/replica_recover.h"
+#include "tests/sim/damage.h"
+#include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/world.h"
+
+#define STEP_NS   UINT64_C(50000000)
+#define BUDGET_NS UINT64_C(2000000000)
+#define ERASE_NS  UINT64_C(60000000000)
+enum { DISASTERS_MAX = 2, CRASH_ONE_OF = 6, CRASHES_MAX = 4, KEEP_MS = 300 };
+
+static struct sim_node *some_node(struct sim_losses *self) {
+    return &self->world->nodes[prng_below(&self->prng, self->world->plan.node_count)];
+}
+
+static bool serves(const struct sim_node *node) {
+    return node->up && !sim_node_is_paused(node) && node_core_is_current(node->core);
+}
+
+static struct codec_writer writer(struct sim_losses *self) {
+    struct codec_writer w;
+    buf_reset(&self->call.payload);
+    codec_writer_init(&w, &self->call.payload);
+    return w;
+}
+
+static void propose(struct sim_losses *self, struct sim_node *gateway) {
+    self->call.call.kind = COMMAND_CATALOG;
+    self->call.budget_ns = BUDGET_NS;
+    sim_call_begin(&self->call, gateway, 0);
+}
+
+// --- The disaster ---
+
+// Counts as lost the nodes that were wiped, and those at the positions in `lost`.
+static bool has_majority(const struct sim_world *world, const struct shard_descriptor *shard,
+                         uint32_t lost) {
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct sim_node *node = sim_world_node(world, shard->replicas[i].node);
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        margin += node != NULL && (lost >> node->position & 1) == 0 ? 1 : -1;
+    }
+    return margin > 0;
+}
+
+// Tells whether a node that stays has all of the leader's committed entries on its disk.
+static bool outlives(const struct sim_world *world, const struct shard_descriptor *shard,
+                     uint32_t lost) {
+    struct replica_frontiers all[SIM_NODES_MAX] = {0};
+    uint64_t last_terms[SIM_NODES_MAX] = {0};
+    const struct replica_frontiers *newest = &all[0];
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const struct replica *replica =
+            replica_table_find(node_core_table(world->nodes[i].core), shard->id);
+        if (replica == NULL) { continue; }
+        replica_frontiers(replica, &all[i]);
+        last_terms[i] = replica_last_term(replica);
+        if (all[i].config_epoch != shard->config_epoch || all[i].health != RAFT_WHOLE ||
+            all[i].snapshot_in || all[i].snapshots_out > 0) {
+            return false;
+        }
+        if (all[i].term > newest->term ||
+            (all[i].term == newest->term && all[i].role == RAFT_LEADER)) {
+            newest = &all[i];
+        }
+    }
+    for (uint32_t i = 0; i < world->plan.node_count && newest->role == RAFT_LEADER; i++) {
+        if ((lost >> i & 1) == 0 && last_terms[i] == newest->term &&
+            all[i].durable == all[i].last && all[i].last >= newest->commit) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_lose(const struct sim_world *world, const struct catalog *catalog, uint32_t lost) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (!world->nodes[i].up || world->nodes[i].damaged) { return false; }
+    }
+    bool strikes = false;
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        const bool keeps = has_majority(world, shard, lost);
+        if (shard->target_count > 0 || shard_descriptor_is_joint(shard) ||
+            !has_majority(world, shard, 0) || !outlives(world, shard, lost) ||
+            (!keeps && shard_id_equal(shard->id, SHARD_CATALOG))) {
+            return false;
+        }
+        strikes = strikes || !keeps;
+    }
+    return strikes && world->checks.shard_count == catalog_shard_count(catalog);
+}
+
+static void strike(struct sim_losses *self, const struct catalog *catalog) {
+    struct sim_node *const nodes[] = {some_node(self), some_node(self)};
+    if (nodes[0] == nodes[1] ||
+        !may_lose(self->world, catalog, 1U << nodes[0]->position | 1U << nodes[1]->position)) {
+        return;
+    }
+    SIM_NOTE(self->world, NULL, SIM_TRACE_FAULT, "disaster", nodes[0]->id.v, nodes[1]->id.v, 0);
+    self->disasters++;
+    for (size_t i = 0; i < 2; i++) {
+        sim_node_crash(nodes[i]);
+        sim_damage_wipe(self->world, nodes[i]);
+    }
+}
+
+// --- The recovery ---
+
+static void planned(struct node_recover_call *plan, enum status st, const char *text) {
+    struct sim_losses *self = (struct sim_losses *)plan;
+    struct sim_node *planner = self->planner;
+    (void)text;
+    self->planner = NULL;
+    if (st != STATUS_OK) { return; }
+    SIM_NOTE(self->world, planner, SIM_TRACE_FAULT, "recover", plan->order.shard.v,
+             plan->order.recovery.survivor.v, plan->order.recovery.last_index);
+    struct codec_writer w = writer(self);
+    catalog_recover_encode(&w, &plan->order);
+    self->recoveries++;
+    propose(self, planner);
+}
+
+static void recover(struct sim_losses *self, const struct catalog *catalog) {
+    const uint32_t count = catalog_shard_count(catalog);
+    const uint32_t first = (uint32_t)prng_below(&self->prng, count);
+    const struct shard_descriptor *shard = NULL;
+    struct shard_recovery order;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *at = catalog_shard_at(catalog, (first + i) % count);
+        if (!has_majority(self->world, at, 0) && !shard_recovery_is_pending(at, &order)) {
+            shard = at;
+        }
+    }
+    struct sim_node *planner = some_node(self);
+    if (shard == NULL || !serves(planner)) { return; }
+    self->plan = (struct node_recover_call){.order = {shard->id}, .done = planned};
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id node = catalog_node_at(catalog, i)->id;
+        if (sim_world_node(self->world, node) == NULL && shard_descriptor_has_node(shard, node)) {
+            self->plan.order.gone.nodes[self->plan.order.gone.count++] = node;
+        }
+    }
+    self->planner = planner;
+    self->planner_core = planner->core;
+    node_core_plan_recovery(planner->core, &self->plan);
+    sim_node_touch(planner);
+}
+
+static void on_step(struct sim_world *world, struct sim_event *event) {
+    struct sim_losses *self = &world->losses;
+    sim_world_put(world, event, world->now_ns + STEP_NS);
+    // A node that stops itself ends no call.
+    if (self->planner != NULL && self->planner->core != self->planner_core) {
+        self->planner = NULL;
+    }
+    const struct catalog *catalog = sim_newest_catalog(world);
+    if (catalog == NULL || self->planner != NULL || self->call.active) { return; }
+    if (!sim_losses_are_recovered(world)) {
+        recover(self, catalog);
+    } else if (!world->clients_stop && self->disasters < DISASTERS_MAX) {
+        strike(self, catalog);
+    }
+}
+
+bool sim_losses_are_recovered(struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
+        if (!has_majority(world, catalog_shard_at(catalog, i), 0)) { return false; }
+    }
+    return catalog != NULL;
+}
+
+// --- The erasure ---
+
+static void count_log(void *ctx, struct shard_id shard, const struct log_bounds *bounds) {
+    (void)bounds;
+    *(uint32_t *)ctx += !shard_id_equal(shard, SHARD_CATALOG);
+}
+
+// The catalogue's own records begin at 0xC0.
+static bool is_erased(struct sim_world *world) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const struct sim_node *node = &world->nodes[i];
+        if (!node->up) { return false; }
+        const struct engine *data = node->data_engine;
+        uint32_t logs = 0;
+        raftlog_each(node->log, count_log, &logs);
+        if (logs > 0 ||
+            !catalog_keyspace_is_erased(node_core_catalog(node->core), world->keyspace) ||
+            replica_table_count(node_core_table(node->core)) > 1 ||
+            sim_engine_digest_range(data, ENGINE_VERSION, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
+            sim_engine_digest_range(data, ENGINE_EFFECT, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
+            sim_engine_digest_range(data, ENGINE_LOCAL, SLICE_EMPTY, SLICE_LITERAL("\xC0")) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void crash_one(struct sim_losses *self) {
+    struct sim_node *node = some_node(self);
+    if (!node->up) { return; }
+    sim_node_crash(node);
+    sim_world_put(self->world, &node->restart,
+                  self->world->now_ns + prng_below(&self->prng, BUDGET_NS));
+}
+
+// Orders the next step. A deletion is taken back as long as the keyspace is kept for a day.
+static void retire(struct sim_losses *self, const struct catalog *catalog) {
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(catalog, self->world->keyspace);
+    const bool short_time = catalog_setting(catalog, CATALOG_KEY_KEYSPACES_KEEP_MS) == KEEP_MS;
+    struct sim_node *gateway = some_node(self);
+    if (keyspace == NULL || self->call.active || !serves(gateway)) { return; }
+    struct codec_writer w = writer(self);
+    if (!catalog_keyspace_is_deleted(keyspace)) {
+        catalog_retire_encode(&w, &(struct catalog_retire){CATALOG_RETIRE_DELETE, keyspace->id,
+                                                           .deletion = {keyspace->version}});
+    } else if (short_time) {
+        return;
+    } else if (prng_chance(&self->prng, 1, 2)) {
+        catalog_retire_encode(&w, &(struct catalog_retire){CATALOG_RETIRE_RESTORE, keyspace->id,
+                                                           keyspace->deletion, "again"});
+    } else {
+        catalog_set_encode(&w,
+                           &(struct catalog_set){1, {{CATALOG_KEY_KEYSPACES_KEEP_MS, KEEP_MS}}});
+    }
+    propose(self, gateway);
+}
+
+static bool never(struct sim_world *world) {
+    (void)world;
+    return false;
+}
+
+static void await_erasure(struct sim_losses *self) {
+    struct sim_world *world = self->world;
+    const uint64_t end_ns = world->now_ns + ERASE_NS;
+    uint32_t crashes = 0;
+    while (!world->failed && !is_erased(world)) {
+        const struct catalog *catalog = sim_newest_catalog(world);
+        if (catalog != NULL) { retire(self, catalog); }
+        if (crashes < CRASHES_MAX && prng_chance(&self->prng, 1, CRASH_ONE_OF)) {
+            crash_one(self);
+            crashes++;
+        }
+        (void)sim_world_until(world, 1 + prng_below(&self->prng, 4 * STEP_NS), never);
+        if (world->now_ns > end_ns) { sim_fail(world, "something of the keyspace is left"); }
+    }
+}
+
+void sim_losses_erase(struct sim_losses *self) {
+    const struct catalog *catalog = self->world->failed ? NULL : sim_newest_catalog(self->world);
+    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_7) { return; }
+    SIM_NOTE(self->world, NULL, SIM_TRACE_PHASE, "erase", 0, 0, 0);
+    sim_world_cancel(self->world, &self->step);
+    sim_world_cancel(self->world, &self->world->splits.step);
+    await_erasure(self);
+    // A crash may undo removals that no flush has covered.
+    crash_one(self);
+    await_erasure(self);
+}
+
+// --- Life ---
+
+// The next step reads the outcome off the catalogue.
+static void call_done(struct sim_call *call, const struct router_result *result) {
+    (void)call, (void)result;
+}
+
+void sim_losses_init(struct sim_losses *self, struct sim_world *world) {
+    *self = (struct sim_losses){.world = world, .step = {.fire = on_step}};
+    prng_init(&self->prng, hash64_u64(world->plan.seed ^ UINT64_C(0x6c6f7373)));
+    sim_call_init(&self->call, world);
+    self->call.done = call_done;
+}
+
+void sim_losses_deinit(struct sim_losses *self) {
+    sim_world_cancel(self->world, &self->step);
+    sim_call_deinit(&self->call);
+}
+
+void sim_losses_start(struct sim_losses *self) {
+    struct sim_world *world = self->world;
+    if (!world->plan.disasters) { return; }
+    sim_world_put(world, &self->step,
+                  world->now_ns + prng_below(&self->prng, world->plan.fault_ns / 2));
+}

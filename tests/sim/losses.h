@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// losses.h - majorities that are lost for good and recovered, and the keyspace's erasure in the
+// end.
+// Invariants: nothing happens below SIM_SEED_LOSSES; two nodes are lost only when a living replica
+//             holds all that each shard has committed, so every judge stays in force.
+// Ownership:  the world owns it.
+// Thread:     confined to the world.
+// See:        tests/sim/README.md "Faults"
+#pragma once
+
+#include "api/node/node_recover.h"
+#include "tests/sim/clients.h"
+
+struct sim_losses {
+    struct node_recover_call plan;  // first
+    struct sim_world *world;
+    struct prng prng;
+    struct sim_event step;
+    struct sim_call call;
+    struct sim_node *planner;  // NULL = no plan is being made
+    const struct node_core *planner_core;
+    uint32_t disasters;
+    uint64_t recoveries;  // that were ordered
+};
+
+void sim_losses_init(struct sim_losses *self, struct sim_world *world);
+void sim_losses_deinit(struct sim_losses *self);
+void sim_losses_start(struct sim_losses *self);
+// Tells whether every shard has a majority among the nodes that exist.
+bool sim_losses_are_recovered(struct sim_world *world);
+// Deletes, restores, deletes and erases the keyspace while nodes crash. Nothing of it may be left.
+void sim_losses_erase(struct sim_losses *self);
