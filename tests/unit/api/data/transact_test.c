@@ -72,12 +72,17 @@ static ProtobufCBinaryData text(const char *s) {
     return (ProtobufCBinaryData){strlen(s), (uint8_t *)(uintptr_t)s};
 }
 
-static void send_only(struct world *world, const request_type *request) {
+static bool try_send(struct world *world, const request_type *request) {
     const size_t size = lightcone__v1__transact_request__get_packed_size(request);
     uint8_t *packed = mem_alloc(size + 1);
     (void)lightcone__v1__transact_request__pack(request, packed);
-    assert_true(test_stream_send(world->stream, slice_make(packed, size)));
+    const bool sent = test_stream_send(world->stream, slice_make(packed, size));
     mem_free(packed);
+    return sent;
+}
+
+static void send_only(struct world *world, const request_type *request) {
+    assert_true(try_send(world, request));
 }
 
 static response_type *receive(struct world *world) {
@@ -585,7 +590,7 @@ static void test_transact_answers_in_order(void **state) {
         assert_bytes(receive(world)->rows->rows[0]->value, "1");
     }
     commit_request(world);
-    send_only(world, &request);  // behind the end: nobody looks at it
+    (void)try_send(world, &request);  // behind the end: the node may have closed the stream
     assert_int_equal(receive(world)->response_case,
                      LIGHTCONE__V1__TRANSACT_RESPONSE__RESPONSE_COMMITTED);
     expect_end(world, 0);
