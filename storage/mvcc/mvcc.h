@@ -66,6 +66,8 @@ struct mvcc_reader *mvcc_reader_create(struct engine *engine);
 void mvcc_reader_destroy(struct mvcc_reader *self);
 // Call once after writes and before the reads that must see them; cheap when called again.
 void mvcc_reader_refresh(struct mvcc_reader *self);
+// Refreshes at once. A reader that is not used would keep the files of its view on the disk.
+void mvcc_reader_renew(struct mvcc_reader *self);
 // Newest version of key at or below ts. STATUS_NOT_FOUND when there is none or it is a delete
 // (out_version->ts then tells which delete, zero for none); STATUS_CORRUPT, STATUS_IO.
 NODISCARD enum status mvcc_read(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,

@@ -31,6 +31,11 @@ void mvcc_reader_refresh(struct mvcc_reader *self) {
     self->scan_stale = true;
 }
 
+void mvcc_reader_renew(struct mvcc_reader *self) {
+    engine_cursor_refresh(self->point);
+    if (self->scan != NULL) { engine_cursor_refresh(self->scan); }
+}
+
 enum status mvcc_read(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
                       struct mvcc_version *out_version) {
     ASSERT(key.size <= SHARD_KEY_SIZE_MAX);

@@ -113,6 +113,7 @@ void apply_txn_look(struct apply *self, struct shard_id shard, struct txn_id txn
                     struct apply_txn_view *out);
 // Looks at up to `count_max` outcomes, on from where the last call stopped, and removes those too
 // old to count. Never decides anything: an old outcome counts as absent whether removed or not.
+// Renews the reader too, so that the store can delete the files that it has compacted.
 // Returns how many were removed. For idle moments; outcomes only pile up when nobody calls it.
 uint32_t apply_collect(struct apply *self, uint32_t count_max);
 

@@ -117,6 +117,7 @@ static void collect_later(struct apply *self) {
 uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     ASSERT(count_max > 0);
     apply__write(self);
+    mvcc_reader_renew(self->reader);
     static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
     const bool resumed = self->collect_after.size > 0;
     if (!resumed && hlc_before(self->largest, self->collect_due)) {
