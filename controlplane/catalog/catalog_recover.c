@@ -124,7 +124,7 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
     const bool repeated =
         shard != NULL && slice_equal(bytes_slice(shard->recovery), bytes_slice(record));
     enum status st = repeated ? STATUS_OK : check(self, shard, command, err);
-    if (st == STATUS_OK && !repeated) {
+    if (st == STATUS_OK && !repeated && shard != NULL) {
         struct shard_descriptor changed = *shard;  // keys are borrowed
         changed.recovery = record;
         changed.target_count = 0;

@@ -107,6 +107,9 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
         const struct shard_target *target = &shard->targets[i];
         const struct shard_replica *member = shard_descriptor_replica(shard, target->node);
         const uint64_t node = operations__set_of(survey, target->node);
+        if (member == NULL && catalog_node_is_removed(survey->operations->catalog, target->node)) {
+            return OPERATIONS_CAUSE_DEAD;
+        }
         if (node == 0) { continue; }
         const uint32_t at = operations__first(node);
         const bool votes = target->role == SHARD_VOTER;

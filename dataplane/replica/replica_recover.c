@@ -64,7 +64,9 @@ enum status replica_table_go_alone(struct replica_table *self,
                                    const struct shard_recovery *order) {
     struct replica *replica = replica_table_find(self, descriptor->id);
     if (replica != NULL && replica->incarnation == order->epoch) { return STATUS_OK; }
-    if (replica == NULL || replica->incarnation != order->incarnation || replica->hollow) {
+    // It may have gone alone already, by an order that this one has replaced.
+    if (replica == NULL || replica->incarnation < order->incarnation ||
+        replica->incarnation > order->epoch || replica->hollow) {
         return STATUS_FAILED_PRECONDITION;
     }
     struct replica_frontiers f;

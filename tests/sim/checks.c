@@ -676,15 +676,19 @@ bool sim_checks_is_hollow(const struct sim_checks *self, const struct sim_node *
 struct sim_node *sim_checks_holder(struct sim_checks *self, struct shard_id shard) {
     struct convergence at_end;
     convergence_init(&at_end, self);
+    struct sim_node *holder = NULL;
     for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
         self->node = &self->world->nodes[i];
         struct replica *replica = replica_table_find(node_core_table(self->node->core), shard);
         if (replica == NULL) { continue; }
         struct replica_frontiers f;
         replica_frontiers(replica, &f);
-        if (!is_left_over(&at_end, replica, &f)) { return self->node; }
+        if (is_left_over(&at_end, replica, &f)) { continue; }
+        // The driver may have just added a replica, which holds nothing yet.
+        if (f.applied > 0) { return self->node; }
+        holder = self->node;
     }
-    return NULL;
+    return holder;
 }
 
 static void print_replica(void *ctx, struct replica *replica) {

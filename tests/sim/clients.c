@@ -553,7 +553,8 @@ static void random_step(struct sim_client *self) {
 // 6675).
 static bool final_retry(struct sim_client *self) {
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
-    bool again = self->world->plan.clock_hours || hangs || self->turned_away;
+    bool again = self->world->plan.clock_hours || hangs || self->turned_away ||
+                 sim_losses_has_outcast(self->world);
     return again && self->final_tries++ < FINAL_TRIES_MAX;
 }
 

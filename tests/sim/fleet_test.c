@@ -213,6 +213,24 @@ static void test_recovery_goes_on_after_crashes(void **state) {
     expect_whole_again(1);
 }
 
+// Goal: a second order replaces one that the survivor carries out unseen, and it still reports.
+static void test_recovery_follows_the_later_order(void **state) {
+    (void)state;
+    fleet_stop(fleet, 5);
+    fleet_stop(fleet, 6);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(make_plan(5, 6), STATUS_OK);
+    confirm();
+    while (replica_incarnation(fleet_replica(fleet, 4, SHARD)) < SHARD_RECOVERY_LEAP) {
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    fleet->nodes[4].side = 1;
+    plan.call.order.recovery.epoch += SHARD_RECOVERY_LEAP;
+    confirm();
+    fleet->nodes[4].side = 0;
+    expect_whole_again(1);
+}
+
 // --- Erasure ---
 
 static enum status retire(enum catalog_retire_step step) {
@@ -236,7 +254,7 @@ static bool holds_data(uint32_t node) {
 // restore begins the count anew.
 static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
     (void)state;
-    set(CATALOG_KEY_KEYSPACES_KEEP_MS, 150 * SECOND);
+    set(CATALOG_KEY_KEYSPACES_KEEP_MS, UINT64_C(150) * SECOND);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE), STATUS_OK);
     fleet_run(fleet, 140 * SECOND);
     assert_int_equal(retire(CATALOG_RETIRE_RESTORE), STATUS_OK);
@@ -359,6 +377,7 @@ int main(void) {
         FLEET_TEST(test_recovery_loses_what_the_survivor_lacks),
         FLEET_TEST(test_recovery_passes_members_that_the_survivor_has_missed),
         FLEET_TEST(test_recovery_goes_on_after_crashes),
+        FLEET_TEST(test_recovery_follows_the_later_order),
         FLEET_TEST(test_deleted_keyspace_is_kept_for_its_time),
         FLEET_TEST(test_erasure_reaches_every_node),
         FLEET_TEST(test_moved_replica_leaves_nothing),

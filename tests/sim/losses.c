@@ -85,6 +85,10 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (!world->nodes[i].up || world->nodes[i].damaged) { return false; }
     }
+    // The catalogue's group may be about to shrink onto just these nodes.
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        if (catalog_node_at(catalog, i)->state == CATALOG_NODE_LEAVING) { return false; }
+    }
     bool strikes = false;
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
@@ -177,6 +181,16 @@ bool sim_losses_are_recovered(struct sim_world *world) {
         if (!has_majority(world, catalog_shard_at(catalog, i), 0)) { return false; }
     }
     return catalog != NULL;
+}
+
+bool sim_losses_has_outcast(const struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    for (uint32_t i = 0; catalog != NULL && i < world->plan.node_count; i++) {
+        if (world->nodes[i].up && catalog_node_is_gone(catalog, world->nodes[i].id)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 // --- The erasure ---

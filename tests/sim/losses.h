@@ -28,5 +28,7 @@ void sim_losses_deinit(struct sim_losses *self);
 void sim_losses_start(struct sim_losses *self);
 // Tells whether every shard has a majority among the nodes that exist.
 bool sim_losses_are_recovered(struct sim_world *world);
+// Tells whether a node runs that has given its place up. A process would have stopped itself.
+bool sim_losses_has_outcast(const struct sim_world *world);
 // Deletes, restores, deletes and erases the keyspace while nodes crash. Nothing of it may be left.
 void sim_losses_erase(struct sim_losses *self);

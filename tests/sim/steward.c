@@ -98,7 +98,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
             write_settings(self, &w);
         } else if (world->clients_stop) {
             write_end(catalog, &w);
-        } else {
+        } else if (!world->plan.disasters || sim_losses_are_recovered(world)) {
             write_order(self, catalog, node, &w);
         }
         self->call.call.kind = COMMAND_CATALOG;
