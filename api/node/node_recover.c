@@ -13,6 +13,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
+#include "dataplane/replica/replica_split.h"
 
 enum { ROUND_NS = 250000000, ROUNDS_MAX = 8 };
 

@@ -9,31 +9,11 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_split_internal.h"
-#include "dataplane/shard/shard_split.h"
 
 enum { MEMBERSHIP_SIZE_MAX = 256 };
 
 uint64_t replica_last_term(const struct replica *self) {
     return raft_last_term(self->raft);
-}
-
-void replica_each_split_ahead(const struct replica *self,
-                              void (*visit)(void *ctx, struct shard_id right), void *ctx) {
-    const struct log_store *log = self->table->config.log;
-    for (uint64_t index = self->applied + 1; index <= raft_last_index(self->raft); index++) {
-        struct log_entry entry = {0};
-        struct shard_split split;
-        uint32_t count = 0;
-        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
-                      &count) != STATUS_OK) {
-            return;
-        }
-        if (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload) &&
-            shard_split_decode(entry.payload, &split) == STATUS_OK) {
-            visit(ctx, split.right);
-        }
-        log_entry_unref(&entry);
-    }
 }
 
 // Makes the entry CONFIG that names this node alone. The caller unrefs it.

@@ -11,9 +11,6 @@
 #include "dataplane/shard/shard_recovery.h"
 
 uint64_t replica_last_term(const struct replica *self);
-// Calls `visit` with the right half of each SPLIT that stands in the log and is not applied yet.
-void replica_each_split_ahead(const struct replica *self,
-                              void (*visit)(void *ctx, struct shard_id right), void *ctx);
 
 // Makes the replica the only voter, and opens it anew by the descriptor. No effect once it is.
 // FAILED_PRECONDITION: it is not whole, or another than the order names. UNAVAILABLE: a snapshot or

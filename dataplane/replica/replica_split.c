@@ -209,12 +209,52 @@ void replica__open_halves(struct replica_table *table) {
     }
 }
 
+void replica_each_split_ahead(const struct replica *self,
+                              void (*visit)(void *ctx, struct shard_id right), void *ctx) {
+    const struct log_store *log = self->table->config.log;
+    for (uint64_t index = self->applied + 1; index <= raft_last_index(self->raft); index++) {
+        struct log_entry entry = {0};
+        struct shard_split split;
+        uint32_t count = 0;
+        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
+                      &count) != STATUS_OK) {
+            return;
+        }
+        if (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload) &&
+            shard_split_decode(entry.payload, &split) == STATUS_OK) {
+            visit(ctx, split.right);
+        }
+        log_entry_unref(&entry);
+    }
+}
+
+static void note_split(void *ctx, struct shard_id right) {
+    (void)right;
+    *(bool *)ctx = true;
+}
+
+// Raft announces the commit index of its hard state with its first step, which a replica that was
+// opened only to be removed has not taken.
+static void announce_splits(struct replica *self) {
+    const struct log_store *log = self->table->config.log;
+    struct log_bounds bounds = {0};
+    bool ahead = false;
+    if (self->hollow || log->bounds(log->ctx, self->descriptor.id, &bounds) != STATUS_OK ||
+        bounds.hard_state.commit <= raft_commit_index(self->raft)) {
+        return;
+    }
+    replica_each_split_ahead(self, note_split, &ahead);
+    struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
+    if (ahead) { (void)!replica__step(self, &event); }
+}
+
 bool replica__may_go(struct replica *self) {
     struct replica_table *table = self->table;
     if (self->machine->split == NULL || !env_has_version(table->config.env, CLUSTER_VERSION_6) ||
         MUTANT(MEMBERS_BEFORE_EPOCH)) {
         return true;
     }
+    announce_splits(self);
     replica__apply(self);
     replica__tell_outcomes(table);
     replica__open_halves(table);
