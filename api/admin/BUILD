@@ -17,6 +17,7 @@ lightcone_cc_library(
         "admin_place.c",
         "admin_policy.c",
         "admin_recover.c",
+        "admin_retain.c",
         "admin_settings.c",
         "admin_shard.c",
         "admin_skew.c",

@@ -73,6 +73,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__shard_cancel, false},
     {"/lightcone.v1.Admin/ShardUnsafeRecover",
      &lightcone__v1__shard_unsafe_recover_request__descriptor, admin__shard_unsafe_recover, false},
+    {"/lightcone.v1.Admin/ShardRetain", &lightcone__v1__shard_retain_request__descriptor,
+     admin__shard_retain, false},
     {"/lightcone.v1.Admin/ShardSplit", &lightcone__v1__shard_split_request__descriptor,
      admin__shard_split, false},
     {"/lightcone.v1.Admin/ShardTransferLeader",

@@ -92,6 +92,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->version = keyspace->version;
     out->policy = admin__policy(call, keyspace);
     out->deletion = admin__deletion(call, keyspace);
+    out->retention_ms = keyspace->retention_ms;
     return out;
 }
 

@@ -165,6 +165,8 @@ void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);
 void admin__shard_transfer_leader(struct admin_call *call);
 void admin__map_get(struct admin_call *call);
+// admin_retain.c
+void admin__shard_retain(struct admin_call *call);
 // admin_split.c
 void admin__shard_split(struct admin_call *call);
 // admin_skew.c

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// admin_policy.c - the policy of a keyspace is shown and changed.
+// admin_policy.c - the policy of a keyspace is shown and changed, and its retention and name.
 
 #include "api/admin/admin_internal.h"
 #include "controlplane/catalog/catalog_orders.h"
@@ -9,6 +9,8 @@
 #include <string.h>
 
 #define ANY "any"
+
+enum { RETENTION_MS_MIN = 10000 };
 
 Lightcone__V1__Policy *admin__policy(struct admin_call *call,
                                      const struct catalog_keyspace *keyspace) {
@@ -48,13 +50,35 @@ static enum status take_policy(const Lightcone__V1__Policy *given,
     return STATUS_OK;
 }
 
-static void reply(struct admin_call *call) {
+static enum status take_rest(struct admin_call *call, struct catalog_alter_keyspace *out,
+                             struct err *err) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
+    if (request->retention_ms != 0 &&
+        (request->keep_all || request->retention_ms < RETENTION_MS_MIN)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "retention: it is 10 s or more, or for ever");
+    }
+    out->retention_ms = request->retention_ms;
+    if (request->retention_ms != 0 || request->keep_all) { out->sets |= CATALOG_ALTER_RETENTION; }
+    if (request->name[0] == '\0') { return STATUS_OK; }
+    out->sets |= CATALOG_ALTER_NAME;
+    const struct catalog_keyspace *holder = catalog_keyspace_by_name(
+        node_core_catalog(admin__core(call)), slice_from_string(request->name));
+    out->replaced = request->replace && holder != NULL ? holder->id : 0;
+    out->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
+    const enum status st =
+        admin__take_text("by", request->by, out->deletion.by, CATALOG_BY_SIZE, err);
+    return st != STATUS_OK ? st
+                           : admin__take_text("name", request->name, out->name,
+                                              CATALOG_KEYSPACE_NAME_SIZE_MAX + 1, err);
+}
+
+static void reply(struct admin_call *call) {
+    const uint32_t *id = call->progress;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
         return;
     }
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", *id);
     if (keyspace == NULL) { return; }
     Lightcone__V1__KeyspaceAlterResponse response = LIGHTCONE__V1__KEYSPACE_ALTER_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
@@ -68,7 +92,10 @@ void admin__keyspace_alter(struct admin_call *call) {
     if (keyspace == NULL) { return; }
     struct catalog_alter_keyspace command = {.keyspace = keyspace->id};
     struct err err;
-    enum status st = take_policy(request->policy, &command, &err);
+    enum status st = take_rest(call, &command, &err);
+    if (st == STATUS_OK && (request->policy != NULL || command.sets == 0)) {
+        st = take_policy(request->policy, &command, &err);
+    }
     if (st == STATUS_OK) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);
     }
@@ -80,5 +107,7 @@ void admin__keyspace_alter(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_alter_keyspace_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
+    call->progress =
+        memcpy(admin__alloc(call, sizeof(keyspace->id)), &keyspace->id, sizeof(keyspace->id));
     admin__change(call, reply);
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Changes the policy of a keyspace; the driver does the rest.
+// Changes the policy, the retention or the name of a keyspace; the cluster does the rest.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/operation.h"
+#include "api/cli/text.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 enum { LIST_SIZE = 300 };
 
@@ -28,6 +30,14 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
      .help = "regions for leaders, the best first, or any"},
+    {.name = "retention",
+     .kind = ARGS_TEXT,
+     .placeholder = "DURATION",
+     .help = "how long overwritten and deleted values can still be read: 10s, 4h, 30d, or forever"},
+    {.name = "name", .kind = ARGS_TEXT, .placeholder = "NAME", .help = "a new name"},
+    {.name = "replace",
+     .kind = ARGS_FLAG,
+     .help = "delete the keyspace that has that name, in the same step"},
     OPERATION_WAIT_OPTION,
     SHARD_ORDER_LIMIT_OPTION,
 };
@@ -39,21 +49,43 @@ static char *text_of(const struct cli *cli, const char *name, char out[LIST_SIZE
     return out;
 }
 
-static enum cli_exit run(struct cli *cli) {
-    char texts[3][LIST_SIZE];
-    Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
-    policy.voters = (uint32_t)args_number(&cli->args, "voters");
-    policy.survive = text_of(cli, "survive", texts[0]);
-    policy.regions = text_of(cli, "regions", texts[1]);
-    policy.leaders = text_of(cli, "leaders", texts[2]);
-    if (policy.voters == 0 && texts[0][0] == '\0' && texts[1][0] == '\0' && texts[2][0] == '\0') {
-        return cli_usage(cli, "give --voters, --survive, --regions or --leaders");
+static enum cli_exit take_retention(struct cli *cli, Lightcone__V1__KeyspaceAlterRequest *out) {
+    const char *text = args_text(&cli->args, "retention");
+    uint64_t us = 0;
+    if (text == NULL) { return CLI_OK; }
+    out->keep_all = strcmp(text, "forever") == 0;
+    if (!out->keep_all && (text_parse_duration(text, &us) != STATUS_OK || us < 1000)) {
+        return cli_usage(cli, "--retention: give a duration such as 10s, 4h or 30d, or forever");
     }
-    Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
-    request.keyspace = cli->args.operands[0];
-    request.policy = &policy;
+    out->retention_ms = us / 1000;
+    return CLI_OK;
+}
+
+// A node of a former release passes over the fields that it does not know.
+static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
+                        const Lightcone__V1__Keyspace *now) {
+    return now != NULL && now->policy != NULL &&
+           (request->retention_ms == 0 || now->retention_ms != 0) &&
+           (request->name[0] == '\0' || strcmp(request->name, now->name) == 0);
+}
+
+static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
+    char text[TEXT_SIZE];
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, admin_json_keyspace(now));
+        return;
+    }
+    (void)fprintf(cli->out, "keyspace %s: %" PRIu32 " voters, survive %s, regions %s, leaders %s\n",
+                  now->name, now->policy->voters, now->policy->survive, now->policy->regions,
+                  now->policy->leaders);
+    if (args_has(&cli->args, "retention")) {
+        (void)fprintf(cli->out, "retention %s\n", text_format_retention(now->retention_ms, text));
+    }
+}
+
+static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRequest *request) {
     const struct lc_admin_call call = {.method = "KeyspaceAlter",
-                                       .request = &request.base,
+                                       .request = &request->base,
                                        .response =
                                            &lightcone__v1__keyspace_alter_response__descriptor,
                                        .timeout_ms = cli->timeout_ms};
@@ -61,35 +93,62 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
-    if (args_flag(&cli->args, "wait")) {
+    if (!is_as_asked(request, response->keyspace)) {
+        exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_SUPPORTED,
+                                                 .message = "the node runs a former release"});
+    } else if (args_flag(&cli->args, "wait")) {
         Lightcone__V1__OpListRequest subject = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
         char keyspace[] = "keyspace";
         subject.subject = keyspace;
-        subject.name = request.keyspace;
+        subject.name = response->keyspace->name;
         exit = operation_wait(cli, &subject, response->catalog_version);
     }
-    const Lightcone__V1__Policy *now =
-        response->keyspace != NULL ? response->keyspace->policy : NULL;
-    if (exit == CLI_OK && now != NULL && cli->format == CLI_JSON) {
-        cli_print_json(cli, admin_json_keyspace(response->keyspace));
-    } else if (exit == CLI_OK && now != NULL) {
-        (void)fprintf(cli->out,
-                      "keyspace %s: %" PRIu32 " voters, survive %s, regions %s, leaders %s\n",
-                      request.keyspace, now->voters, now->survive, now->regions, now->leaders);
-    }
+    if (exit == CLI_OK) { report(cli, response->keyspace); }
     protobuf_c_message_free_unpacked(message, NULL);
     return exit;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    char texts[4][LIST_SIZE];
+    char by[OPERATION_BY_SIZE];
+    Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
+    policy.voters = (uint32_t)args_number(&cli->args, "voters");
+    policy.survive = text_of(cli, "survive", texts[0]);
+    policy.regions = text_of(cli, "regions", texts[1]);
+    policy.leaders = text_of(cli, "leaders", texts[2]);
+    Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
+    request.keyspace = cli->args.operands[0];
+    if (policy.voters != 0 || texts[0][0] != '\0' || texts[1][0] != '\0' || texts[2][0] != '\0') {
+        request.policy = &policy;
+    }
+    request.name = text_of(cli, "name", texts[3]);
+    request.replace = args_flag(&cli->args, "replace");
+    operation_name_operator(by);
+    request.by = by;
+    if (request.replace && request.name[0] == '\0') {
+        return cli_usage(cli, "--replace needs --name");
+    }
+    if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention")) {
+        return cli_usage(
+            cli, "give --voters, --survive, --regions or --leaders, or --retention or --name");
+    }
+    const enum cli_exit exit = take_retention(cli, &request);
+    return exit == CLI_OK ? alter(cli, &request) : exit;
 }
 
 const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change where the shards of a keyspace are to be",
+    .summary = "change a keyspace's placement, retention or name",
     .details = "What is not given stays. A policy that cannot be met is no error: the shards keep\n"
-               "the best places there are, and `op why keyspace NAME` says what is missing.",
+               "the best places there are, and `op why keyspace NAME` says what is missing.\n"
+               "A longer retention brings nothing back. A keyspace that --replace has deleted\n"
+               "can be restored.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
-                "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n",
+                "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
+                "  lightcone keyspace alter users --retention 7d\n"
+                "  lightcone keyspace alter users-restored --name users --replace\n",
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},

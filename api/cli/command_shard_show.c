@@ -3,6 +3,7 @@
 // the node that answers sees it, not against this machine's.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/retain.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
 #include "dataplane/hlc/hlc.h"
@@ -12,6 +13,7 @@
 struct showing {
     Lightcone__V1__ShardShowResponse *show;
     uint64_t hlc;
+    Lightcone__V1__ShardRetainResponse *space;  // NULL = no leader has told it
 };
 
 static uint64_t age_us(uint64_t hlc, uint64_t timestamp) {
@@ -92,6 +94,9 @@ static void print_json(struct cli *cli, const struct showing *self) {
     (void)json_object_set_new(object, "members", members_json(self->show->members));
     if (self->show->recovery != NULL) {
         (void)json_object_set_new(object, "recovery", admin_json_recovery(self->show->recovery));
+    }
+    if (self->space != NULL) {
+        (void)json_object_set_new(object, "space", retain_json(self->space));
     }
     cli_json_timestamp(object, "hlc", self->hlc);
     (void)json_object_del(json_object_get(object, "shard"), "keyspace");
@@ -295,9 +300,29 @@ static void print_tables(struct cli *cli, const struct showing *self) {
     print_replicas(cli, self);
     (void)fputc('\n', cli->out);
     print_times(cli, self);
+    if (self->space != NULL) {
+        (void)fputc('\n', cli->out);
+        retain_print(cli, self->space);
+    }
 }
 
 // --- Asking
+
+// A shard without a leader is shown all the same, and at once.
+static void ask_space(struct lc_client *client, struct showing *out) {
+    enum { PATIENCE_MS = 1000 };
+    const struct admin_json_range range = admin_json_range_of(out->show->shard);
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    struct err err;
+    request.keyspace_id = range.keyspace;
+    request.key = (ProtobufCBinaryData){range.start.size, (uint8_t *)range.start.data};
+    for (size_t i = 0; i < out->show->n_replicas && range.keyspace != 0; i++) {
+        if (out->show->replicas[i]->role == LIGHTCONE__V1__RAFT_ROLE__RAFT_ROLE_LEADER) {
+            (void)!retain_ask(client, &request, PATIENCE_MS, &out->space, &err);
+            return;
+        }
+    }
+}
 
 static enum status ask(struct lc_client *client, uint64_t shard, struct showing *out,
                        struct err *err) {
@@ -305,6 +330,7 @@ static enum status ask(struct lc_client *client, uint64_t shard, struct showing 
     request.shard = shard;
     enum status st = lc_admin_shard_show(client, 0, &request, &out->show, err);
     if (st != STATUS_OK) { return st; }
+    ask_space(client, out);
     Lightcone__V1__ClusterStatusRequest status_request =
         LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     Lightcone__V1__ClusterStatusResponse *status = NULL;
@@ -331,6 +357,7 @@ static enum cli_exit run(struct cli *cli) {
         print_tables(cli, &showing);
     }
     lightcone__v1__shard_show_response__free_unpacked(showing.show, NULL);
+    lightcone__v1__shard_retain_response__free_unpacked(showing.space, NULL);
     session_close(&session);
     return exit;
 }
@@ -339,14 +366,15 @@ const struct cli_command commands_shard_show = {
     .noun = "shard",
     .verb = "show",
     .operands = "SHARD",
-    .summary = "one shard: members, how far a change is, frontiers",
+    .summary = "one shard: members, how far a change is, frontiers, space",
     .details =
         "MATCH is how far a member's log is known to equal the leader's, LAG what it lacks. An\n"
         "INCARNATION other than 1 tells that the replica was added later. LAST, DURABLE, COMMIT,\n"
         "APPLIED, TRIM are log indexes. HEALTH: a hollow replica waits for a snapshot, a damaged\n"
         "one lost log entries and does not vote. Nothing will commit at or below CLOSED any more;\n"
         "AGE is how far that is behind the cluster's clock, HELD BY what keeps it there. No\n"
-        "timestamp above CEILING is served or assigned.",
+        "timestamp above CEILING is served or assigned.\n"
+        "The last lines say what holds space at the leader.",
     .examples = "  lightcone shard show 16\n"
                 "  watch -n1 lightcone shard show 16\n",
     .operand_min = 1,

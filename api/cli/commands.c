@@ -45,6 +45,8 @@ const struct commands_noun commands_nouns[] = {
     {"node", "its nodes"},
     {"keyspace", "named sets of keys"},
     {"shard", "key ranges, their replicas and leaders"},
+    {"backup", "copies of a keyspace outside the cluster"},
+    {"pin", "what keeps old versions"},
     {"op", "what the cluster has still to do"},
     {"kv", "keys and values"},
     {"txn", "transactions"},

@@ -83,6 +83,12 @@ bool commands_stands_alone(const char *noun);
     X(shard_transfer)        \
     X(shard_transfer_leader) \
     X(shard_unsafe_recover)  \
+    X(backup_create)         \
+    X(backup_list)           \
+    X(backup_verify)         \
+    X(backup_restore)        \
+    X(pin_list)              \
+    X(pin_release)           \
     X(op_list)               \
     X(op_why)                \
     X(op_cancel)             \

@@ -288,6 +288,23 @@ char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]) {
     return out;
 }
 
+char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+    size_t i = 0;
+    while (ms % units[i].ms != 0) {
+        i++;
+    }
+    if (ms == 0) {
+        (void)snprintf(out, TEXT_SIZE, "forever");
+    } else {
+        (void)snprintf(out, TEXT_SIZE, "%" PRIu64 "%s", ms / units[i].ms, units[i].name);
+    }
+    return out;
+}
+
 char *text_format_size(uint64_t size, char out[TEXT_SIZE]) {
     static const char *const units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
     if (size < 1024) {

@@ -55,6 +55,8 @@ NODISCARD enum status text_unhex(struct buf *out, const char *text);
 char *text_format_count(uint64_t v, char out[TEXT_SIZE]);
 // "950 ns", "12.3 us", "4.56 ms", "1.20 s", "2 min 05 s".
 char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]);
+// "4h", "90s" as text_parse_duration reads them; "forever" for 0.
+char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]);
 // "512 B", "3.4 MiB".
 char *text_format_size(uint64_t size, char out[TEXT_SIZE]);
 // An HLC timestamp, "-" for 0.

@@ -21,6 +21,7 @@ lightcone_cc_library(
         "node_recover.c",
         "node_register.c",
         "node_replicas.c",
+        "node_retain.c",
         "node_skew.c",
         "node_split.c",
         "node_status.c",
@@ -148,6 +149,7 @@ lightcone_cc_library(
         "node_metrics.c",
         "node_peers.c",
         "node_roster.c",
+        "node_sweep.c",
     ],
     hdrs = [
         "node.h",

@@ -205,6 +205,7 @@ static void on_time(void *ctx) {
         watch_room(self, now);
     }
     node__flush_on_time(self, now);
+    node__sweep_on_time(self, now);
     node__mark_on_time(self);
     node__versions_on_time(self);
     node__support_on_time(self, now);
@@ -226,6 +227,10 @@ static void on_stop(void *ctx) {
     self->stopping = true;
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
+    if (self->sweeper != NULL) {
+        rocksdb_engine_stop_compacting(self->data_engine);
+        worker_stop(self->sweeper);
+    }
     if (self->transport != NULL) { transport_close(self->transport); }
 }
 
@@ -399,7 +404,10 @@ static enum status open_threads(struct node *self, struct err *err) {
     st = worker_create(&writer, &self->log_writer, err);
     if (st != STATUS_OK) { return st; }
     struct worker_config flusher = {.name = "flusher", .jobs_max = 8};
-    return worker_create(&flusher, &self->flusher, err);
+    st = worker_create(&flusher, &self->flusher, err);
+    if (st != STATUS_OK) { return st; }
+    struct worker_config sweeper = {.name = "sweeper", .jobs_max = 1};
+    return worker_create(&sweeper, &self->sweeper, err);
 }
 
 static enum status open_transport(struct node *self, struct err *err) {
@@ -493,10 +501,12 @@ void node_stop(struct node *self) {
 
 void node_destroy(struct node *self) {
     ASSERT(self->loop == NULL || self->stopping);
+    node__sweep_end(self);
     if (self->core != NULL) { node_core_destroy(self->core); }
     if (self->log != NULL) { raftlog_destroy(self->log); }
     worker_destroy(self->log_writer);
     worker_destroy(self->flusher);
+    worker_destroy(self->sweeper);
     transport_destroy(self->transport);
     loop_destroy(self->loop);
     if (self->data_engine != NULL) { engine_close(self->data_engine); }

@@ -180,6 +180,7 @@ static void create_gateway(struct node_core *self) {
         .txns_max = self->config.txns_max,
         .recoveries_max = self->config.recoveries_max,
         .may_coordinate = may_coordinate,
+        .retention_us = node_core__retention_us,
         .ctx = self,
         .trace = self->trace,
     };
@@ -394,6 +395,7 @@ void node_core_on_time(struct node_core *self) {
     node_core__skew_turn(self, now >= self->gossip_due_ns);
     if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
     node_core__splits_begin(self);
+    node_core__retain_on_time(self, now);
     node_core__gossip_on_time(self, now);
     node_core__register_on_time(self, now);
     node_core__members_on_time(self, now);
@@ -435,10 +437,12 @@ uint64_t node_core_support_wanted(struct node_core *self) {
 }
 
 bool node_core_flush_begin(struct node_core *self) {
+    apply_flush_begin(self->apply);
     return replica_table_flush_begin(self->table);
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
+    apply_flush_done(self->apply, flushed);
     replica_table_flush_done(self->table, flushed);
     if (self->removal_waits) { node_core__place_again(self); }
     self->removal_waits = false;

@@ -47,6 +47,13 @@ struct node_erase {
     uint32_t count;     // replicas that went, and have not been logged
 };
 
+// FRONTIER entries of the shards that are led here.
+struct node_retain {
+    uint64_t due_ns;
+    uint32_t position;  // in the table: the next look begins behind it
+    struct node_frontier *proposed;
+};
+
 struct node_core {
     struct node_core_config config;  // its env is the one below
     const struct env *outer;         // as given
@@ -99,6 +106,7 @@ struct node_core {
     bool removal_waits;       // of a replica, for a flush
     struct node_splits *splits;
     struct node_erase erase;
+    struct node_retain retain;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     uint64_t gossip_due_ns;
@@ -207,6 +215,12 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 // node_erase.c
 // After a change of the catalogue.
 void node_core__take_removals(struct node_core *self);
+
+// node_retain.c
+// Looks once a second, at a time that gossip sets.
+void node_core__retain_on_time(struct node_core *self, uint64_t now_ns);
+// Returns 0 for a keyspace that keeps all, or is unknown here.
+uint64_t node_core__retention_us(void *ctx, struct slice key);
 
 // node_recover.c
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);

@@ -14,6 +14,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/worker.h"
 #include "storage/engine/rocksdb_engine.h"
+#include "txn/apply/apply_sweep.h"
 
 enum { NODE_JOINERS_MAX = 64, NODE_PEERS_SIZE_MAX = 1 << 20 };
 
@@ -49,6 +50,14 @@ struct node_flush_job {
     struct worker_job job;
     struct node *node;
     bool flushed;
+    bool running;
+};
+
+struct node_sweep_job {
+    struct worker_job job;
+    struct node *node;
+    struct apply_sweep *sweep;  // NULL = none is under way
+    uint64_t due_ns;
     bool running;
 };
 
@@ -119,6 +128,7 @@ struct node {
     struct loop *loop;
     struct worker *log_writer;
     struct worker *flusher;
+    struct worker *sweeper;
     struct transport *transport;
     struct engine *log_engine;
     struct engine *data_engine;
@@ -130,6 +140,7 @@ struct node {
     struct node_mark mark;
     struct node_log_job log_job;
     struct node_flush_job flush_job;
+    struct node_sweep_job sweep_job;
     struct node_mark_job mark_job;
     struct node_versions_job versions_job;
     struct node_support_job support_job;
@@ -182,6 +193,11 @@ void node__peers_on_time(struct node *self, uint64_t now_ns);
 void node__tell_joined(const struct node *self);
 void node__tell_started(const struct node *self);
 void node__roster_turn(struct node *self);
+
+// node_sweep.c
+void node__sweep_on_time(struct node *self, uint64_t now_ns);
+// Ends the sweep under way, while its thread is not at work.
+void node__sweep_end(struct node *self);
 
 // node_flush.c
 void node__flush_on_time(struct node *self, uint64_t now_ns);

@@ -50,7 +50,12 @@ void stream__wake(void *stream) {
 static void flush(void *ctx) {
     struct stream *self = ctx;
     struct proto_writer w;
+    struct err err;
     if (self->writing) { return; }
+    if (self->kind->check != NULL && self->kind->check(self, &err) != STATUS_OK) {
+        stream__end(self, err.status, err.message);
+        return;
+    }
     proto_writer_init(&w, self->messages != NULL ? &self->messages->bytes : stream__out(self));
     if (self->kind->fill(self, &w) || self->owes_sign || w.status != STATUS_OK) {
         if (w.status != STATUS_OK || rpc_gather(rpc_call_of(self), buf_slice(w.buf)) != STATUS_OK) {

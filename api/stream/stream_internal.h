@@ -23,6 +23,8 @@ struct stream_kind {
     bool (*is_stalled)(const struct stream *self);
     // Gives back what `take` has opened.
     void (*end)(struct stream *self);
+    // Tells before each message whether the stream can go on. May be NULL.
+    enum status (*check)(const struct stream *self, struct err *err);
 };
 
 struct stream {

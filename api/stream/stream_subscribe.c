@@ -125,7 +125,7 @@ static void end(struct stream *stream) {
 }
 
 static void start(void *ctx, struct rpc_call *call, struct slice request) {
-    static const struct stream_kind kind = {take, leave, fill, is_stalled, end};
+    static const struct stream_kind kind = {take, leave, fill, is_stalled, end, NULL};
     stream__start(ctx, call, &kind, request);
 }
 

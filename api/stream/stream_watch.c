@@ -116,13 +116,19 @@ static bool is_stalled(const struct stream *stream) {
     return watch_is_stalled(((const struct watcher *)stream)->watch);
 }
 
+static enum status check(const struct stream *stream, struct err *err) {
+    if (!watch_is_too_old(((const struct watcher *)stream)->watch)) { return STATUS_OK; }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
+                   "after: changes behind it are older than the retention of the keyspace");
+}
+
 static void end(struct stream *stream) {
     struct watcher *self = (struct watcher *)stream;
     if (self->watch != NULL) { watch_close(self->watch); }
 }
 
 static void start(void *ctx, struct rpc_call *call, struct slice request) {
-    static const struct stream_kind kind = {take, NULL, fill, is_stalled, end};
+    static const struct stream_kind kind = {take, NULL, fill, is_stalled, end, check};
     stream__start(ctx, call, &kind, request);
 }
 

@@ -28,6 +28,7 @@ enum {
     CATALOG_KEYSPACE_SHARDS_MAX = 4096,
     CATALOG_SPLITS_SIZE_MAX = 1 << 20,  // bytes of all explicit splits of one command
     CATALOG_REPLICAS_DEFAULT_MAX = 3,
+    CATALOG_RETENTION_MS = 4 * 3600 * 1000,  // of keyspaces created from cluster version 8 on
     CATALOG_RAISE_NODES_MAX = CATALOG_NODES_MAX + SHARD_REPLICAS_MAX,
     CATALOG_FIRST_DATA_SHARD = 16,  // 1 is SHARD_CATALOG, the rest below is kept for later groups
 };
@@ -100,6 +101,7 @@ struct catalog_keyspace {
     uint64_t version;
     struct catalog_policy policy;
     struct catalog_deletion deletion;
+    uint64_t retention_ms;  // how long overwritten versions are kept; 0 = for ever
     uint32_t topic_count;
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
     struct command_topic settings[CATALOG_TOPICS_MAX];

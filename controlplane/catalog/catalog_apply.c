@@ -259,6 +259,9 @@ static enum status catalog_apply_create(struct catalog *self,
     if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_6) {
         keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
     }
+    if (self->cluster_version >= CLUSTER_VERSION_8) {
+        keyspace.retention_ms = CATALOG_RETENTION_MS;
+    }
     *out_id = keyspace.id;
     st = catalog__put_keyspace(self, &keyspace);
     ASSERT(st == STATUS_OK);

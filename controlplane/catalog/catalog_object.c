@@ -83,7 +83,12 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     return STATUS_OK;
 }
 
-enum { HAS_DELETION = 1 << 13, HAS_POLICY = 1 << 14, HAS_SETTINGS = 1 << 15 };
+enum {
+    HAS_RETENTION = 1 << 12,
+    HAS_DELETION = 1 << 13,
+    HAS_POLICY = 1 << 14,
+    HAS_SETTINGS = 1 << 15
+};
 
 static bool has_settings(const struct catalog_keyspace *keyspace) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
@@ -100,9 +105,11 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t settings = has_settings(keyspace) ? HAS_SETTINGS : 0;
     const uint32_t policy = keyspace->policy.version != 0 ? HAS_POLICY : 0;
     const uint32_t deletion = catalog_keyspace_is_deleted(keyspace) ? HAS_DELETION : 0;
-    codec_put_u32(w,
-                  keyspace->replicas | deletion | policy | settings | keyspace->topic_count << 16);
+    const uint32_t retention = keyspace->retention_ms != 0 ? HAS_RETENTION : 0;
+    codec_put_u32(w, keyspace->replicas | retention | deletion | policy | settings |
+                         keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
+    if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }
     if (policy != 0) {
         codec_put_varint(w, keyspace->policy.version);
@@ -118,9 +125,15 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_DELETION;
+    keyspace.replicas = counts % HAS_RETENTION;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
+    if ((counts & HAS_RETENTION) != 0) {
+        keyspace.retention_ms = codec_get_varint(r);
+        if (keyspace.retention_ms == 0 || keyspace.retention_ms > CATALOG_RETENTION_MS_MAX) {
+            codec_fail(r);
+        }
+    }
     if ((counts & HAS_DELETION) != 0) { catalog__deletion_decode(r, &keyspace.deletion); }
     if ((counts & HAS_POLICY) != 0) {
         keyspace.policy.version = codec_get_varint(r);

@@ -49,15 +49,25 @@ enum catalog_policy_field {
     CATALOG_POLICY_SURVIVE = 2,
     CATALOG_POLICY_ALLOWED = 4,
     CATALOG_POLICY_LEADERS = 8,
+    // From cluster version 8 on.
+    CATALOG_ALTER_RETENTION = 16,
+    CATALOG_ALTER_NAME = 32,
 };
+#define CATALOG_RETENTION_MS_MAX (UINT64_C(3660) * 24 * 3600 * 1000)
 struct catalog_alter_keyspace {
     uint32_t keyspace;
     uint8_t sets;
     struct catalog_policy policy;  // its version is no part of the command
+    uint64_t retention_ms;
+    char name[CATALOG_NAME_SIZE_MAX];
+    // The keyspace that has that name and is deleted in the same step; 0 = none.
+    uint32_t replaced;
+    struct catalog_deletion deletion;  // of that one: since and by
 };
 void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self);
-// Checks the policy that would result: NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION (version).
+// Checks the policy that would result: NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION (version),
+// ALREADY_EXISTS (name).
 NODISCARD enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                                    const struct catalog_alter_keyspace *self,
                                                    struct err *err);

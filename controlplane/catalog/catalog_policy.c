@@ -53,12 +53,24 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
     codec_put_u32(w, self->keyspace);
     codec_put_u8(w, self->sets);
     catalog__policy_encode(w, &self->policy);
+    if ((self->sets & CATALOG_ALTER_RETENTION) != 0) { codec_put_varint(w, self->retention_ms); }
+    if ((self->sets & CATALOG_ALTER_NAME) == 0) { return; }
+    catalog__put_text(w, self->name, sizeof(self->name));
+    codec_put_u32(w, self->replaced);
+    codec_put_u64(w, self->deletion.since.v);
+    catalog__put_text(w, self->deletion.by, sizeof(self->deletion.by));
 }
 
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
-    out->keyspace = codec_get_u32(r);
+    *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
     out->sets = codec_get_u8(r);
     catalog__policy_decode(r, &out->policy);
+    if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
+    if ((out->sets & CATALOG_ALTER_NAME) == 0) { return; }
+    catalog__get_text(r, out->name, sizeof(out->name));
+    out->replaced = codec_get_u32(r);
+    out->deletion.since.v = codec_get_u64(r);
+    catalog__get_text(r, out->deletion.by, sizeof(out->deletion.by));
 }
 
 static struct catalog_policy merged(struct catalog_policy policy,
@@ -99,13 +111,40 @@ static enum status check_regions(const char *field, const char *list, const char
     return STATUS_OK;
 }
 
+static const struct catalog_keyspace *name_holder(const struct catalog *catalog,
+                                                  const struct catalog_alter_keyspace *self) {
+    const struct catalog_keyspace *holder =
+        catalog_keyspace_by_name(catalog, slice_from_string(self->name));
+    return holder != NULL && holder->id != self->keyspace ? holder : NULL;
+}
+
+static enum status check_name(const struct catalog *catalog,
+                              const struct catalog_alter_keyspace *self, struct err *err) {
+    const struct catalog_keyspace *holder = name_holder(catalog, self);
+    if (catalog_keyspace_shown(catalog, self->keyspace) == NULL) {
+        return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
+    }
+    if (holder != NULL && holder->id != self->replaced) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace %u is called \"%s\"", holder->id,
+                       holder->name);
+    }
+    return catalog__check_name(slice_from_string(self->name), err);
+}
+
 enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                          const struct catalog_alter_keyspace *self,
                                          struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
+    enum status st = catalog__check_version(
+        catalog, self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_8 : CLUSTER_VERSION_6,
+        err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    if (self->retention_ms > CATALOG_RETENTION_MS_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "retention: it is 10 years at most");
+    }
+    st = (self->sets & CATALOG_ALTER_NAME) != 0 ? check_name(catalog, self, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
     const struct catalog_policy policy = merged(held->policy, self);
     if (policy.voters > SHARD_REPLICAS_MAX || (policy.voters != 0 && policy.voters % 2 == 0)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
@@ -113,6 +152,16 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
     }
     st = check_regions("regions", policy.allowed, "", err);
     return st != STATUS_OK ? st : check_regions("leaders", policy.leaders, policy.allowed, err);
+}
+
+static void free_name(struct catalog *self, const struct catalog_alter_keyspace *command) {
+    const struct catalog_keyspace *holder = name_holder(self, command);
+    if (holder == NULL) { return; }
+    struct catalog_keyspace deleted = *holder;
+    deleted.deletion = command->deletion;
+    deleted.version = deleted.deletion.version = self->version;
+    const enum status st = catalog__put_keyspace(self, &deleted);
+    ASSERT(st == STATUS_OK);
 }
 
 // The same policy again is a change too: it ends the rest of shards that were placed by hand.
@@ -124,6 +173,15 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
     keyspace.policy = merged(keyspace.policy, command);
     keyspace.version = ++self->version;
-    keyspace.policy.version = keyspace.version;
+    if (command->sets == 0 || command->sets % CATALOG_ALTER_RETENTION != 0) {
+        keyspace.policy.version = keyspace.version;
+    }
+    if ((command->sets & CATALOG_ALTER_RETENTION) != 0) {
+        keyspace.retention_ms = command->retention_ms;
+    }
+    if ((command->sets & CATALOG_ALTER_NAME) != 0) {
+        free_name(self, command);
+        memcpy(keyspace.name, command->name, sizeof(keyspace.name));
+    }
     return catalog__put_keyspace(self, &keyspace);
 }

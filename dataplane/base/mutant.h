@@ -158,6 +158,26 @@
     X(SNAPSHOT_ANY, 51, "a snapshot takes keys that another replica here holds")               \
     X(SPLIT_NOT_REPLAYED, 51, "a restart does not know that an applied SPLIT is committed")    \
     X(MEMBERS_BEFORE_EPOCH, 51, "a replica is removed before a flush covers its SPLIT")        \
+    X(FILTER_UNFLUSHED, 59, "filters use the frontier as applied, not as flushed")             \
+    X(DELETE_GOES_FIRST, 59, "a delete is dropped while older versions lie elsewhere")         \
+    X(DELETE_STAYS, 60, "deletes are never dropped")                                           \
+    X(HIDDEN_SHADOWS, 59, "a filter believes a version that the store has removed")            \
+    X(MATERIAL_FILTERED, 59, "a snapshot relies on versions that a filter is dropping")        \
+    X(FILTER_NOT_REVOKED, 59, "filters work on a shard that is being replaced")                \
+    X(RAW_APPLY, 14, "conditions go by deletes that some replicas have dropped")               \
+    X(AT_MOST_ZERO, 14, "a key without versions passes for unchanged since any time")          \
+    X(RAW_DIGEST, 14, "digests cover what is there instead of what counts")                    \
+    X(SNAPSHOT_OLD, 26, "reads below the frontier are answered")                               \
+    X(VALIDATED_BELOW, 31, "reads below the frontier are validated")                           \
+    X(ABOVE_CLOSED, 26, "the frontier may pass what is still to commit")                       \
+    X(PINS_AT_LEADER, 26, "only the leader bounds the frontier by pins")                       \
+    X(PIN_TOO_LATE, 26, "a pin below the frontier is accepted")                                \
+    X(PINS_NOT_SPLIT, 51, "the right half has no pins")                                        \
+    X(SILENT_FOR_EVER, 60, "a shard without writes gets no frontier")                          \
+    X(STREAM_UNCHECKED, 46, "a change stream goes on from below the frontier")                 \
+    X(FRONTIER_NOT_SENT, 61, "a snapshot does not carry the frontier")                         \
+    X(OUTCOMES_UNFLUSHED, 18, "filters drop outcomes by a timestamp that is not flushed")      \
+    X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

@@ -65,7 +65,7 @@ struct state_machine {
     // A view of the shard as of applied(), called between turns (after end()). Later applies do not
     // show in it. Never NULL.
     struct state_export *(*export_open)(void *ctx, struct shard_id shard);
-    // Appends the next chunk, about size_max bytes and at least one record, to the buffer;
+    // Appends the next chunk, of about size_max bytes, to the buffer;
     // *out_last tells that nothing follows. STATUS_CORRUPT, STATUS_IO: give the snapshot up.
     enum status (*export_next)(void *ctx, struct state_export *state, uint32_t size_max,
                                struct buf *out, bool *out_last);

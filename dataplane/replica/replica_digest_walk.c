@@ -3,13 +3,13 @@
 //
 //   entry DIGEST applied -> view opened -> slice, slice, ... -> digest of that index
 //                               |
-//                               +-> dropped: the state goes (fence, snapshot, removal, closing), it
-//                                   takes too long, the disk fills up, the store fails
+//                               +-> dropped: the state goes (fence, snapshot, removal, closing),
+//                                   the disk fills up, the store fails
 //
 // The view has to be taken when the entry is applied, so every walk under way has one. All of a
 // node share one slice every WALK_STEP_NS and take turns: small shards are done in one, and a large
 // one does not hold them up. A view pins memtables and files that the store would drop. Hence the
-// bounds on how many there are and how long one lives, and none while the disk fills up. Who drops
+// bound on how many there are, and none while the disk fills up. Who drops
 // or passes over a digest says nothing, and the leader repeats the round.
 
 #include "dataplane/base/assert.h"
@@ -22,8 +22,6 @@ enum { WALKS_MAX = 256 };
 
 // Slices of 64 KiB at this distance make 32 MiB/s, well above what a leader asks for.
 #define WALK_STEP_NS UINT64_C(2000000)
-// LIMIT: a state whose walk takes longer is not compared; 32 MiB/s reach some 9 GiB.
-#define WALK_NS_MAX UINT64_C(300000000000)
 
 bool replica__walks_full(const struct replica_table *table) {
     return table->walk_count >= WALKS_MAX;
@@ -90,14 +88,10 @@ static void give_up(struct replica *self, enum status why) {
 }
 
 // One slice of the walk whose turn it is; returns what it came to.
-static uint64_t go_on(struct replica_table *table, uint32_t size_max, uint64_t now_ns) {
+static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
     struct replica_digest_walk *walk = table->walk_head;
     struct replica *self = walk->replica;
     struct state_digest_slice slice = {0};
-    if (now_ns - walk->opened_ns > WALK_NS_MAX) {
-        give_up(self, STATUS_DEADLINE_EXCEEDED);
-        return 0;
-    }
     enum status st = self->machine->digest_next(self->machine->ctx, walk->state, size_max, &slice);
     if (st != STATUS_OK) {
         give_up(self, st);
@@ -125,7 +119,7 @@ void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
             give_up(table->walk_head->replica, STATUS_NO_SPACE);
             continue;
         }
-        uint64_t size = go_on(table, left, now_ns);
+        uint64_t size = go_on(table, left);
         left -= size < left ? (uint32_t)size : left;
     }
 }

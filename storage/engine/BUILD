@@ -16,6 +16,7 @@ lightcone_cc_library(
         "rocksdb_batch.c",
         "rocksdb_cursor.c",
         "rocksdb_engine.c",
+        "rocksdb_filter.c",
         "rocksdb_internal.h",
         "rocksdb_open.c",
         "rocksdb_ranges.c",

@@ -52,6 +52,20 @@ struct engine_pressure {
     bool stalled;                      // writers wait at this moment
 };
 
+// Judges the records of one compaction, on that compaction's thread. It sees them in key order,
+// also those that a newer file or a range deletion hides. What it drops is gone durably; a later
+// write of the same key stays. It may read the store, and never writes.
+struct engine_filter {
+    bool (*drops)(struct engine_filter *self, enum engine_family family, struct slice key,
+                  struct slice value);
+    void (*destroy)(struct engine_filter *self);
+};
+
+// Makes the filter of each compaction, on any thread.
+struct engine_filters {
+    struct engine_filter *(*create)(struct engine_filters *self, struct engine *engine);
+};
+
 // Implementations fill this table; callers use the engine_* functions below.
 struct engine_ops {
     void (*close)(struct engine *self);
@@ -65,6 +79,9 @@ struct engine_ops {
     uint64_t (*approximate_size)(struct engine *self, enum engine_family family, struct slice start,
                                  struct slice end);
     void (*pressure)(struct engine *self, struct engine_pressure *out);
+    void (*set_filters)(struct engine *self, struct engine_filters *filters);
+    void (*compact)(struct engine *self, enum engine_family family, struct slice first,
+                    struct slice last);
 };
 
 struct engine_batch_ops {
@@ -136,6 +153,18 @@ static inline uint64_t engine_approximate_size(struct engine *e, enum engine_fam
 }
 static inline void engine_pressure(struct engine *e, struct engine_pressure *out) {
     e->ops->pressure(e, out);
+}
+
+// Has later compactions filtered; NULL ends that. Once this returns, the filters before make no
+// further filter; those that they have made may go on.
+static inline void engine_set_filters(struct engine *e, struct engine_filters *filters) {
+    e->ops->set_filters(e, filters);
+}
+// Blocks until all files with keys from `first` to `last`, both included, are compacted together.
+// Does nothing where one of them cannot be read.
+static inline void engine_compact(struct engine *e, enum engine_family f, struct slice first,
+                                  struct slice last) {
+    e->ops->compact(e, f, first, last);
 }
 
 // --- Batches ---

@@ -237,7 +237,11 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
 
 void rocksdb_engine__free(struct rocksdb_engine *self) {
     rocksdb_ranges__stop(self);
-    if (self->db != NULL) { rocksdb_close(self->db); }
+    if (self->db != NULL) {
+        rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
+        rocksdb_close(self->db);
+    }
+    (void)pthread_mutex_destroy(&self->filters_mu);
     if (self->get_options != NULL) { rocksdb_readoptions_destroy(self->get_options); }
     if (self->write_options != NULL) { rocksdb_writeoptions_destroy(self->write_options); }
     if (self->sync_options != NULL) { rocksdb_writeoptions_destroy(self->sync_options); }
@@ -262,6 +266,9 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
         .flush = ops_flush,
         .approximate_size = ops_approximate_size,
         .pressure = ops_pressure,
+        .set_filters = rocksdb_filter__set,
+        .compact = rocksdb_ranges__compact,
     };
+    self->filters_mu = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     self->base.ops = &ops;
 }

@@ -33,6 +33,9 @@ struct rocksdb_engine_options {
 NODISCARD enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
                                           struct engine **out_engine, struct err *err);
 
+// Ends an engine_compact of `data` that another thread waits for; later ones do nothing.
+void rocksdb_engine_stop_compacting(struct engine *engine);
+
 // Starts or stops counting the blocks of the calling thread, which makes its reads a tenth slower.
 void rocksdb_engine_count_blocks(bool counts);
 // Returns how many it has found in a cache meanwhile, and how many it has read, in any store.

@@ -42,6 +42,8 @@ struct rocksdb_engine {
     // is renewed. Relaxed: a late look only renews it one turn later.
     atomic_uint_fast64_t flushes;
     struct rocksdb_ranges ranges;
+    pthread_mutex_t filters_mu;      // held while a filter is made
+    struct engine_filters *filters;  // may be NULL
 };
 
 enum {
@@ -94,6 +96,16 @@ bool rocksdb_ranges__sweep(struct rocksdb_engine *self);
 // The store is open; and before it closes.
 void rocksdb_ranges__start(struct rocksdb_engine *self);
 void rocksdb_ranges__stop(struct rocksdb_engine *self);
+
+// As engine_compact.
+void rocksdb_ranges__compact(struct engine *base, enum engine_family family, struct slice first,
+                             struct slice last);
+
+// --- Filters of compactions (rocksdb_filter.c) ---
+
+// Before the store is opened.
+void rocksdb_filter__install(struct rocksdb_engine *self);
+void rocksdb_filter__set(struct engine *base, struct engine_filters *filters);
 
 // Releases whatever is there; for a half-opened engine too.
 void rocksdb_engine__free(struct rocksdb_engine *self);

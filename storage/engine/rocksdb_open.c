@@ -192,8 +192,10 @@ static void set_common_options(const struct rocksdb_engine *self, rocksdb_option
 
 static enum status make_options(struct rocksdb_engine *self, struct err *err) {
     // These have no setter of their own in the C API.
-    static const char *const by_name = "track_and_verify_wals_in_manifest=true;"
-                                       "verify_sst_unique_id_in_manifest=true";
+#define BY_NAME "track_and_verify_wals_in_manifest=true;verify_sst_unique_id_in_manifest=true"
+    // Each file of `data` meets the filter once a week, whatever else happens.
+    const char *by_name =
+        self->use == ROCKSDB_ENGINE_DATA ? BY_NAME ";periodic_compaction_seconds=604800" : BY_NAME;
     rocksdb_options_t *plain = rocksdb_options_create();
     self->options = rocksdb_options_create();
     char *error = NULL;
@@ -204,6 +206,7 @@ static enum status make_options(struct rocksdb_engine *self, struct err *err) {
     set_common_options(self, self->options);
     if (self->use == ROCKSDB_ENGINE_DATA) {
         set_data_options(self->options);
+        rocksdb_filter__install(self);
     } else {
         set_log_options(self->options);
     }

@@ -111,15 +111,14 @@ static struct stretch stretch_of(const rocksdb_livefiles_t *files, int i) {
     return (struct stretch){slice_make(low, low_size), slice_make(high, high_size)};
 }
 
-// Compactions read files as a whole: the one given, those below it, and its neighbours where these
-// reach beyond it, with what is below them.
-static struct stretch read_with(const rocksdb_livefiles_t *files, int i) {
+// Compactions read files as a whole: those of the stretch from that level down, and their
+// neighbours where these reach beyond it, with what is below them.
+static struct stretch read_with(const rocksdb_livefiles_t *files, struct stretch all, int level) {
     enum { STEPS = 3 };
-    struct stretch all = stretch_of(files, i);
     for (int step = 0; step < STEPS; step++) {
         const struct stretch before = all;
         for (int k = 0; k < rocksdb_livefiles_count(files); k++) {
-            if (rocksdb_livefiles_level(files, k) < rocksdb_livefiles_level(files, i)) { continue; }
+            if (rocksdb_livefiles_level(files, k) < level) { continue; }
             const struct stretch file = stretch_of(files, k);
             const bool apart = slice_compare(file.high, before.low) < 0 ||
                                slice_compare(before.high, file.low) < 0;
@@ -138,7 +137,8 @@ static void compact_file(const struct rocksdb_engine *self, const rocksdb_livefi
                          int i) {
     const struct stretch file = stretch_of(files, i);
     const bool whole = rocksdb_livefiles_level(files, i) > 0;
-    const struct stretch read = whole ? read_with(files, i) : (struct stretch){file.low, file.low};
+    const struct stretch read = whole ? read_with(files, file, rocksdb_livefiles_level(files, i))
+                                      : (struct stretch){file.low, file.low};
     if (!is_readable(self, read.low, read.high)) { return; }
     compact(self, file.low, whole ? file.high : file.low);
 }
@@ -170,6 +170,25 @@ bool rocksdb_ranges__sweep(struct rocksdb_engine *self) {
     // Cursors of an idle store are renewed too.
     atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed);
     return rocksdb_ranges__clean(ranges) != 0;
+}
+
+void rocksdb_ranges__compact(struct engine *base, enum engine_family family, struct slice first,
+                             struct slice last) {
+    struct rocksdb_engine *self = (struct rocksdb_engine *)(void *)base;
+    struct rocksdb_scratch keys[2] = {{0}};
+    const struct stretch asked = {rocksdb_scratch__key(&keys[0], family, first),
+                                  rocksdb_scratch__key(&keys[1], family, last)};
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
+    const struct stretch read = read_with(files, asked, 1);
+    if (is_readable(self, read.low, read.high)) { compact(self, asked.low, asked.high); }
+    rocksdb_livefiles_destroy(files);
+    rocksdb_scratch__deinit(&keys[0]);
+    rocksdb_scratch__deinit(&keys[1]);
+    atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed);
+}
+
+void rocksdb_engine_stop_compacting(struct engine *engine) {
+    rocksdb_ranges__stop((struct rocksdb_engine *)(void *)engine);
 }
 
 // --- The thread ---

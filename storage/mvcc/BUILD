@@ -6,11 +6,15 @@ lightcone_cc_library(
     srcs = [
         "mvcc_above.c",
         "mvcc_encode.c",
+        "mvcc_gc.c",
         "mvcc_internal.h",
         "mvcc_read.c",
         "mvcc_scan.c",
     ],
-    hdrs = ["mvcc.h"],
+    hdrs = [
+        "mvcc.h",
+        "mvcc_gc.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -17,5 +17,6 @@ lightcone_cc_library(
         "//dataplane/codec",
         "//dataplane/port",
         "//storage/engine",
+        "//storage/mvcc",
     ],
 )

@@ -15,7 +15,7 @@
 
 enum {
     SNAPSHOT_SPANS_MAX = 8,
-    SNAPSHOT_META_SIZE_MAX = 1024,
+    SNAPSHOT_META_SIZE_MAX = 8192,
     SNAPSHOT_STAGE_PREFIX_SIZE = 9,
     SNAPSHOT_KEY_SIZE_MAX = 64 << 10,
 };
@@ -46,6 +46,9 @@ struct state_export *snapshot_export_open(const struct snapshot_range *range, st
 struct state_export *snapshot_export_open_with(const struct snapshot_range *range,
                                                struct slice meta,
                                                struct engine_cursor *const *cursors);
+// Before the first chunk: leaves out the versions that do not count under that frontier. They fill
+// a chunk as if they were in it, so a chunk may have no record.
+void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc);
 // As state_machine.export_next. STATUS_RESOURCE_EXHAUSTED when the buffer may not grow as needed:
 // the same chunk may be asked for again. After an error of the store, or the last chunk, close.
 NODISCARD enum status snapshot_export_next(struct state_export *self, uint32_t size_max,

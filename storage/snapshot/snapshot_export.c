@@ -9,6 +9,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc_gc.h"
 #include "storage/snapshot/snapshot_internal.h"
 
 enum { PAYLOAD_SIZE_MAX = 1 << 30 };
@@ -23,6 +24,7 @@ struct state_export {
     uint64_t count;   // of the records in chunks so far
     uint64_t sum;
     bool ended;
+    struct mvcc_sieve sieve;
     // The last record of the latest chunk: its key lies in payload, before end_at.
     uint32_t end_span;
     size_t end_at;
@@ -81,6 +83,11 @@ struct state_export *snapshot_export_open_with(const struct snapshot_range *rang
     return self;
 }
 
+void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc) {
+    ASSERT(self->number == 0);
+    self->sieve.gc = gc;
+}
+
 void snapshot_export_close(struct state_export *self) {
     if (self == NULL) { return; }
     for (uint32_t i = 0; i < self->spans.count; i++) {
@@ -111,14 +118,22 @@ static enum status find_next(struct state_export *self) {
 // Adds records until the chunk is full; STATUS_NOT_FOUND when there are no more.
 static enum status fill(struct state_export *self, uint32_t size_max, struct codec_writer *w) {
     uint64_t in_chunk = 0;
+    size_t left_out = 0;
     for (;;) {
         const enum status st = find_next(self);
         if (st != STATUS_OK) { return st; }
         struct engine_cursor *cursor = self->cursors[self->span];
         const struct slice key = engine_cursor_key(cursor);
         const struct slice value = engine_cursor_value(cursor);
-        if (in_chunk > 0 && self->payload.size + key.size + value.size > size_max) {
+        if (in_chunk > 0 && self->payload.size + left_out + key.size + value.size > size_max) {
             return STATUS_OK;
+        }
+        in_chunk++;
+        if (self->spans.items[self->span].family == ENGINE_VERSION &&
+            !mvcc_sieve_counts(&self->sieve, key, value)) {
+            left_out += key.size + value.size;
+            engine_cursor_next(cursor);
+            continue;
         }
         codec_put_u8(w, (uint8_t)(self->span + 1));
         codec_put_slice(w, key);
@@ -128,7 +143,6 @@ static enum status fill(struct state_export *self, uint32_t size_max, struct cod
         codec_put_slice(w, value);
         self->sum = snapshot__sum(self->sum, self->span, key, value);
         self->count++;
-        in_chunk++;
         engine_cursor_next(cursor);
     }
 }

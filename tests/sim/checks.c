@@ -276,11 +276,14 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
         slice_make(low, mvcc_key_encode(bytes_slice(shard->start), HLC_MAX, low));
     const struct slice to =
         end.size > 0 ? slice_make(high, mvcc_key_encode(end, HLC_MAX, high)) : SLICE_EMPTY;
+    // Replicas collect versions at their own times; the archive compares those.
+    const bool collects = self->world->plan.retention_ms != 0;
     const uint64_t versions =
-        sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to) +
+        (collects ? 0
+                  : sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to)) +
         sim_engine_digest_range(self->node->data_engine, ENGINE_EFFECT, from, to);
     // After a split each store has outcomes in spaces of its own; the product's digest has them.
-    const bool drops = self->world->plan.kept_us != 0 || shard->epoch > 1;
+    const bool drops = self->world->plan.kept_us != 0 || shard->epoch > 1 || collects;
     const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node->data_engine, record->id);
     compare_digest(self, record, applied, versions + outcomes);
 }

@@ -87,6 +87,10 @@ static void encode_scan(struct sim_client *self, const struct sim_op *op, struct
                                 .end = sim_shard_start(self->world, op->shard + 1, end),
                                 .row_limit = (uint32_t)prng_between(&self->prng, 1, 8),
                                 .reverse = self->reverse};
+    // The keys of clients_past.h lie behind these.
+    if (self->world->plan.retention_ms != 0) {
+        scan.end = key_of(self->world, op->shard, self->world->plan.keys_per_shard, end);
+    }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_scan_encode(&w, &scan);

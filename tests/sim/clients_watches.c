@@ -15,6 +15,12 @@ static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
     return hash64(row->value, hash64_u64(seed + row->found) + row->version.v);
 }
 
+// A delete that has been collected has no timestamp any more.
+static uint64_t hash_change(const struct sim_world *world, struct command_change change) {
+    if (world->plan.retention_ms != 0 && !change.old.found) { change.old.version = HLC_ZERO; }
+    return hash_row(&change.old, hash_row(&change.now, hash64(change.key, 0)));
+}
+
 // --- Watchers ---
 
 static void resolve(struct sim_watcher *self) {
@@ -28,10 +34,21 @@ static void resolve(struct sim_watcher *self) {
     self->open_sum = 0;
 }
 
+static void begin_anew(struct sim_watcher *self) {
+    ASSERT(self->spell_count < SIM_WATCH_SPELLS_MAX);
+    self->spells[self->spell_count++] =
+        (struct sim_watch_spell){self->origin, self->resolved, self->sum};
+    self->origin = self->resolved = self->latest = HLC_ZERO;
+    self->sum = 0;
+    self->stream.close(&self->stream);
+    self->stream.open(&self->stream);
+}
+
 static void on_take(struct sim_world *world, struct sim_event *event) {
     struct sim_watcher *self =
         (struct sim_watcher *)((char *)event - offsetof(struct sim_watcher, take));
     if (!sim_stream_is_open(&self->stream)) { return; }
+    if (watch_is_too_old(self->watch)) { begin_anew(self); }
     if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }
     resolve(self);
     for (struct command_change change; watch_next(self->watch, &change); resolve(self)) {
@@ -39,7 +56,7 @@ static void on_take(struct sim_world *world, struct sim_event *event) {
             sim_fail(world, "watch: a change is out of order");
         }
         self->latest = change.now.version;
-        self->open_sum += hash_row(&change.old, hash_row(&change.now, hash64(change.key, 0)));
+        self->open_sum += hash_change(world, change);
     }
     sim_node_touch(self->stream.node);
 }
@@ -86,16 +103,14 @@ void sim_watches_deinit(struct sim_world *world) {
 
 // --- The judge ---
 
-static uint64_t hash_version(struct apply *state, struct slice key, struct hlc_ts ts,
-                             uint64_t seed) {
+static struct command_row row_at(struct apply *state, struct slice key, struct hlc_ts ts) {
     struct mvcc_version version = {0};
     const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
-    return hash_row(&(struct command_row){found, .value = version.value, .version = version.ts},
-                    seed);
+    return (struct command_row){found, .value = version.value, .version = version.ts};
 }
 
 // Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.
-static uint64_t history_of(struct sim_world *world, const struct sim_watcher *self,
+static uint64_t history_of(struct sim_world *world, const struct sim_watch_spell *self,
                            struct slice start, struct slice end) {
     uint8_t space[MVCC_KEY_SIZE_MAX];
     struct shard_id id;
@@ -112,23 +127,36 @@ static uint64_t history_of(struct sim_world *world, const struct sim_watcher *se
         if (slice_compare(key, end) >= 0) { break; }
         world->watches.goal = hlc_larger(world->watches.goal, ts);
         if (!hlc_before(self->origin, ts) || hlc_before(self->resolved, ts)) { continue; }
-        sum += hash_version(state, key, (struct hlc_ts){ts.v - 1},
-                            hash_version(state, key, ts, hash64(key, 0)));
+        // The store in memory keeps both values where they are.
+        sum += hash_change(world,
+                           (struct command_change){key, row_at(state, key, ts),
+                                                   row_at(state, key, (struct hlc_ts){ts.v - 1})});
     }
     engine_cursor_destroy(cursor);
     return sum;
 }
 
+static bool is_true(struct sim_world *world, const struct sim_watcher *self,
+                    const struct sim_watch_spell *spell) {
+    uint64_t sum = 0;
+    for (struct slice start = self->start; slice_compare(start, self->end) < 0;) {
+        const struct slice border = sim_piece_end(world, start, self->end);
+        sum += history_of(world, spell, start, border);
+        start = border;
+    }
+    return sum == spell->sum;
+}
+
 static void judge(struct sim_world *world) {
+    sim_archive_give_back(&world->archive);
     for (uint32_t i = 0; i < SIM_WATCHERS && !world->failed; i++) {
         const struct sim_watcher *self = &world->watches.watchers[i];
-        uint64_t sum = 0;
-        for (struct slice start = self->start; slice_compare(start, self->end) < 0;) {
-            const struct slice border = sim_piece_end(world, start, self->end);
-            sum += history_of(world, self, start, border);
-            start = border;
+        bool same = is_true(world, self,
+                            &(struct sim_watch_spell){self->origin, self->resolved, self->sum});
+        for (uint32_t k = 0; k < self->spell_count && same; k++) {
+            same = is_true(world, self, &self->spells[k]);
         }
-        if (sum != self->sum) { sim_fail(world, "watch: stream %u differs from the versions", i); }
+        if (!same) { sim_fail(world, "watch: stream %u differs from the versions", i); }
     }
 }
 

@@ -9,7 +9,14 @@
 
 #include "tests/sim/actor.h"
 
-enum { SIM_WATCHERS = 2 };
+enum { SIM_WATCHERS = 2, SIM_WATCH_SPELLS_MAX = 256 };
+
+// What a watcher got from one origin on, until it fell behind the retention.
+struct sim_watch_spell {
+    struct hlc_ts origin;
+    struct hlc_ts resolved;
+    uint64_t sum;
+};
 
 struct sim_watcher {
     struct sim_stream stream;  // first
@@ -24,6 +31,8 @@ struct sim_watcher {
     // Sums of the hashes of changes: those up to `resolved`, and those above.
     uint64_t sum;
     uint64_t open_sum;
+    uint32_t spell_count;
+    struct sim_watch_spell spells[SIM_WATCH_SPELLS_MAX];
 };
 
 struct sim_watches {

@@ -32,6 +32,7 @@ OPERATIONS = "tests/unit/controlplane/operations/"
 HLC = "tests/unit/dataplane/hlc/"
 SPLITS = 40000000
 LOSSES = 60000000
+RETENTION = 70000000
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),
@@ -181,6 +182,29 @@ MUTANTS = (
     Mutant("MUTE", 51, 300, (40000014,), first=SPLITS),
     Mutant("OPEN_BEFORE_SPLIT", 51, 300, (40000017,), first=SPLITS),
     Mutant("SNAPSHOT_ANY", 51, 3000, (40000154,), first=SPLITS),
+    Mutant("FILTER_UNFLUSHED", 59, 300, (), APPLY + "apply_retain_test",
+           open="a frontier moves during a flush, a compaction follows, then a crash and a read before the replay", first=RETENTION),
+    Mutant("DELETE_GOES_FIRST", 59, 300, (70000000,), STORAGE + "mvcc/mvcc_gc_test", first=RETENTION),
+    Mutant("DELETE_STAYS", 60, 300, (70000000,), STORAGE + "mvcc/mvcc_gc_test", first=RETENTION),
+    Mutant("HIDDEN_SHADOWS", 59, 300, (), STORAGE + "mvcc/mvcc_gc_test", masked="stores that never rot", first=RETENTION),
+    Mutant("MATERIAL_FILTERED", 59, 300, (), APPLY + "apply_retain_test", masked="stores that never rot", first=RETENTION),
+    Mutant("FILTER_NOT_REVOKED", 59, 300, (), APPLY + "apply_retain_test",
+           open="a replica is replaced by a snapshot that is older than its frontier", first=RETENTION),
+    Mutant("RAW_APPLY", 14, 300, (70000003,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("AT_MOST_ZERO", 14, 300, (70000013,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("RAW_DIGEST", 14, 300, (70000001,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("SNAPSHOT_OLD", 26, 300, (70000003,), PARTICIPANT + "participant_follower_test", first=RETENTION),
+    Mutant("VALIDATED_BELOW", 31, 300, (70000017,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("ABOVE_CLOSED", 26, 300, (70000000,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("PINS_AT_LEADER", 26, 300, (70000047,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("PIN_TOO_LATE", 26, 300, (70000002,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("PINS_NOT_SPLIT", 51, 300, (70000007,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("SILENT_FOR_EVER", 60, 300, (70000000,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("STREAM_UNCHECKED", 46, 300, (70000047,), TXN + "watch/watch_test", first=RETENTION),
+    Mutant("FRONTIER_NOT_SENT", 61, 300, (70000001,), APPLY + "apply_retain_test", first=RETENTION),
+    Mutant("OUTCOMES_UNFLUSHED", 18, 300, (), APPLY + "apply_retain_test",
+           open="an outcome grows old during a flush, and a crash replays its repeat", first=RETENTION),
+    Mutant("GONE_LEFT_OUT", 61, 300, (), masked="worlds without backups; tests/clients/backup_test.py fails with it"),
     Mutant("NO_KEY_LOCK", 47, 300, (10,), APPLY + "apply_effect_test"),
     Mutant("SEND_PREPARED", 45, 300, (10,), APPLY + "apply_effect_test"),
     Mutant("MOVE_FORGETS", 46, 300, (10,), APPLY + "apply_effect_test"),

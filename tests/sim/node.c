@@ -218,6 +218,7 @@ void sim_node_turn(struct sim_node *self) {
     SIM_NOTE(world, self, SIM_TRACE_TURN, "", 0, 0, 0);
     sim_upgrade_turn(&world->upgrade, self);
     sim_checks_turn(&world->checks, self);
+    sim_archive_turn(&world->archive, self);
     sim_waits_turn(&world->waits, self);
 }
 

@@ -5,6 +5,7 @@
 #include "tests/sim/plan.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/prng.h"
 
 #include <inttypes.h>
@@ -400,6 +401,14 @@ static void draw_operations(struct sim_plan *self) {
     self->replicas = 3;
 }
 
+// Most of these worlds compare digests.
+static void draw_retention(struct sim_plan *self) {
+    static const uint64_t retentions_ms[] = {1000, 1000, 1000, 200, 3000};
+    if (self->seed < SIM_SEED_RETENTION) { return; }
+    self->retention_ms = retentions_ms[hash64_u64(self->seed) % 5];
+    if (self->digest_ns == 0 && self->seed % 4 != 0) { self->digest_ns = 1000000000; }
+}
+
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
@@ -418,6 +427,7 @@ void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed
     draw_actors(self);
     draw_splits(self);
     draw_operations(self);
+    draw_retention(self);
     self->faults &= faults_allowed;
     clear_absent(self);
 }

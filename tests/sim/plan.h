@@ -128,7 +128,8 @@ struct sim_plan {
     uint64_t flush_slow_ns;  // flushes take this much longer
     uint64_t disk_slow_ns;   // thresholds of the watchdog: this, four times and sixteen times it
     uint64_t frontier_ns;
-    uint64_t kept_us;  // outcomes and records of transactions; 0 = as long as in production
+    uint64_t retention_ms;  // of the keyspace, once the load has set it; 0 = nothing is collected
+    uint64_t kept_us;       // outcomes and records of transactions; 0 = as long as in production
 
     // Clients.
     bool busy;  // as much as the clients can, for a shorter time
@@ -169,12 +170,19 @@ struct sim_plan {
 // Seeds below SIM_SEED_SPLITS run programs of version 5, so that the seeds which are known to catch
 // a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well,
 // in version 6. From SIM_SEED_LOSSES on majorities are lost, and the keyspace is erased in the end.
-enum { SIM_SEED_SPLITS = 40000000, SIM_SEED_OPERATIONS = 50000000, SIM_SEED_LOSSES = 60000000 };
+// From SIM_SEED_RETENTION on old versions are collected, in version 8.
+enum {
+    SIM_SEED_SPLITS = 40000000,
+    SIM_SEED_OPERATIONS = 50000000,
+    SIM_SEED_LOSSES = 60000000,
+    SIM_SEED_RETENTION = 70000000
+};
 
 // Returns the version that the newest program of the world speaks.
 static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
     if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
-    return self->seed < SIM_SEED_LOSSES ? CLUSTER_VERSION_6 : CLUSTER_VERSION_MAX;
+    if (self->seed < SIM_SEED_LOSSES) { return CLUSTER_VERSION_6; }
+    return self->seed < SIM_SEED_RETENTION ? CLUSTER_VERSION_7 : CLUSTER_VERSION_MAX;
 }
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

@@ -189,6 +189,8 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_effects_init(self);
     sim_deliveries_init(self);
     sim_counts_init(&self->counts, self);
+    sim_past_init(&self->past, self);
+    sim_archive_init(&self->archive, self);
 }
 
 // Messages under way are the only events that own memory; delivering to a node that is down frees
@@ -208,6 +210,8 @@ static void world_deinit(struct sim_world *self) {
     sim_deliveries_deinit(self);
     sim_watches_deinit(self);
     sim_actor_deinit(&self->counts.actor);
+    sim_past_deinit(&self->past);
+    sim_archive_deinit(&self->archive);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
     sim_splits_deinit(&self->splits);
@@ -401,6 +405,8 @@ static void load(struct sim_world *self) {
         sim_watches_start(self);
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
+    if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
+    sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
     if (self->plan.sleeper) { sleep_an_hour(self); }
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
@@ -498,11 +504,16 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (self->plan.streams) { sim_deliveries_finish(self); }
+    if (self->plan.retention_ms != 0 && !self->failed) {
+        sim_archive_finish(&self->archive);
+        if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    }
     if (self->plan.streams) {
-        sim_deliveries_finish(self);
         sim_watches_finish(self);
         if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     }
+    sim_archive_give_back(&self->archive);
     sim_checks_equality(&self->checks);
 }
 
@@ -565,6 +576,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     sim_ids_audit(&self->ids);
     sim_effects_audit(self);
     sim_counts_audit(&self->counts);
+    sim_past_audit(&self->past);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);
     }
@@ -586,6 +598,7 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->txns = self->txns.stats;
     out->restarts = self->restarts;
     out->recoveries = self->losses.recoveries;
+    out->collected = self->archive.dropped;
     out->upgrades = self->upgrade.raised;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {
         out->splits += self->checks.shards[i].split_off;

@@ -7,12 +7,14 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "tests/sim/archive.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/clients_counts.h"
 #include "tests/sim/clients_deliveries.h"
 #include "tests/sim/clients_effects.h"
 #include "tests/sim/clients_ids.h"
+#include "tests/sim/clients_past.h"
 #include "tests/sim/clients_txn.h"
 #include "tests/sim/clients_watches.h"
 #include "tests/sim/faults.h"
@@ -58,6 +60,8 @@ struct sim_world {
     struct sim_deliveries deliveries;
     struct sim_watches watches;
     struct sim_counts counts;
+    struct sim_past past;
+    struct sim_archive archive;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones
     struct sim_client_stats stats;
@@ -87,7 +91,8 @@ struct sim_result {
     uint64_t restarts;
     uint64_t splits;
     uint64_t recoveries;
-    uint64_t upgrades;  // of the cluster's version
+    uint64_t collected;  // records that compactions have dropped
+    uint64_t upgrades;   // of the cluster's version
     uint64_t applied;
     uint64_t digests;
     uint32_t undecided;

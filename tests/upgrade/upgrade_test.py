@@ -303,6 +303,29 @@ class UpgradeTest(unittest.TestCase):
                 wait(lambda: node.admin.NodeShow(pb.NodeShowRequest(), timeout=10).replica_count == 2)
             self.assertEqual(get(first, "other", b"key"), b"old")
 
+    def test_keyspaces_of_version_7_keep_every_version_until_they_are_altered(self):
+        with begin([str(FORMER[7] / "lightconed")] * 3) as cluster:
+            cluster.found().create("old", 1)
+            first = cluster.nodes[0]
+            then = put(first, "old", b"key", b"first").timestamp
+            put(first, "old", b"key", b"second")
+            for node in cluster.nodes:
+                restart(cluster, node, NEW)
+            for words in (["keyspace", "alter", "old", "--retention", "10s"], ["keyspace", "alter", "old", "--name", "other"],
+                          ["backup", "create", "old", "--to", cluster.directory.name]):
+                self.assertIn("cluster upgrade", cli(*words, address=first.rpc, check=False).stderr)
+            cli("cluster", "upgrade", address=first.rpc)
+            cluster.create("new", 1)
+            listed = first.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=10).keyspaces
+            self.assertEqual([item.retention_ms for item in listed], [0, 4 * 3600000])
+
+            def read_then():
+                return cli("kv", "get", "old", "key", "--at", str(then), address=first.rpc, check=False)
+            self.assertIn("first", read_then().stdout)
+            cli("keyspace", "alter", "old", "--retention", "10s", address=first.rpc)
+            wait(lambda: "retention" in read_then().stderr, 60)
+            self.assertEqual(get(first, "old", b"key"), b"second")
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
             with begin(programs) as cluster:

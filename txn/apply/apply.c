@@ -148,7 +148,9 @@ struct apply *apply_create(struct engine *engine) {
 
 void apply_destroy(struct apply *self) {
     if (self == NULL) { return; }
+    apply__filters_end(self);
     apply__shards_destroy(self);
+    mem_free(self->unswept);
     mem_free(self->ranged);
     apply_touched_deinit(&self->touched);
     apply_decided_deinit(&self->decided);

@@ -15,6 +15,7 @@
 #include "storage/engine/engine.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_outbox.h"
+#include "txn/command/command_retain.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
 #include "txn/outbox/outbox_index.h"
@@ -111,11 +112,22 @@ struct apply_txn_view {
 };
 void apply_txn_look(struct apply *self, struct shard_id shard, struct txn_id txn,
                     struct apply_txn_view *out);
-// Looks at up to `count_max` outcomes, on from where the last call stopped, and removes those too
-// old to count. Never decides anything: an old outcome counts as absent whether removed or not.
+// Looks at up to `count_max` outcomes and records of the spaces that splits have closed, on from
+// where the last call stopped, and removes those too old to count. Returns how many were removed.
 // Renews the reader too, so that the store can delete the files that it has compacted.
-// Returns how many were removed. For idle moments; outcomes only pile up when nobody calls it.
 uint32_t apply_collect(struct apply *self, uint32_t count_max);
+
+// Returns the shard's frontier: it answers no read below.
+struct hlc_ts apply_gc(struct apply *self, struct shard_id id);
+// Describes what the shard holds. The pins and the end are views until its next entry.
+void apply_space(struct apply *self, struct shard_id id, struct command_space *out);
+// Tells whether a FRONTIER is worth an entry at that time, and which one. A retention of 0 keeps
+// every version; the entry then only lets the shard's outcomes grow old.
+bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us,
+                        uint64_t retention_us, struct hlc_ts *out_want);
+// Call these around each flush: the store's filters drop only what a finished one covers.
+void apply_flush_begin(struct apply *self);
+void apply_flush_done(struct apply *self, bool flushed);
 
 // Digest of all versions of [start, end), empty end = unbounded (state equality in tests and the
 // simulator). STATUS_CORRUPT, STATUS_IO.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Removes outcomes and records that no shard of this store needs any more, a few at a time.
+// Removes from closed spaces what no shard of this store needs any more, a few records at a time.
+// Open spaces are left to the store's filter.
 //
 // A shard needs the newest record of an id while that counts, and while it hides an older one. At
 // the end of a pass each shard drops the closed spaces from its list in which it needed nothing.
@@ -26,12 +27,12 @@ static bool counts(struct apply *self, const struct apply_shard *shard, const st
         struct apply_record record;
         if (apply__record_decode(found->value, &record) != STATUS_OK) { return true; }
         apply__record_place(shard, &record);
-        if (apply__record_is_dead(self, &record, shard->timestamp)) { return false; }
+        if (apply__record_is_dead(self->kept_us, &record, shard->timestamp)) { return false; }
         if (record.state != COMMAND_TXN_PREPARED) { ended = record.ended; }
     } else {
         struct command_outcome outcome;
         if (apply__outcome_decode(found->value, &outcome) != STATUS_OK) { return true; }
-        if (apply__is_old(self, outcome.timestamp, shard->timestamp)) { return false; }
+        if (apply__is_old(self->kept_us, outcome.timestamp, shard->timestamp)) { return false; }
         ended = outcome.timestamp;
     }
     if (hlc_before(ended, self->collect_least)) { self->collect_least = ended; }
@@ -55,30 +56,54 @@ static bool needs(struct apply *self, const struct apply_shard *shard, const str
         return place_of(self, shard, found, place + 1) <= shard->closed_count;
     }
     // Only a committed record that waits for its FORGET would count for ever behind a newer one.
-    return place == 0 || found->kind != APPLY_LOCAL_TXN || place_of(self, shard, found, 0) == place;
+    return found->kind != APPLY_LOCAL_TXN || place_of(self, shard, found, 0) == place;
 }
 
 static bool is_needed(struct apply *self, const struct found *found) {
-    bool listed = false;
     bool needed = false;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[i];
         for (uint32_t k = 0; k < shard->closed_count; k++) {
-            if (shard->closed[k].name != found->space) { continue; }
-            listed = true;
-            if (needs(self, shard, found, k + 1)) { needed = shard->closed[k].needed = true; }
+            if (shard->closed[k].name == found->space && needs(self, shard, found, k + 1)) {
+                needed = shard->closed[k].needed = true;
+            }
         }
     }
-    if (listed) { return needed; }
-    const struct apply_shard *owner = apply__shard(self, apply__space_shard(found->space));
-    return owner->space == found->space && needs(self, owner, found, 0);
+    return needed;
+}
+
+static uint64_t space_of(struct slice key) {
+    return __builtin_bswap64(codec_load_u64(key.data + 1));
+}
+
+// Moves the cursor to the next record of a closed space. Returns false behind the last.
+static bool reach_closed(const struct apply *self, struct engine_cursor *cursor) {
+    while (engine_cursor_valid(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        if (key.data[0] > APPLY_LOCAL_TXN) { return false; }
+        const bool mine = key.data[0] == APPLY_LOCAL_OUTCOME || key.data[0] == APPLY_LOCAL_TXN;
+        if (!mine || key.size != APPLY_OUTCOME_KEY_SIZE) {
+            engine_cursor_next(cursor);
+            continue;
+        }
+        uint64_t next = UINT64_MAX;
+        for (uint32_t i = 0; i < self->ranged_count; i++) {
+            for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
+                const uint64_t name = self->ranged[i]->closed[k].name;
+                if (name >= space_of(key) && name < next) { next = name; }
+            }
+        }
+        if (next == space_of(key)) { return true; }
+        uint8_t start[APPLY_SHARD_KEY_SIZE];
+        engine_cursor_seek(cursor, apply__shard_key(key.data[0], (struct shard_id){next}, start));
+    }
+    return false;
 }
 
 static bool is_needed_at(struct apply *self, const struct engine_cursor *cursor) {
     const struct slice key = engine_cursor_key(cursor);
-    struct found found = {.kind = key.data[0],
-                          .space = __builtin_bswap64(codec_load_u64(key.data + 1)),
-                          .value = engine_cursor_value(cursor)};
+    struct found found = {
+        .kind = key.data[0], .space = space_of(key), .value = engine_cursor_value(cursor)};
     memcpy(found.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(found.txn.v));
     return is_needed(self, &found);
 }
@@ -130,11 +155,8 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     uint32_t seen = 0;
     uint32_t removed = 0;
     self->collect_after = SLICE_EMPTY;
-    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+    for (; reach_closed(self, cursor); engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
-        const bool mine = key.data[0] == APPLY_LOCAL_OUTCOME || key.data[0] == APPLY_LOCAL_TXN;
-        if (key.data[0] > APPLY_LOCAL_TXN) { break; }
-        if (!mine || key.size != APPLY_OUTCOME_KEY_SIZE) { continue; }
         if (seen++ == count_max) {
             memcpy(self->collect_key, key.data, key.size);
             self->collect_after = slice_make(self->collect_key, key.size);

@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_act.h"
 
@@ -64,7 +65,8 @@ static void show_key(struct apply *self, struct slice key, bool merges) {
     }
 }
 
-static bool condition_holds(struct apply *self, const struct command_condition *condition) {
+static bool condition_holds(struct apply *self, struct hlc_ts gc,
+                            const struct command_condition *condition) {
     show_key(self, condition->key, false);
     struct mvcc_version newest;
     const enum status st = mvcc_read(self->reader, condition->key, HLC_MAX, &newest);
@@ -72,6 +74,7 @@ static bool condition_holds(struct apply *self, const struct command_condition *
         FATAL("the data store cannot be read: %s", status_text(st));
     }
     const bool found = st == STATUS_OK;
+    if (!MUTANT(RAW_APPLY)) { mvcc_forget_delete(&newest, gc); }
     switch (condition->kind) {
     case COMMAND_EXISTS:
         return found;
@@ -82,6 +85,8 @@ static bool condition_holds(struct apply *self, const struct command_condition *
     case COMMAND_VERSION_EQUALS:
         return hlc_equal(newest.ts, condition->ts);
     case COMMAND_TIMESTAMP_AT_MOST:
+        // A key without versions may have been written and deleted up to gc.
+        if (newest.ts.v == 0 && condition->ts.v != 0 && !MUTANT(AT_MOST_ZERO)) { newest.ts = gc; }
         return !hlc_before(condition->ts, newest.ts);
     case COMMAND_CONDITION_KIND_COUNT:
         break;
@@ -130,17 +135,21 @@ static bool key_has_newer(struct apply *self, struct slice key, struct hlc_ts sn
     return hlc_before(snapshot, newest.ts);
 }
 
-static void check_reads(struct apply *self, struct command_commit_reader *reader,
+// Below the frontier, the delete that stands against a read may be gone.
+static void check_reads(struct apply *self, struct hlc_ts gc, struct command_commit_reader *reader,
                         struct apply__verdict *verdict) {
     for (uint32_t i = 0; i < reader->read_count; i++) {
         struct command_span read;
         const enum status st = command_commit_next_read(reader, &read);
         ASSERT(st == STATUS_OK);  // the payload was verified
         if (verdict->status != STATUS_OK || MUTANT(READ_NOT_VALIDATED)) { continue; }
-        struct hlc_ts newer = HLC_ZERO;
-        const bool stale = read.end.size > 0
-                               ? has_newer(self, &read, reader->snapshot, &newer)
-                               : key_has_newer(self, read.start, reader->snapshot, &newer);
+        struct hlc_ts newer = gc;
+        const bool too_old = hlc_before(reader->snapshot, gc) && !MUTANT(VALIDATED_BELOW);
+        if (too_old) { MARK("apply.read_too_old"); }
+        const bool stale =
+            too_old ||
+            (read.end.size > 0 ? has_newer(self, &read, reader->snapshot, &newer)
+                               : key_has_newer(self, read.start, reader->snapshot, &newer));
         if (!stale) { continue; }
         verdict->status = STATUS_ABORTED_RETRY;
         verdict->key = read.start;
@@ -148,13 +157,13 @@ static void check_reads(struct apply *self, struct command_commit_reader *reader
     }
 }
 
-static void check_conditions(struct apply *self, struct command_commit_reader *reader,
-                             struct apply__verdict *verdict) {
+static void check_conditions(struct apply *self, struct hlc_ts gc,
+                             struct command_commit_reader *reader, struct apply__verdict *verdict) {
     for (uint32_t i = 0; i < reader->condition_count; i++) {
         struct command_condition condition;
         const enum status st = command_commit_next_condition(reader, &condition);
         ASSERT(st == STATUS_OK);
-        if (verdict->status == STATUS_OK && !condition_holds(self, &condition)) {
+        if (verdict->status == STATUS_OK && !condition_holds(self, gc, &condition)) {
             verdict->status = STATUS_CONDITION_FAILED;
             verdict->failed_condition = i;
         }
@@ -267,8 +276,8 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     const enum status st = command_commit_open(&reader, commit);
     ASSERT(st == STATUS_OK);
     *out = (struct apply__verdict){.status = STATUS_OK};
-    check_reads(self, &reader, out);
-    check_conditions(self, &reader, out);
+    check_reads(self, shard->held.gc, &reader, out);
+    check_conditions(self, shard->held.gc, &reader, out);
     if (out->status == STATUS_OK) { check_ranges(self, reader, out); }
     if (out->status == STATUS_OK) { check_mutations(self, shard, reader, out); }
 }
@@ -436,6 +445,11 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         out->status = STATUS_STALE_SHARD_MAP;
         return;
     }
+    if (command_is_retain(entry->payload)) {
+        apply__retain(self, shard, entry, out);
+        return;
+    }
+    apply__note_writes(shard, entry->timestamp, entry->timestamp);
     if (command_is_prepare(entry->payload)) {
         apply__prepare(self, shard, entry, out);
     } else if (command_is_resolve(entry->payload)) {

@@ -13,6 +13,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
 
 enum {
@@ -25,11 +26,22 @@ struct state_digest {
     struct apply__spans spans;  // points into itself: not to be copied
     struct engine_cursor *cursors[APPLY_SPAN_COUNT];
     struct hlc_ts timestamp;
+    struct mvcc_sieve sieve;
     uint32_t span;
     bool sought;  // the cursor stands in the span
     bool stale;
     uint64_t digest;
 };
+
+// Zero without a frontier and pins, as programs of before version 8 have it.
+static uint64_t held_digest(const struct command_held *held) {
+    uint64_t digest = held->gc.v;
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        const struct command_pin *pin = &held->pins[i];
+        digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
+    }
+    return digest;
+}
 
 static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
@@ -52,6 +64,8 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
         state->cursors[i] = engine_cursor_create_below(self->engine, span->family, span->end);
     }
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
+    state->digest += held_digest(&shard->held);
+    if (!MUTANT(RAW_DIGEST)) { state->sieve.gc = shard->held.gc; }
     return state;
 }
 
@@ -59,23 +73,18 @@ void apply__digest_stale(struct state_digest *state) {
     state->stale = true;
 }
 
-// Old outcomes and records count for nothing, and are removed on each replica when it has time.
-static bool counts(const struct apply *self, const struct state_digest *state, struct slice value) {
-    struct command_outcome outcome;
-    struct apply_record record;
-    if (state->span == APPLY_SPAN_TXNS) {
-        if (apply__record_decode(value, &record) != STATUS_OK) { return true; }
-        apply__record_place(state->shard, &record);
-        return !apply__record_is_dead(self, &record, state->timestamp);
-    }
-    return state->span != APPLY_SPAN_OUTCOMES ||
-           apply__outcome_decode(value, &outcome) != STATUS_OK ||
-           !apply__is_old(self, outcome.timestamp, state->timestamp);
+// Each replica removes what does not count when it has time.
+static bool counts(const struct apply *self, struct state_digest *state, struct slice key,
+                   struct slice value) {
+    if (state->span == APPLY_SPAN_EFFECTS) { return true; }
+    if (state->span == APPLY_SPAN_VERSIONS) { return mvcc_sieve_counts(&state->sieve, key, value); }
+    const struct apply__age age = apply__age_of(self, state->shard, state->timestamp);
+    return !apply__is_forgotten(&age, key.data[0], value);
 }
 
 static void add(const struct apply *self, struct state_digest *state, struct slice key,
                 struct slice value) {
-    if (!counts(self, state, value)) { return; }
+    if (!counts(self, state, key, value)) { return; }
     // The sizes keep (ab, c) and (a, bc) apart, the place a version from a prepared write.
     state->digest = hash64_u64(hash64(key, state->digest + state->span) + key.size);
     state->digest = hash64(value, state->digest);

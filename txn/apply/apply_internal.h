@@ -28,6 +28,7 @@ enum {
     APPLY_LOCAL_SEAL = 0x15,    // there while a complete stage is moved into place
     APPLY_LOCAL_STAGE = 0x16,   // a snapshot beside the state
     APPLY_LOCAL_RANGE = 0x18,   // of a shard that has met a split
+    APPLY_LOCAL_HELD = 0x19,    // frontier and pins
     APPLY_LOCAL_FORMAT = 1,     // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
@@ -66,9 +67,12 @@ struct apply {
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
     uint8_t collect_key[APPLY_OUTCOME_KEY_SIZE];
-    struct hlc_ts collect_least;  // smallest outcome that the pass under way has kept
-    struct hlc_ts collect_due;    // no pass begins before a shard has got that far
-    struct hlc_ts largest;        // timestamp of any shard
+    struct hlc_ts collect_least;    // smallest outcome that the pass under way has kept
+    struct hlc_ts collect_due;      // no pass begins before a shard has got that far
+    struct hlc_ts largest;          // timestamp of any shard
+    struct apply_filters *filters;  // that the store has; may be NULL
+    struct shard_id *unswept;       // shards that wait for a sweep
+    uint32_t unswept_count;
 };
 
 // A space of outcomes and records that a SPLIT has closed, as one shard lists it.
@@ -76,6 +80,25 @@ struct apply_space {
     uint64_t name;
     struct txn_id largest;
     bool needed;  // the pass of apply_collect under way has found something that counts
+};
+
+// How far a shard has got, for what it may forget.
+struct apply_horizon {
+    struct hlc_ts gc;
+    struct hlc_ts timestamp;
+};
+
+// What this store knows of a shard's garbage. No part of the state: replicas differ in it.
+struct apply_garbage {
+    struct hlc_ts oldest;  // at or below every write above gc; zero = there is none
+    struct hlc_ts newest;  // at or above every write
+    struct apply_horizon flushing;
+    struct apply_horizon flushed;  // what filters go by
+    struct apply_horizon used;     // the most that they went by on the records that lie here
+    // The next sweep is due when gc, or the age of outcomes, passes these; zero = none is.
+    struct hlc_ts versions_due;
+    struct hlc_ts outcomes_due;
+    struct command_census census;
 };
 
 // What is known of one shard. Loaded from the store at first contact, kept from then on.
@@ -88,8 +111,10 @@ struct apply_shard {
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
     uint64_t applied;
-    uint64_t written;           // applied index that the store holds
-    struct hlc_ts timestamp;    // largest of its applied commands
+    uint64_t written;          // applied index that the store holds
+    struct hlc_ts timestamp;   // largest of its applied commands
+    struct command_held held;  // of a sealed shard: that of its snapshot
+    struct apply_garbage garbage;
     struct bytes *range_start;  // NULL = not told
     struct bytes *range_end;
     bool dirty;
@@ -127,7 +152,7 @@ struct slice apply__shard_key(uint8_t kind, struct shard_id shard, uint8_t *out)
 // An outcome's record without its shard. STATUS_CORRUPT.
 NODISCARD enum status apply__outcome_decode(struct slice value, struct command_outcome *out);
 // What ended at `ended` counts for nothing at `now`.
-bool apply__is_old(const struct apply *self, struct hlc_ts ended, struct hlc_ts now);
+bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now);
 // The record of the applied index into the batch.
 void apply__put_applied(struct apply *self, const struct apply_shard *shard);
 // The same for the seal.
@@ -211,6 +236,28 @@ void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // when the shard lists no closed space. It moves forward only.
 struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
                                           uint8_t kind);
+
+// --- The frontier and its pins (apply_retain.c) ---
+
+void apply__retain(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
+                   struct apply_result *out);
+// Loads them once the shard's timestamp is known.
+void apply__held_load(struct apply *self, struct apply_shard *shard);
+// Adds their record to the batch.
+void apply__held_put(struct apply *self, const struct apply_shard *shard);
+// Gives the right half those of the left one, in the batch.
+void apply__held_split(struct apply *self, const struct apply_shard *left,
+                       struct apply_shard *right);
+// Notes that the shard may hold garbage of any time from `first` to `last`.
+void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct hlc_ts last);
+
+// --- Filters (apply_filter.c) and sweeps (apply_sweep.c) ---
+
+// Keeps new filters off the shard's keys and records, which change in another way than by entries.
+void apply__filters_revoke(struct apply *self, struct apply_shard *shard);
+void apply__filters_end(struct apply *self);
+// Lists the shards whose sweep the latest flush has made due.
+void apply__sweeps_list(struct apply *self);
 
 // --- Digests (apply_digest.c) ---
 
@@ -314,8 +361,19 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
 // Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
 void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
 // True when no later entry of the shard can count it.
-bool apply__record_is_dead(const struct apply *self, const struct apply_record *record,
-                           struct hlc_ts now);
+bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, struct hlc_ts now);
+// What decides whether an outcome or a record of a shard counts. Any thread may use a copy.
+struct apply__age {
+    uint64_t kept_us;
+    struct hlc_ts now;
+    struct bytes *start;  // the shard's range; NULL = unknown
+    struct bytes *end;
+};
+// Borrows the range.
+struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
+                                struct hlc_ts now);
+// Tells whether a stored outcome or record counts for no entry after `now`.
+bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
 // The locks of the shard, from its records.
 void apply__locks_load(struct apply *self, struct apply_shard *shard);
 void apply__locks_clear(struct apply_shard *shard);

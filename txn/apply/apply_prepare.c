@@ -168,7 +168,7 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
     }
     struct command_txn_answer answer;
     if (!known_already(self, shard, &prepare, entry->timestamp, &answer)) {
-        if (apply__is_old(self, prepare.begin, entry->timestamp)) {
+        if (apply__is_old(self->kept_us, prepare.begin, entry->timestamp)) {
             MARK("apply.prepare_below_horizon");
             answer = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
                                                  .reason = COMMAND_REASON_HORIZON};

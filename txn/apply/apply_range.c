@@ -245,6 +245,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     set_range(
         self, right,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
+    apply__held_split(self, left, right);
     apply__put_base(self, right->id, order->base);
     apply__mark_dirty(self, right);
 }
@@ -263,6 +264,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     if (out->status != STATUS_OK) { return; }
     const struct slice key = order->split->key;
     apply__space_close(self, left);
+    left->garbage.census = (struct command_census){0};
     // A right half that is here already holds no keys, and takes a snapshot.
     if (order->base.size > 0 && !apply_is_ranged(self, order->split->right)) {
         make_right(self, left, order);

@@ -52,20 +52,39 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
     return STATUS_OK;
 }
 
-void apply__record_place(const struct apply_shard *shard, struct apply_record *record) {
-    if (record->anchor.size == 0 || shard->range_start == NULL) { return; }
-    const struct slice end = bytes_slice(shard->range_end);
-    record->forgotten = slice_compare(record->anchor, bytes_slice(shard->range_start)) < 0 ||
-                        (end.size > 0 && slice_compare(record->anchor, end) >= 0);
+static void place(const struct bytes *start, const struct bytes *end, struct apply_record *record) {
+    if (record->anchor.size == 0 || start == NULL) { return; }
+    record->forgotten = slice_compare(record->anchor, bytes_slice(start)) < 0 ||
+                        (end->size > 0 && slice_compare(record->anchor, bytes_slice(end)) >= 0);
 }
 
-bool apply__record_is_dead(const struct apply *self, const struct apply_record *record,
-                           struct hlc_ts now) {
+void apply__record_place(const struct apply_shard *shard, struct apply_record *record) {
+    place(shard->range_start, shard->range_end, record);
+}
+
+bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, struct hlc_ts now) {
     if (record->state == COMMAND_TXN_PREPARED) { return false; }
     const bool kept = record->state == COMMAND_TXN_COMMITTED && !record->forgotten;
     if (kept && !MUTANT(FORGOTTEN_EARLY)) { return false; }
     // Below the horizon no prepare of it is admitted any more.
-    return apply__is_old(self, hlc_larger(record->ended, record->begin), now);
+    return apply__is_old(kept_us, hlc_larger(record->ended, record->begin), now);
+}
+
+struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
+                                struct hlc_ts now) {
+    return (struct apply__age){self->kept_us, now, shard->range_start, shard->range_end};
+}
+
+bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value) {
+    struct command_outcome outcome;
+    struct apply_record record;
+    if (kind == APPLY_LOCAL_OUTCOME) {
+        return apply__outcome_decode(value, &outcome) == STATUS_OK &&
+               apply__is_old(age->kept_us, outcome.timestamp, age->now);
+    }
+    if (apply__record_decode(value, &record) != STATUS_OK) { return false; }
+    place(age->start, age->end, &record);
+    return apply__record_is_dead(age->kept_us, &record, age->now);
 }
 
 bool apply__record_touched(const struct apply *self, struct shard_id shard, struct txn_id txn) {
@@ -102,7 +121,7 @@ enum status apply__record_find(struct apply *self, struct apply_shard *shard, st
     if (!touched || !apply_decided_record(&self->decided, txn, &record)) {
         st = record_get(self, shard, txn, &record);
     }
-    if (st == STATUS_OK && apply__record_is_dead(self, &record, now)) {
+    if (st == STATUS_OK && apply__record_is_dead(self->kept_us, &record, now)) {
         MARK("apply.record_too_old");
         st = STATUS_NOT_FOUND;
     }

@@ -174,7 +174,7 @@ static void on_abort(struct resolving *self, bool probe) {
     if (self->recorded && self->order == 0 && self->record.state == COMMAND_TXN_COMMITTED) {
         // Behind the horizon a participant that has dropped what it was told to forget answers a
         // late probe ABORTED, and whoever probed believes it.
-        const bool late = apply__is_old(self->apply, self->item->begin, self->now);
+        const bool late = apply__is_old(self->apply->kept_us, self->item->begin, self->now);
         if (!probe && !late) { tell_contradiction(self, "abort"); }
         tell_committed(self);
         return;
@@ -188,7 +188,7 @@ static void on_abort(struct resolving *self, bool probe) {
     }
     const bool already = self->recorded && self->order == 0;
     const bool below_horizon =
-        !self->recorded && apply__is_old(self->apply, self->item->begin, self->now);
+        !self->recorded && apply__is_old(self->apply->kept_us, self->item->begin, self->now);
     const bool skips = probe && MUTANT(TOMBSTONE_SKIPPED);
     if (!already && !below_horizon && !skips) {
         MARK("apply.tombstone");

@@ -16,7 +16,11 @@
 //
 // What a snapshot holds: outcomes, records of transactions, versions, effects. The applied index is
 // ingest_end's to say; the largest timestamp, on which the age of outcomes depends, travels in the
-// meta.
+// meta, with the frontier and the pins. Versions that do not count are left out.
+//
+// A compaction that began before may still drop material. That is harmless while the material was
+// right and the snapshot is no older, for then the snapshot lacks those records too. Otherwise the
+// material is dropped first.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -29,6 +33,7 @@
 enum {
     SNAPSHOT_KIND = 'd',
     META_FORMAT = 1,
+    META_FORMAT_HELD = 2,  // from cluster version 8 on
     BASE_SIZE_MAX = 1 << 20,
     LEVEL0_FILES_MAX = 12,  // RocksDB slows writers down at 20
 };
@@ -96,9 +101,11 @@ bool apply_has_state(struct apply *self, struct shard_id id) {
     return has;
 }
 
-static void forget_index(struct apply *self, const struct apply_shard *shard) {
-    static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE};
+static void forget_index(struct apply *self, struct apply_shard *shard) {
+    static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE,
+                                    APPLY_LOCAL_HELD};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
+    command_held_deinit(&shard->held);
     for (size_t i = 0; i < sizeof(kinds); i++) {
         engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(kinds[i], shard->id, key));
     }
@@ -130,6 +137,8 @@ void apply__forget_state(struct apply *self, struct apply_shard *shard) {
 void apply__drop(struct apply *self, struct apply_shard *shard) {
     struct apply__spans spans;
     apply__forget_state(self, shard);
+    apply__filters_revoke(self, shard);
+    shard->garbage.used = (struct apply_horizon){0};
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < spans.count; i++) {
         const struct snapshot_span *span = &spans.items[i];
@@ -148,14 +157,24 @@ struct apply_shard *apply__ranged_shard(struct apply *self, struct shard_id id,
 
 // --- Out ---
 
+static void meta_encode(const struct apply_shard *shard, struct buf *out) {
+    const bool holds =
+        (shard->held.gc.v != 0 || shard->held.pin_count > 0) && !MUTANT(FRONTIER_NOT_SENT);
+    struct codec_writer w;
+    buf_init(out, SNAPSHOT_META_SIZE_MAX);
+    codec_writer_init(&w, out);
+    codec_put_u8(&w, holds ? META_FORMAT_HELD : META_FORMAT);
+    codec_put_u64(&w, shard->timestamp.v);
+    if (holds) { command_held_encode(&w, &shard->held); }
+    if (w.status != STATUS_OK) { FATAL("no memory for the head of a snapshot"); }
+}
+
 static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
     struct apply__spans spans;
     apply__write(self);
     const struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->hollow);
-    uint8_t meta[1 + sizeof(uint64_t)] = {META_FORMAT};
-    codec_store_u64(meta + 1, shard->timestamp.v);
     // Programs of before version 3 know no span of effects, and none is emitted while one runs.
     const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
                                            &spans.items[APPLY_SPAN_EFFECTS], 1};
@@ -167,7 +186,12 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct engine_cursor *const cursors[APPLY_SPAN_COUNT] = {
         [APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME),
         [APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN)};
-    return snapshot_export_open_with(&range, slice_make(meta, sizeof(meta)), cursors);
+    struct buf meta;
+    meta_encode(shard, &meta);
+    struct state_export *state = snapshot_export_open_with(&range, buf_slice(&meta), cursors);
+    buf_deinit(&meta);
+    snapshot_export_set_gc(state, shard->held.gc);
+    return state;
 }
 
 static enum status port_export_next(void *ctx, struct state_export *state, uint32_t size_max,
@@ -188,16 +212,20 @@ static void port_export_close(void *ctx, struct state_export *state) {
 
 // --- In ---
 
-static enum status meta_decode(struct slice meta, struct hlc_ts *out_timestamp) {
+// Without out_held, the rest behind the timestamp is not looked at.
+static enum status meta_decode(struct slice meta, struct hlc_ts *out_timestamp,
+                               struct command_held *out_held) {
     struct codec_reader r;
     codec_reader_init(&r, meta);
-    if (codec_get_u8(&r) != META_FORMAT) { return STATUS_CORRUPT; }
-    const struct hlc_ts timestamp = {codec_get_u64(&r)};
+    const uint8_t format = codec_get_u8(&r);
+    if (format != META_FORMAT && format != META_FORMAT_HELD) { return STATUS_CORRUPT; }
+    out_timestamp->v = codec_get_u64(&r);
     // HLC_MAX would leave no timestamp for the next command.
-    if (!hlc_before(timestamp, HLC_MAX)) { codec_fail(&r); }
-    const enum status st = codec_finish(&r);
-    if (st == STATUS_OK) { *out_timestamp = timestamp; }
-    return st;
+    if (!hlc_before(*out_timestamp, HLC_MAX)) { codec_fail(&r); }
+    if (format == META_FORMAT) { return codec_finish(&r); }
+    if (out_held == NULL) { return r.status; }
+    command_held_decode(&r, out_held);
+    return codec_finish(&r);
 }
 
 static enum status check_version(struct slice key, struct slice value, struct hlc_ts latest) {
@@ -231,7 +259,7 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     struct command_outcome outcome;
     struct apply_record record;
     struct hlc_ts latest;
-    const enum status st = meta_decode(snapshot_ingest_meta(shard->ingest), &latest);
+    const enum status st = meta_decode(snapshot_ingest_meta(shard->ingest), &latest, NULL);
     if (st != STATUS_OK) { return st; }
     switch (span) {
     case APPLY_SPAN_OUTCOMES:
@@ -253,6 +281,7 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     static const uint8_t mark[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     ASSERT(shard->digest == NULL);
+    apply__filters_revoke(self, shard);
     if (shard->closed_count > 0) {
         apply__spaces_leave(self, shard);
         apply__range_put(self, shard);
@@ -280,6 +309,10 @@ static void port_ingest_begin(void *ctx, struct shard_id id) {
     apply__write(self);
     struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
+    // A whole state is given up when it is wrong, and a wrong version misleads a filter.
+    if (!shard->hollow && shard->garbage.used.gc.v != 0 && !MUTANT(MATERIAL_FILTERED)) {
+        shard->spoiled = true;
+    }
     if (shard->spoiled) {
         apply__drop(self, shard);
     } else {
@@ -329,12 +362,23 @@ void apply__put_base(struct apply *self, struct shard_id id, struct slice base) 
                      slice_make(format, sizeof(format)), base);
 }
 
-static bool is_complete(const struct apply_shard *shard, struct hlc_ts *out_timestamp) {
-    if (shard->ingest != NULL && snapshot_ingest_is_complete(shard->ingest) &&
-        meta_decode(snapshot_ingest_meta(shard->ingest), out_timestamp) == STATUS_OK) {
+// The caller owns *out_held when the snapshot is complete.
+static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
+                        struct command_held *out_held) {
+    const struct apply_horizon *used = &shard->garbage.used;
+    *out_held = (struct command_held){0};
+    if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest) ||
+        meta_decode(snapshot_ingest_meta(shard->ingest), out_timestamp, out_held) != STATUS_OK) {
+        MARK("apply.snapshot_incomplete");
+    } else if ((hlc_before(out_held->gc, used->gc) ||
+                hlc_before(*out_timestamp, used->timestamp)) &&
+               !MUTANT(MATERIAL_FILTERED)) {
+        MARK("apply.snapshot_behind_filter");
+        shard->spoiled = true;
+    } else {
         return true;
     }
-    MARK("apply.snapshot_incomplete");
+    command_held_deinit(out_held);
     return false;
 }
 
@@ -353,6 +397,7 @@ static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t
     self->largest = hlc_larger(self->largest, timestamp);
     self->collect_due = (struct hlc_ts){0};  // old outcomes may have come with it
     shard->hollow = false;
+    apply__note_writes(shard, (struct hlc_ts){1}, timestamp);
     apply__locks_load(self, shard);
     set_ingest(shard, NULL);
 }
@@ -361,8 +406,12 @@ static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struc
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
     struct hlc_ts timestamp;
-    if (!is_complete(shard, &timestamp)) { return; }
+    struct command_held held;
+    if (!is_complete(shard, &timestamp, &held)) { return; }
     apply__write(self);
+    ASSERT(shard->held.pins == NULL);
+    shard->held = held;
+    apply__held_put(self, shard);
     apply__put_base(self, id, base);
     if (MUTANT(BASE_APART)) { apply__write_batch(self); }
     become_whole(self, shard, index, timestamp);
@@ -386,10 +435,13 @@ static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struc
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(index > 0 && shard->staged && !shard->hollow);
-    if (!is_complete(shard, &shard->sealed_timestamp)) { return false; }
+    struct command_held held;
+    if (!is_complete(shard, &shard->sealed_timestamp, &held)) { return false; }
     apply__write(self);
     shard->sealed = index;
     forget_index(self, shard);
+    shard->held = held;
+    apply__held_put(self, shard);
     apply__put_seal(self, shard);
     apply__put_base(self, id, base);
     apply__become_hollow(self, shard);

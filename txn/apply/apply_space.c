@@ -86,6 +86,7 @@ void apply__space_close(struct apply *self, struct apply_shard *shard) {
     shard->closed = mem_realloc(shard->closed, (shard->closed_count + 1) * sizeof(space));
     memmove(shard->closed + 1, shard->closed, shard->closed_count++ * sizeof(space));
     shard->closed[0] = space;
+    self->collect_due = HLC_ZERO;  // it may hold old records
 }
 
 void apply__space_clear(struct apply *self, uint64_t name) {

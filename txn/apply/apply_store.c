@@ -9,6 +9,7 @@
 //   0x15 | be64 shard             -> as 0x10, of the snapshot that the stage completes
 //   0x16 | be64 shard | ...       -> the stage (storage/snapshot)
 //   0x18 | be64 shard             -> its range (apply_range.c)
+//   0x19 | be64 shard             -> its frontier and pins (apply_retain.c)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any
@@ -115,6 +116,7 @@ struct apply_shard *apply__shard(struct apply *self, struct shard_id id) {
         node->shard.id = id;
         node->shard.locks = lock_table_create();
         load(self, &node->shard);
+        apply__held_load(self, &node->shard);
         if (!node->shard.hollow) { apply__locks_load(self, &node->shard); }
         HASH_ADD(hh, head, shard.id, sizeof(node->shard.id), node);
         self->shards = &head->shard;
@@ -132,6 +134,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.range_end);
     bytes_unref(node->shard.move_next);
     mem_free(node->shard.closed);
+    command_held_deinit(&node->shard.held);
     snapshot_ingest_destroy(node->shard.ingest);
     lock_table_destroy(node->shard.locks);
     apply__forget(self, &node->shard);
@@ -253,8 +256,8 @@ void apply__write(struct apply *self) {
     apply_merged_clear(&self->merged);
 }
 
-bool apply__is_old(const struct apply *self, struct hlc_ts ended, struct hlc_ts now) {
-    return hlc_before(hlc_add_us(ended, self->kept_us), now);
+bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
+    return hlc_before(hlc_add_us(ended, kept_us), now);
 }
 
 static enum status outcome_get(struct apply *self, struct shard_id shard, struct txn_id txn,
@@ -286,7 +289,7 @@ enum status apply__outcome_find(struct apply *self, struct shard_id shard, struc
     if (!touched || !apply_decided_outcome(&self->decided, txn, out)) {
         st = outcome_get(self, shard, txn, out);
     }
-    if (st == STATUS_OK && apply__is_old(self, out->timestamp, now)) {
+    if (st == STATUS_OK && apply__is_old(self->kept_us, out->timestamp, now)) {
         MARK("apply.outcome_too_old");
         return STATUS_NOT_FOUND;
     }
@@ -326,7 +329,7 @@ enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_
     struct command_outcome found;
     const enum status st = outcome_get(self, shard, txn, &found);
     if (st == STATUS_OK &&
-        apply__is_old(self, found.timestamp, apply__shard(self, shard)->timestamp)) {
+        apply__is_old(self->kept_us, found.timestamp, apply__shard(self, shard)->timestamp)) {
         return STATUS_NOT_FOUND;
     }
     if (st == STATUS_OK) { *out = found; }

@@ -2,6 +2,8 @@
 // Pages: the places come from the notes or from a walk, the values from the versions. A node runs
 // one walk at a time.
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc_gc.h"
 #include "txn/changes/changes_internal.h"
 
 enum { WALK_PAUSE_NS = 1000000, CROWDED_SIZE = 16 << 10, SHARES = 8, SHARES_WHEN_FULL = 1024 };
@@ -85,10 +87,16 @@ static struct node_id gateway_of(const struct changes_reader *reader) {
     return (struct node_id){(uint32_t)reader->name[0]};
 }
 
-static enum status read_row(struct mvcc_reader *versions, struct slice key, struct hlc_ts ts,
+static struct hlc_ts gc_of(const struct changes_reader *reader) {
+    return apply_gc(reader->shard->changes->config.apply, reader->shard->id);
+}
+
+static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
                             struct command_row *out) {
     struct mvcc_version version = {0};
-    const enum status st = mvcc_read(versions, key, ts, &version);
+    const enum status st =
+        mvcc_read(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
+    mvcc_forget_delete(&version, gc_of(reader));
     MARK("changes.read");
     *out = (struct command_row){
         .found = st == STATUS_OK, .value = version.value, .version = version.ts};
@@ -97,16 +105,15 @@ static enum status read_row(struct mvcc_reader *versions, struct slice key, stru
 
 static enum status add_change(const struct changes_reader *reader, struct command_place place,
                               struct codec_writer *w) {
-    struct mvcc_reader *versions = apply_reader(reader->shard->changes->config.apply);
     struct command_row row;
-    enum status st = read_row(versions, place.key, place.ts, &row);
+    enum status st = read_row(reader, place.key, place.ts, &row);
     // A merge that found no room has a note and no version.
     if (st != STATUS_OK || !hlc_equal(row.version, place.ts)) { return st; }
     codec_put_slice(w, place.key);
     command_read_row_encode(w, &row);
     row = (struct command_row){0};
     if (reader->request.old_values) {
-        st = read_row(versions, place.key, (struct hlc_ts){place.ts.v - 1}, &row);
+        st = read_row(reader, place.key, (struct hlc_ts){place.ts.v - 1}, &row);
     }
     command_read_row_encode(w, &row);
     return st == STATUS_OK ? w->status : st;
@@ -146,7 +153,12 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
 void changes__serve(struct changes_reader *reader, enum command_changes_state state, bool due) {
     struct command_watch *request = &reader->request;
     struct command_changes page = {request->feed, request->number, state, .next = request->after};
-    if (reader->broken || fill(reader, &page) != STATUS_OK) {
+    if (command_place_compare(request->after, (struct command_place){.ts = gc_of(reader)}) < 0 &&
+        !MUTANT(STREAM_UNCHECKED)) {
+        MARK("changes.too_old");
+        changes__drop_walk(reader);
+        page.state = COMMAND_CHANGES_TOO_OLD;
+    } else if (reader->broken || fill(reader, &page) != STATUS_OK) {
         page = (struct command_changes){request->feed, request->number,
                                         .state = COMMAND_CHANGES_REFUSED};
         reader->broken = false;

@@ -32,6 +32,7 @@ enum command_kind {
     COMMAND_TALLY,   // payload: command_outbox; answered by a command_tally
     COMMAND_RENEW,   // no payload; has an idle shard close up to the sender's clock
     COMMAND_SPLIT,   // payload and answer: command_split; a repeat changes nothing
+    COMMAND_RETAIN,  // payload: command_retain, answer: command_space; a repeat does no harm
     COMMAND_KIND_COUNT
 };
 
@@ -87,6 +88,8 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){.version = CLUSTER_VERSION_4};
     case COMMAND_SPLIT:
         return (struct command_traits){.version = CLUSTER_VERSION_6};
+    case COMMAND_RETAIN:
+        return (struct command_traits){.version = CLUSTER_VERSION_8};
     case COMMAND_CATALOG:
     case COMMAND_PREPARE:
     case COMMAND_PREPARE_ALONE:

@@ -44,6 +44,7 @@ enum command_changes_state {
     COMMAND_CHANGES_WALKING,  // the replica is looking through its versions
     COMMAND_CHANGES_UNLED,    // it knows of no leader, so its silence means nothing
     COMMAND_CHANGES_REFUSED,  // it has no whole copy of the range
+    COMMAND_CHANGES_TOO_OLD,  // the place lies below its frontier gc; from cluster version 8 on
     COMMAND_CHANGES_STATE_COUNT
 };
 

@@ -38,6 +38,8 @@ struct gateway_config {
     // Whether commits and strong reads may start here; if not now, `out_text` says why and whom to
     // ask (may be NULL: always). What any replica can serve is served.
     enum gateway_verdict (*may_coordinate)(void *ctx, char out_text[GATEWAY_TEXT_SIZE]);
+    // Returns the retention of the key's keyspace; 0 = it keeps all (may be NULL: all do).
+    uint64_t (*retention_us)(void *ctx, struct slice key);
     void *ctx;
     struct trace *trace;  // may be NULL
 };

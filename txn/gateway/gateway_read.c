@@ -455,6 +455,16 @@ static void ask_all(struct gateway_read *read) {
 
 // --- The beginning ---
 
+// One idle shard, or an old token, would choose a snapshot that a busy shard no longer has.
+static void keep_within_retention(struct gateway_read *read) {
+    const struct gateway_config *config = &read->gateway->config;
+    const uint64_t half_us =
+        config->retention_us != NULL ? config->retention_us(config->ctx, read->call->key) / 2 : 0;
+    const uint64_t wall_us = env_wall_us(config->env);
+    if (half_us == 0 || half_us > wall_us) { return; }
+    read->snapshot.at_least = hlc_larger(read->snapshot.at_least, hlc_from_wall(wall_us - half_us));
+}
+
 static void begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
     self->stats.reads_many++;
@@ -475,13 +485,15 @@ static void begin(struct gateway_read *read) {
         read->round = GATEWAY_READ_ROWS;
         break;
     case COMMAND_SESSION:
+        read->round = read->snapshot.at_least.v != 0 ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
+        keep_within_retention(read);
         read->r = read->snapshot.at_least;
-        read->round = read->r.v != 0 ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
         break;
     case COMMAND_BOUNDED:
     case COMMAND_ANY:
     case COMMAND_CONSISTENCY_COUNT:
         read->round = GATEWAY_READ_CLOSED;
+        keep_within_retention(read);
         break;
     }
     ask_all(read);

@@ -106,6 +106,7 @@ struct participant_exec {
     struct command_snapshot snapshot;  // of a read
     struct hlc_ts contact;             // of reads over several shards: this leader's first
     struct hlc_ts uncertain;
+    struct hlc_ts gc;  // the shard's frontier when the read ran
     struct replica_read read;
     enum command_method method;  // of the read's certificate, if it needs no confirmation
     enum status read_status;     // what the rows say: OK or NOT_FOUND

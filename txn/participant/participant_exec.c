@@ -120,6 +120,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     if (self->kind == COMMAND_ACTS) { return participant__exec_acts(self, replica, out); }
     if (self->kind == COMMAND_CLAIM) { return participant__exec_claim(self, replica, out); }
     if (self->kind == COMMAND_SPLIT) { return participant__exec_split(self, replica, out); }
+    if (self->kind == COMMAND_RETAIN) { return participant__exec_retain(self, replica, out); }
     if (self->kind == COMMAND_RENEW) {  // as a strong read does
         participant__answer_route(self, replica_read_begin(replica, &(struct replica_read){0}),
                                   out);

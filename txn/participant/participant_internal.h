@@ -173,6 +173,13 @@ NODISCARD enum status participant__effect_rows(struct participant_exec *self,
 bool participant__effects_blocked(struct participant_exec *self, const struct lock_table *locks,
                                   struct hlc_ts limit, struct lock_conflict *out);
 
+// --- participant_retain.c ---
+
+NODISCARD bool participant__exec_retain(struct participant_exec *self, struct replica *replica,
+                                        struct command_response *out);
+// Completes the answer to a COMMAND_RETAIN whose status is set.
+void participant__answer_space(struct participant_exec *self, struct command_response *out);
+
 // --- participant_split.c ---
 
 NODISCARD bool participant__exec_split(struct participant_exec *self, struct replica *replica,

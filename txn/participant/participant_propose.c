@@ -135,6 +135,7 @@ static void on_proposed(struct replica_proposal *proposal,
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
         answer_applied(self, result, &response);
+        if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
     } else {
         if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
             dispatch_forget(participant->config.dispatch, self->shard);
@@ -149,10 +150,13 @@ static void on_proposed(struct replica_proposal *proposal,
 
 // --- Proposing ---
 
-// Resolving gives back room and locks; acts, and a commit that only deletes or consumes, make room,
-// in time.
+// Resolving gives back room and locks; acts, pins that go, and a commit that only deletes or
+// consumes, make room, in time.
 static bool makes_room(const struct participant_exec *self) {
-    if (self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS) { return true; }
+    if (self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS ||
+        self->kind == COMMAND_RETAIN) {
+        return true;
+    }
     if (self->kind != COMMAND_COMMIT) { return false; }
     struct command_commit_reader reader = command_commit_mutations(self->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {

@@ -111,6 +111,24 @@ static enum status txn_status_rows(struct participant_exec *self) {
     return w.status;
 }
 
+// A snapshot that may be raised is uncertain below the frontier: a version above it may be gone.
+static enum status check_frontier(struct participant_exec *self, const char **out_detail) {
+    const enum command_subject subject = command_traits(self->kind).subject;
+    self->gc = apply_gc(self->participant->config.apply, self->shard);
+    if (!hlc_before(self->read.timestamp, self->gc) || subject == COMMAND_OF_OUTCOME ||
+        subject == COMMAND_OF_EFFECTS || MUTANT(SNAPSHOT_OLD)) {
+        return STATUS_OK;
+    }
+    if (self->contact.v != 0 && !hlc_equal(self->contact, COMMAND_CONTACT_EXACT)) {
+        MARK("participant.raised_to_frontier");
+        self->uncertain = hlc_larger(self->gc, self->read.closed);
+        return STATUS_OK;
+    }
+    MARK("participant.too_old");
+    *out_detail = "the timestamp is older than the retention of the keyspace; see `shard show`";
+    return STATUS_SNAPSHOT_TOO_OLD;
+}
+
 static enum status read_execute(struct participant_exec *self,
                                 const struct shard_descriptor *descriptor,
                                 const char **out_detail) {
@@ -118,7 +136,8 @@ static enum status read_execute(struct participant_exec *self,
     self->uncertain = HLC_ZERO;
     *out_detail = "";
     self->rows = participant__buf_take(self->participant);
-    enum status st = STATUS_OK;
+    enum status st = check_frontier(self, out_detail);
+    if (st != STATUS_OK || self->uncertain.v != 0) { return st; }
     switch (command_traits(self->kind).subject) {
     case COMMAND_OF_KEYS:
         st = participant__read_rows(self, descriptor, out_detail);
@@ -276,6 +295,11 @@ static bool may_close_soon(const struct participant_exec *self, const struct rep
 
 static bool exec_closed(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
+    // After a restart, closed begins below the frontier.
+    if (self->read.at.v == 0) {
+        self->read.at_least =
+            hlc_larger(self->read.at_least, apply_gc(self->participant->config.apply, self->shard));
+    }
     if (replica_read_closed(replica, &self->read) == STATUS_OK) {
         check_closed(self);
         self->method = self->snapshot.consistency == COMMAND_ANY ? COMMAND_METHOD_APPLIED

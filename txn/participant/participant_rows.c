@@ -5,9 +5,10 @@
 // and the next page is routed by itself. So the caller of a scan needs no map. Each
 // page has its own snapshot.
 // LIMIT: a page passes over deleted keys without counting them; a range full of deletes is one long
-// walk until versions are collected.
+// walk until the retention has passed.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc_gc.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/participant/participant_internal.h"
@@ -72,6 +73,7 @@ static enum status read_one(struct participant_exec *self, struct slice key, str
         *out_detail = "the store cannot be read";
         return st;
     }
+    mvcc_forget_delete(&version, self->gc);
     const struct command_row row = {
         .found = st == STATUS_OK, .value = version.value, .version = version.ts};
     command_read_row_encode(w, &row);

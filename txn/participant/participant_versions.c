@@ -9,6 +9,7 @@
 struct walk {
     struct codec_writer w;
     struct hlc_ts snapshot;
+    struct hlc_ts gc;
     uint32_t left;
     uint32_t value_size_max;
     bool more;
@@ -17,6 +18,8 @@ struct walk {
 static bool add_version(void *ctx, const struct mvcc_version *version) {
     struct walk *self = ctx;
     if (hlc_before(self->snapshot, version->ts)) { return true; }
+    const bool last = !hlc_before(self->gc, version->ts);  // nothing below it counts
+    if (last && version->kind == MVCC_DELETE) { return false; }
     self->more = self->left == 0;
     if (self->more) { return false; }
     self->left--;
@@ -28,7 +31,7 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
                                             .size = version->value.size,
                                             .value = slice_make(version->value.data, shown)};
     command_version_row_encode(&self->w, &row);
-    return self->w.status == STATUS_OK;
+    return !last && self->w.status == STATUS_OK;
 }
 
 enum status participant__version_rows(struct participant_exec *self,
@@ -42,6 +45,7 @@ enum status participant__version_rows(struct participant_exec *self,
     *out_detail = "the key lies outside the shard";
     if (!shard_descriptor_contains(descriptor, versions.key)) { return STATUS_INVALID_ARGUMENT; }
     struct walk walk = {.snapshot = self->read.timestamp,
+                        .gc = self->gc,
                         .left = versions.limit,
                         .value_size_max = versions.value_size_max};
     codec_writer_init(&walk.w, &self->rows);

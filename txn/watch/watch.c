@@ -69,6 +69,13 @@ struct hlc_ts watch_resolved(const struct watch *self) {
     return (struct hlc_ts){self->phase == WATCH_OPEN ? heap_peek(&self->order)->key - 1 : 0};
 }
 
+bool watch_is_too_old(const struct watch *self) {
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (feed->too_old) { return true; }
+    }
+    return false;
+}
+
 bool watch_is_stalled(const struct watch *self) {
     const uint64_t now_ns = env_now(self->table->env);
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {

@@ -42,6 +42,7 @@ static void set_page(struct watch_feed *feed, struct slice rows) {
 void watch__feed_move(struct watch_feed *feed, struct command_place after) {
     bytes_unref(feed->after_key);
     feed->after = after.ts;
+    feed->too_old = false;
     feed->after_key = after.key.size > 0 ? bytes_copy(after.key) : NULL;
     feed->first_number = feed->number + 1;
     feed->ask_ns = 0;
@@ -59,6 +60,11 @@ enum status watches_on_page(struct watches *table, struct slice body) {
     struct watch *watch = feed->watch;
     const uint64_t now_ns = env_now(table->env);
     timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
+    if (page.state == COMMAND_CHANGES_TOO_OLD) {
+        feed->too_old = true;
+        watch->config.wake(watch->config.ctx);
+        return STATUS_OK;
+    }
     if (page.state == COMMAND_CHANGES_REFUSED) {
         feed->refused = page.number == feed->number;
         if (feed->refused) { feed->ask_ns = now_ns + PAUSE_NS; }

@@ -31,6 +31,7 @@ struct watch_feed {
     uint64_t good_ns;       // of the latest answer that was of use
     uint64_t chosen_ns;     // of the node
     bool refused;           // by the node
+    bool too_old;           // its place lies below the shard's frontier
     struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
     UT_hash_handle hh;

@@ -23,6 +23,10 @@ struct sim_engine {
     uint32_t root_capacity;
     uint64_t durable;
     bool full;
+    struct engine_filters *filters;
+    // The compaction under way: its input, and the keys that it will drop.
+    struct sim_node *compacted;
+    struct sim_node *dropped;
 };
 
 enum sim_op_kind { SIM_PUT, SIM_REMOVE, SIM_REMOVE_RANGE };
@@ -385,8 +389,82 @@ static void engine_op_pressure(struct engine *base, struct engine_pressure *out)
     *out = (struct engine_pressure){.disk_free_size = self->full ? 0 : free_size};
 }
 
+// --- Compactions ---
+
+static void give_up_compaction(struct sim_engine *self) {
+    sim_tree_unref(self->compacted);
+    sim_tree_unref(self->dropped);
+    self->compacted = self->dropped = NULL;
+}
+
+static void engine_op_set_filters(struct engine *base, struct engine_filters *filters) {
+    engine_of(base)->filters = filters;
+}
+
+// The input is what is durable, also where later batches have removed it. Keys have their family.
+static void begin_compaction(struct sim_engine *self, struct slice first, struct slice last,
+                             struct prng *prng) {
+    give_up_compaction(self);
+    if (self->filters == NULL) { return; }
+    struct engine_filter *filter = self->filters->create(self->filters, &self->base);
+    self->compacted = sim_tree_ref(self->roots[0]);
+    const uint64_t share = prng != NULL ? prng_between(prng, 1, 4) : 0;
+    struct sim_item item;
+    for (bool found = sim_tree_after(self->compacted, first, false, &item);
+         found && slice_compare(item.key, last) <= 0 && !item.corrupt;
+         found = sim_tree_after(self->compacted, item.key, true, &item)) {
+        if (prng != NULL && !prng_chance(prng, share, 4)) { continue; }
+        if (filter->drops(filter, (enum engine_family)(item.key.data[0] - 1),
+                          slice_make(item.key.data + 1, item.key.size - 1), item.value)) {
+            self->dropped = sim_tree_put(self->dropped, &(struct sim_item){.key = item.key});
+        }
+    }
+    filter->destroy(filter);
+}
+
+void sim_engine_compaction_begin(struct engine *engine, struct prng *prng) {
+    static const uint8_t bounds[] = {0, UINT8_MAX};
+    begin_compaction(engine_of(engine), slice_make(bounds, 1), slice_make(bounds + 1, 1), prng);
+}
+
+// A key that has been written again lies in another block of memory, and stays.
+uint64_t sim_engine_compaction_end(struct engine *engine) {
+    struct sim_engine *self = engine_of(engine);
+    const uint64_t count = sim_tree_sum(self->dropped).count;
+    for (uint64_t rank = 0; rank < count; rank++) {
+        struct sim_item judged;
+        struct sim_item item;
+        sim_tree_at(self->dropped, rank, &item);
+        (void)sim_tree_get(self->compacted, item.key, &judged);
+        for (uint32_t i = 0; i < self->root_count; i++) {
+            if (sim_tree_get(self->roots[i], judged.key, &item) &&
+                item.key.data == judged.key.data) {
+                self->roots[i] = sim_tree_remove(self->roots[i], judged.key);
+            }
+        }
+    }
+    self->root = self->roots[self->root_count - 1];
+    give_up_compaction(self);
+    return count;
+}
+
+static void engine_op_compact(struct engine *base, enum engine_family family, struct slice first,
+                              struct slice last) {
+    struct buf keys[2];
+    buf_init(&keys[0], KEY_SIZE_MAX);
+    buf_init(&keys[1], KEY_SIZE_MAX);
+    begin_compaction(engine_of(base), full_key(&keys[0], family, first),
+                     full_key(&keys[1], family, last), NULL);
+    (void)sim_engine_compaction_end(base);
+    buf_deinit(&keys[0]);
+    buf_deinit(&keys[1]);
+}
+
+// --- Life ---
+
 static void engine_op_close(struct engine *base) {
     struct sim_engine *self = engine_of(base);
+    give_up_compaction(self);
     for (uint32_t i = 0; i < self->root_count; i++) {
         sim_tree_unref(self->roots[i]);
     }
@@ -405,6 +483,8 @@ struct engine *sim_engine_create(const struct sim_engine_options *options) {
         .flush = engine_op_flush,
         .approximate_size = engine_op_approximate_size,
         .pressure = engine_op_pressure,
+        .set_filters = engine_op_set_filters,
+        .compact = engine_op_compact,
     };
     struct sim_engine *self = mem_alloc(sizeof(*self));
     self->base.ops = &ops;
@@ -451,6 +531,7 @@ void sim_engine_crash_at(struct engine *engine, uint64_t sequence) {
     struct sim_engine *self = engine_of(engine);
     ASSERT(sequence >= self->durable && sequence <= sim_engine_sequence(engine));
     const uint32_t keep = (uint32_t)(sequence - self->durable);
+    give_up_compaction(self);
     while (self->root_count > keep + 1) {
         sim_tree_unref(self->roots[--self->root_count]);
     }

@@ -33,6 +33,12 @@ uint64_t sim_engine_durable(const struct engine *engine);
 // Everything up to that sequence is durable from now on; no effect when it is already.
 void sim_engine_make_durable(struct engine *engine, uint64_t sequence);
 
+// Begins a compaction: its filter judges the durable records now. With a generator it sees a random
+// part of them, as if the others lay in other files. A crash, or the next one, undoes it.
+void sim_engine_compaction_begin(struct engine *engine, struct prng *prng);
+// Drops what the filter chose, in every state that a crash may leave. Returns how many that is.
+uint64_t sim_engine_compaction_end(struct engine *engine);
+
 // --- Faults ---
 
 // The machine stops: keeps the durable batches and a random number of those after them (the end of

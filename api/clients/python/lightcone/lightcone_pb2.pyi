@@ -550,28 +550,40 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "id", "name", "policy", "replicas", "version"]
+    __slots__ = ["deletion", "id", "name", "policy", "replicas", "retention_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     deletion: Deletion
     id: int
     name: str
     policy: Policy
     replicas: int
+    retention_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["keyspace", "policy"]
+    __slots__ = ["by", "keep_all", "keyspace", "name", "policy", "replace", "retention_ms"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
+    RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    keep_all: bool
     keyspace: str
+    name: str
     policy: Policy
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+    replace: bool
+    retention_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
     __slots__ = ["catalog_version", "keyspace"]
@@ -973,6 +985,18 @@ class PeerLink(_message.Message):
     wall_offset_us: int
     def __init__(self, node: _Optional[int] = ..., connected: bool = ..., support_remaining_ms: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., wall_offset_us: _Optional[int] = ..., blocked: bool = ..., distance_us: _Optional[int] = ..., support_duration_ms: _Optional[int] = ...) -> None: ...
 
+class Pin(_message.Message):
+    __slots__ = ["at", "id", "owner", "until"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    id: int
+    owner: str
+    until: int
+    def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ...) -> None: ...
+
 class Policy(_message.Message):
     __slots__ = ["leaders", "regions", "survive", "voters"]
     LEADERS_FIELD_NUMBER: _ClassVar[int]
@@ -1354,6 +1378,48 @@ class ShardReplica(_message.Message):
     outgoing: bool
     role: ReplicaRole
     def __init__(self, node: _Optional[int] = ..., role: _Optional[_Union[ReplicaRole, str]] = ..., incarnation: _Optional[int] = ..., outgoing: bool = ...) -> None: ...
+
+class ShardRetainRequest(_message.Message):
+    __slots__ = ["key", "keyspace_id", "pin", "release", "ttl_ms"]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PIN_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    keyspace_id: int
+    pin: Pin
+    release: int
+    ttl_ms: int
+    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ...) -> None: ...
+
+class ShardRetainResponse(_message.Message):
+    __slots__ = ["alive_size", "dead_size", "effects_size", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]
+    ALIVE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_SIZE_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_SIZE_FIELD_NUMBER: _ClassVar[int]
+    GC_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_SIZE_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    OUTCOMES_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PINS_FIELD_NUMBER: _ClassVar[int]
+    RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    SWEPT_GC_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    VERSIONS_SIZE_FIELD_NUMBER: _ClassVar[int]
+    alive_size: int
+    dead_size: int
+    effects_size: int
+    gc: int
+    history_size: int
+    next: bytes
+    outcomes_size: int
+    pins: _containers.RepeatedCompositeFieldContainer[Pin]
+    retention_ms: int
+    swept_gc: int
+    timestamp: int
+    versions_size: int
+    def __init__(self, next: _Optional[bytes] = ..., gc: _Optional[int] = ..., pins: _Optional[_Iterable[_Union[Pin, _Mapping]]] = ..., timestamp: _Optional[int] = ..., versions_size: _Optional[int] = ..., effects_size: _Optional[int] = ..., outcomes_size: _Optional[int] = ..., swept_gc: _Optional[int] = ..., alive_size: _Optional[int] = ..., history_size: _Optional[int] = ..., dead_size: _Optional[int] = ..., retention_ms: _Optional[int] = ...) -> None: ...
 
 class ShardShowRequest(_message.Message):
     __slots__ = ["shard"]

@@ -167,10 +167,45 @@ static void test_former_node_stays_out(void **state) {
     assert_int_equal(kit_register(catalog, &back).status, STATUS_FAILED_PRECONDITION);
 }
 
+static enum status rename_to(uint32_t id, const char *name, bool replaces) {
+    const struct catalog_keyspace *holder =
+        catalog_keyspace_by_name(catalog, slice_from_string(name));
+    struct catalog_alter_keyspace command = {
+        id, CATALOG_ALTER_NAME, .replaced = replaces && holder != NULL ? holder->id : 0};
+    struct codec_writer w = writer();
+    (void)snprintf(command.name, sizeof(command.name), "%s", name);
+    catalog_alter_keyspace_encode(&w, &command);
+    return kit_apply(catalog, buf_slice(&bytes)).status;
+}
+
+static void begin_anew(uint32_t version) {
+    catalog_destroy(catalog);
+    begin(version);
+}
+
+static void test_a_keyspace_takes_the_place_of_another(void **state) {
+    (void)state;
+    assert_int_equal(rename_to(1, "other", false), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(catalog_keyspace_by_id(catalog, 1)->retention_ms, 0);
+    begin_anew(CLUSTER_VERSION_8);
+    assert_int_equal(catalog_keyspace_by_id(catalog, 1)->retention_ms, CATALOG_RETENTION_MS);
+    assert_int_equal(create("other", 1), 2);
+    assert_int_equal(rename_to(2, "Some", true), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(rename_to(2, "some", false), STATUS_ALREADY_EXISTS);
+    for (int repeat = 0; repeat < 2; repeat++) {
+        assert_int_equal(rename_to(2, "some", true), STATUS_OK);
+        assert_int_equal(catalog_keyspace_by_name(catalog, SLICE_LITERAL("some"))->id, 2);
+    }
+    assert_int_equal(rename_to(1, "some", true), STATUS_NOT_FOUND);
+    assert_int_equal(retire(CATALOG_RETIRE_RESTORE, 1, "other"), STATUS_OK);
+}
+
 static void change_something(struct prng *prng, uint64_t turn) {
     const char name[] = {(char)('a' + prng_below(prng, 3)), 0};
     const uint32_t at = (uint32_t)prng_below(prng, catalog_keyspace_count(catalog) + 2);
-    if (at < catalog_keyspace_count(catalog)) {
+    if (at < catalog_keyspace_count(catalog) && prng_chance(prng, 1, 4)) {
+        (void)rename_to(catalog_keyspace_at(catalog, at)->id, name, prng_chance(prng, 1, 2));
+    } else if (at < catalog_keyspace_count(catalog)) {
         (void)retire((enum catalog_retire_step)prng_below(prng, CATALOG_RETIRE_STEP_COUNT),
                      catalog_keyspace_at(catalog, at)->id, name);
     } else if (prng_chance(prng, 1, 2)) {
@@ -190,6 +225,7 @@ static void test_followers_agree(void **state) {
     struct catalog *follower = catalog_create();
     struct prng prng;
     prng_init(&prng, 7);
+    begin_anew(CLUSTER_VERSION_8);
     for (uint64_t turn = 0; turn < TURNS; turn++) {
         change_something(&prng, turn);
         digests[catalog_version(catalog)] = catalog_digest(catalog);
@@ -218,9 +254,13 @@ static void test_followers_agree(void **state) {
 int main(void) {
 #define REMOVAL_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        REMOVAL_TEST(test_delete_and_restore),     REMOVAL_TEST(test_late_steps_are_refused),
-        REMOVAL_TEST(test_erase_frees_the_shards), REMOVAL_TEST(test_version_6_removes_nothing),
-        REMOVAL_TEST(test_former_node_stays_out),  REMOVAL_TEST(test_followers_agree),
+        REMOVAL_TEST(test_delete_and_restore),
+        REMOVAL_TEST(test_late_steps_are_refused),
+        REMOVAL_TEST(test_erase_frees_the_shards),
+        REMOVAL_TEST(test_version_6_removes_nothing),
+        REMOVAL_TEST(test_former_node_stays_out),
+        REMOVAL_TEST(test_followers_agree),
+        REMOVAL_TEST(test_a_keyspace_takes_the_place_of_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,8 +61,9 @@ enum status world_steer(struct world *self, const struct catalog_steer *steer) {
 
 enum status world_alter(struct world *self, const struct catalog_policy *policy) {
     struct command command;
-    catalog_alter_keyspace_encode(begin(&command),
-                                  &(struct catalog_alter_keyspace){1, UINT8_MAX, *policy});
+    catalog_alter_keyspace_encode(
+        begin(&command),
+        &(struct catalog_alter_keyspace){1, CATALOG_ALTER_RETENTION - 1, .policy = *policy});
     return end(self, &command);
 }
 

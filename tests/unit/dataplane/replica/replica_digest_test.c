@@ -304,18 +304,20 @@ static void test_digest_of_a_damaged_store_is_given_up(void **state) {
     world_destroy(world);
 }
 
-// Goal: a view does not pin the store for ever.
-static void test_digest_that_takes_too_long_is_given_up(void **state) {
+// Goal: a shard is compared whatever its size.
+static void test_digest_goes_on_however_long_it_takes(void **state) {
     (void)state;
     struct world *world = start_with(3, 1);
     world_puts(world, 10);
     assert_true(world_run_until(world, 1000, all_walk));
-    world->now_ns += UINT64_C(300000000001);
+    world->now_ns += UINT64_C(3600000000000);
     for (uint32_t i = 1; i <= 3; i++) {
         replica_table_on_time(world_node(world, i)->table);
-        assert_int_equal(world_node(world, i)->digests_open, 0);
+        assert_int_equal(world_node(world, i)->digests_open, 1);
     }
-    assert_int_equal(mark_count("replica.digest.given_up"), 3);
+    assert_true(world_run_until(world, 5000, none_walks));
+    assert_int_not_equal(world_frontiers(world, 1).digest_index, 0);
+    assert_int_equal(mark_count("replica.digest.given_up"), 0);
     world_destroy(world);
 }
 
@@ -408,7 +410,7 @@ int main(void) {
         cmocka_unit_test(test_digest_walk_ends_with_the_replica),
         cmocka_unit_test(test_digest_walk_ends_on_a_full_disk),
         cmocka_unit_test(test_digest_of_a_damaged_store_is_given_up),
-        cmocka_unit_test(test_digest_that_takes_too_long_is_given_up),
+        cmocka_unit_test(test_digest_goes_on_however_long_it_takes),
         cmocka_unit_test(test_digest_walk_outlives_its_leader),
         cmocka_unit_test(test_digest_waits_for_a_slower_replica),
         cmocka_unit_test(test_digest_passes_over_while_a_walk_goes_on),

@@ -22,3 +22,12 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "mvcc_gc_test",
+    srcs = ["mvcc_gc_test.c"],
+    deps = [
+        "//storage/mvcc",
+        "//tests/sim/disk",
+    ],
+)

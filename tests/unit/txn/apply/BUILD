@@ -49,3 +49,13 @@ lightcone_cc_test(
         "//txn/outbox",
     ],
 )
+
+lightcone_cc_test(
+    name = "apply_retain_test",
+    srcs = ["apply_retain_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//storage/engine:rocksdb_engine",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)

@@ -131,6 +131,18 @@ const char *fixture_get(struct fixture *self, const char *key) {
     return text;
 }
 
+void fixture_flush(struct fixture *self) {
+    apply_flush_begin(self->apply);
+    apply_flush_done(self->apply, engine_flush(self->engine) == STATUS_OK);
+}
+
+uint64_t fixture_compact(struct fixture *self) {
+    sim_engine_compaction_begin(self->engine, NULL);
+    const uint64_t count = sim_engine_compaction_end(self->engine);
+    mvcc_reader_renew(apply_reader(self->apply));
+    return count;
+}
+
 uint64_t fixture_digest(struct fixture *self) {
     uint64_t digest = 0;
     const enum status st = apply_digest(self->apply, SLICE_EMPTY, SLICE_EMPTY, &digest);

@@ -59,6 +59,10 @@ struct command_outcome fixture_run(struct fixture *self, uint64_t shard, const s
 struct command_outcome fixture_outcome(const struct apply_result *result);
 // Newest value of a key, "-" when absent; into a static buffer.
 const char *fixture_get(struct fixture *self, const char *key);
+// Makes all that is applied durable, and tells the filters.
+void fixture_flush(struct fixture *self);
+// Compacts the whole store once; returns how many records went.
+uint64_t fixture_compact(struct fixture *self);
 uint64_t fixture_digest(struct fixture *self);
 // Of one shard by the port, all slices at once.
 enum status fixture_digest_shard(const struct fixture *self, struct shard_id shard,

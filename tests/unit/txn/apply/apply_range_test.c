@@ -292,6 +292,8 @@ static void age(uint64_t shard) {
                        fixture_commit(&f, fixture_id(txn++), OPS(PUT("q", "1"))));
         const uint64_t before = digest_of(&f, shard);
         (void)apply_collect(f.apply, 1000);
+        fixture_flush(&f);
+        (void)fixture_compact(&f);
         assert_int_equal(digest_of(&f, shard), before);
     }
 }
@@ -307,6 +309,8 @@ static void test_a_closed_space_goes_when_no_half_needs_it(void **state) {
     age(LEFT);
     assert_int_equal(mark_count("apply.space_left"), 2);
     assert_int_equal(records_in(&f), 2);  // the latest commit of each
+    assert_int_equal(apply_collect(f.apply, 1000), 0);
+    assert_true(mark_count("apply.nothing_to_collect") > 0);
 }
 
 // FORGET comes to the anchor's half alone. Its record hides the inherited one, which must not

@@ -592,7 +592,8 @@ static void test_apply_digest_ignores_old_outcomes(void **state) {
         (void)fixture_run(both[i], 1, OPS(PUT("c", "next day")));
         end(both[i]);
     }
-    assert_true(apply_collect(w->from.apply, 1000) > 10);
+    fixture_flush(&w->from);
+    assert_true(fixture_compact(&w->from) > 10);
     assert_int_equal(digest(&w->from, ONE), digest(&w->to, ONE));
     // The index counts: two digests are of the same entry, or differ.
     const struct log_entry empty = {.index = NEW + 2, .term = 1, .kind = LOG_ENTRY_EMPTY};
@@ -621,7 +622,8 @@ static void test_apply_digest_in_slices_is_of_its_index(void **state) {
         }
         (void)fixture_run(&w->from, 1, OPS(PUT("a0", "later"), PUT("zz", "new"), DELETE("l4")));
         end(&w->from);
-        (void)apply_collect(w->from.apply, 1000);
+        fixture_flush(&w->from);
+        (void)fixture_compact(&w->from);
         assert_int_equal(m->digest_next(m->ctx, view, SLICE, &slice), STATUS_OK);
         assert_in_range(slice.size, 1, SLICE + SLICE_OVER);
     }

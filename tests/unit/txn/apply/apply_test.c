@@ -357,27 +357,22 @@ static void test_apply_outcomes_count_for_a_day(void **state) {
     assert_int_equal(mark_count("apply.outcome_too_old"), 1);
 }
 
-static void test_apply_collect_removes_old_outcomes_only(void **state) {
+static void test_apply_filter_drops_old_outcomes_only(void **state) {
     (void)state;
     for (uint64_t shard = 1; shard <= 2; shard++) {
         for (int i = 0; i < 5; i++) {
             (void)fixture_run(&f, shard, OPS(PUT("a", "1")));
         }
     }
-    assert_int_equal(apply_collect(f.apply, 100), 0);
-    // Nothing can be too old for a day: the next call does not even look.
-    assert_int_equal(mark_count("apply.nothing_to_collect"), 0);
-    assert_int_equal(apply_collect(f.apply, 100), 0);
-    assert_int_equal(mark_count("apply.nothing_to_collect"), 1);
+    fixture_flush(&f);
+    assert_int_equal(fixture_compact(&f), 0);
     const uint64_t before = sim_engine_count(f.engine);
     f.clock = hlc_add_us(f.clock, APPLY_OUTCOME_KEPT_US + 1);
     (void)fixture_run(&f, 1, OPS(PUT("b", "1")));
-    // Only shard 1 has moved on: its five old outcomes go, in steps of three records looked at.
-    uint32_t removed = 0;
-    for (int i = 0; i < 4; i++) {
-        removed += apply_collect(f.apply, 3);
-    }
-    assert_int_equal(removed, 5);
+    // Only shard 1 has moved on: its five old outcomes go, once a flush covers that.
+    assert_int_equal(fixture_compact(&f), 0);
+    fixture_flush(&f);
+    assert_int_equal(fixture_compact(&f), 5);
     // One version and one outcome came, five outcomes went.
     assert_int_equal(sim_engine_count(f.engine), before + 2 - 5);
     struct command_outcome outcome;
@@ -564,7 +559,7 @@ int main(void) {
         TEST(test_apply_an_id_counts_per_shard),
         TEST(test_apply_outcomes_can_be_asked_for),
         TEST(test_apply_outcomes_count_for_a_day),
-        TEST(test_apply_collect_removes_old_outcomes_only),
+        TEST(test_apply_filter_drops_old_outcomes_only),
         TEST(test_apply_another_epoch_has_no_effect),
         TEST(test_apply_empty_and_config_entries_move_the_index_only),
         TEST(test_apply_bytes_that_are_no_commit_are_refused),

@@ -560,7 +560,8 @@ static void test_apply_records_are_dropped_behind_the_horizon(void **state) {
     assert_int_equal(record_of(&young), COMMAND_TXN_NONE);
     end();
     const uint64_t before = sim_engine_count(f.engine);
-    while (apply_collect(f.apply, 100) > 0) {}
+    fixture_flush(&f);
+    (void)fixture_compact(&f);
     assert_true(sim_engine_count(f.engine) < before);
     assert_string_equal(fixture_get(&f, "a"), "1");
     assert_true(mark_count("apply.prepare_below_horizon") > 0);

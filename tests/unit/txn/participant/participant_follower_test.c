@@ -372,6 +372,28 @@ static void test_follower_scans(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void test_no_replica_answers_below_the_frontier(void **state) {
+    (void)state;
+    const struct hlc_ts first = put(KEY("a"), SLICE_LITERAL("1"));
+    const struct hlc_ts second = put(KEY("a"), SLICE_LITERAL("2"));
+    struct world_call call;
+    world_frontier(world, WORLD_LEFT, second);
+    for (uint32_t gateway = 1; gateway <= 3; gateway++) {
+        read_a(gateway, &call, (struct command_snapshot){COMMAND_AT, .at = first});
+        ends_with(&call, STATUS_SNAPSHOT_TOO_OLD);
+        world_call_deinit(&call);
+        read_a(gateway, &call, (struct command_snapshot){COMMAND_AT, .at = second});
+        shows(&call, "2");
+        world_call_deinit(&call);
+    }
+    assert_int_equal(mark_count("participant.too_old"), 3);
+    // The part of a strong read is told a snapshot that will do.
+    read_a(1, &call, (struct command_snapshot){COMMAND_STRONG, .at = first, .contact = first});
+    assert_false(hlc_before(call.uncertain, second));
+    assert_int_equal(mark_count("participant.raised_to_frontier"), 1);
+    world_call_deinit(&call);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_follower_serves_any_read_of_its_own),
@@ -386,6 +408,7 @@ int main(void) {
         TEST(test_follower_refuses_a_snapshot_from_the_far_future),
         TEST(test_follower_needs_no_leader_for_what_is_closed),
         TEST(test_follower_scans),
+        TEST(test_no_replica_answers_below_the_frontier),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

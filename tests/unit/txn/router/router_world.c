@@ -601,6 +601,27 @@ void world_split(struct world_node *node, struct world_call *call, struct slice 
     start(node, call);
 }
 
+static void frontier_done(struct replica_proposal *proposal,
+                          const struct replica_proposal_result *result) {
+    (void)proposal;
+    ASSERT(result->status == STATUS_OK);
+}
+
+void world_frontier(struct world *self, struct shard_id shard, struct hlc_ts want) {
+    struct world_node *leader = world_node(self, world_leader(self, shard));
+    struct buf payload;
+    struct codec_writer w;
+    buf_init(&payload, 64);
+    codec_writer_init(&w, &payload);
+    command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = want});
+    struct replica_proposal proposal = {buf_slice(&payload), WORLD_EPOCH, .done = frontier_done};
+    const enum status st = replica_propose(replica_table_find(leader->table, shard), &proposal);
+    ASSERT(st == STATUS_OK);
+    world_run(self, 100);
+    ASSERT(hlc_equal(apply_gc(leader->apply, shard), want));
+    buf_deinit(&payload);
+}
+
 void world_catalog(struct world_node *node, struct world_call *call, struct slice payload) {
     struct codec_writer w = prepare(node, call, COMMAND_CATALOG, DEADLINE_MS);
     codec_put_raw(&w, payload);

@@ -156,6 +156,8 @@ void world_txn_status(struct world_node *node, struct world_call *call, uint64_t
                       struct slice key);
 // Has the shard of the key split there; WORLD_HALF is the right half.
 void world_split(struct world_node *node, struct world_call *call, struct slice key);
+// Has the shard's leader move its frontier gc, and lets all replicas apply that.
+void world_frontier(struct world *self, struct shard_id shard, struct hlc_ts want);
 void world_catalog(struct world_node *node, struct world_call *call, struct slice payload);
 void world_act(struct world_node *node, struct world_call *call, const struct command_act *act);
 void world_call_deinit(struct world_call *call);

@@ -209,6 +209,21 @@ static void test_notes_end_with_the_state_that_they_are_of(void **state) {
     assert_int_equal(mark_count("changes.walk"), 1);
 }
 
+static void test_a_watch_from_below_the_frontier_cannot_go_on(void **state) {
+    (void)state;
+    const uint64_t first = put(KEY("c"), "1");
+    const uint64_t second = put(KEY("c"), "2");
+    (void)put(KEY("c"), "3");
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){second});
+    open_at(2, second);
+    assert_string_equal(within(500), "3");
+    assert_false(watch_is_too_old(watch));
+    watch_close(watch);
+    open_at(2, first);
+    assert_string_equal(within(500), "");
+    assert_true(watch_is_too_old(watch) && mark_count("changes.too_old") > 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -226,6 +241,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_replica_without_a_leader_is_left_for_another, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_notes_end_with_the_state_that_they_are_of, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_watch_from_below_the_frontier_cannot_go_on, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

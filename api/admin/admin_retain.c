@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+// ShardRetain: one order to the leader of the shard that holds a key.
+#include "api/admin/admin_internal.h"
+#include "dataplane/base/assert.h"
+#include "txn/command/command_retain.h"
+
+static void add_pins(struct admin_call *call, const struct command_held *held,
+                     Lightcone__V1__ShardRetainResponse *out) {
+    out->pins = admin__alloc(call, held->pin_count * sizeof(Lightcone__V1__Pin *));
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        Lightcone__V1__Pin *pin = admin__alloc(call, sizeof(*pin));
+        lightcone__v1__pin__init(pin);
+        pin->id = held->pins[i].id;
+        pin->at = held->pins[i].at.v;
+        pin->until = held->pins[i].until.v;
+        pin->owner = admin__text(call, held->pins[i].owner);
+        out->pins[out->n_pins++] = pin;
+    }
+}
+
+// A deleted keyspace may be restored, so its pins can still be released.
+static const struct catalog_keyspace *keyspace_of(struct admin_call *call) {
+    const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id);
+    if (keyspace == NULL) {
+        admin__fail(call, STATUS_NOT_FOUND, "keyspace_id", "no such keyspace");
+    }
+    return keyspace;
+}
+
+static void reply(struct admin_call *call, const struct command_space *space,
+                  struct hlc_ts timestamp) {
+    const struct catalog_keyspace *keyspace = keyspace_of(call);
+    if (keyspace == NULL) { return; }
+    Lightcone__V1__ShardRetainResponse response = LIGHTCONE__V1__SHARD_RETAIN_RESPONSE__INIT;
+    if (space->end.size > SHARD_KEYSPACE_PREFIX_SIZE) {
+        const struct slice next = shard_user_key(space->end);
+        response.next = (ProtobufCBinaryData){next.size, (uint8_t *)next.data};
+    }
+    response.gc = space->held.gc.v;
+    add_pins(call, &space->held, &response);
+    response.timestamp = timestamp.v;
+    response.versions_size = space->versions_size;
+    response.effects_size = space->effects_size;
+    response.outcomes_size = space->outcomes_size;
+    response.swept_gc = space->census.gc.v;
+    response.alive_size = space->census.alive;
+    response.history_size = space->census.history;
+    response.dead_size = space->census.dead;
+    response.retention_ms = keyspace->retention_ms;
+    admin__reply(call, &response.base);
+}
+
+static void on_answer(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
+    struct command_space space;
+    if (call == NULL) { return; }
+    if (command_space_decode(result->payload, &space) == STATUS_OK) {
+        reply(call, &space, result->certificate.timestamp);
+    } else {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "the shard's answer does not decode");
+    }
+    command_held_deinit(&space.held);
+}
+
+static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
+                              struct command_retain *out, struct err *err) {
+    *out = (struct command_retain){
+        request->release != 0 ? COMMAND_RETAIN_UNPIN : COMMAND_RETAIN_LOOK, .id = request->release};
+    if (request->pin == NULL) { return STATUS_OK; }
+    if (request->release != 0 || request->pin->id == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "pin: it needs an id, and excludes release");
+    }
+    if (request->ttl_ms == 0 || request->ttl_ms > COMMAND_PIN_TTL_US_MAX / 1000) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: a pin lasts from 1 ms to 7 days");
+    }
+    *out = (struct command_retain){
+        COMMAND_RETAIN_PIN, {request->pin->at}, request->pin->id, .ttl_us = request->ttl_ms * 1000};
+    return admin__take_text("owner", request->pin->owner, out->owner, sizeof(out->owner), err);
+}
+
+void admin__shard_retain(struct admin_call *call) {
+    const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
+    struct command_retain order;
+    struct slice key;
+    struct err err;
+    if (keyspace_of(call) == NULL ||
+        !admin__full_key(call, request->keyspace_id, request->key, "key", &key)) {
+        return;
+    }
+    const enum status st = take_order(request, &order, &err);
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, err.message);
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    command_retain_encode(&w, &order);
+    ASSERT(w.status == STATUS_OK);
+    admin__read(call, COMMAND_RETAIN, key, on_answer);
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_object.h - the form of an object, for its writer and its reader.
+// Invariants: an object is a run of blocks, and a block a run of whole rows.
+// Ownership:  see backup_rows.h.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/clients/backup_test.py
+#pragma once
+
+#include "api/cli/backup_rows.h"
+
+#include <openssl/evp.h>
+
+// block: u32 size | u32 CRC32C of the rows | rows        little-endian
+// row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value
+enum {
+    BACKUP_BLOCK_HEAD_SIZE = 8,
+    BACKUP_BLOCK_SIZE = 256 << 10,  // a block ends with the row that reaches it
+    BACKUP_BLOCK_SIZE_MAX = 32 << 20,
+    BACKUP_GONE = 255,
+};
+
+// The SHA-256 of an object. All zero at first.
+struct backup_sum {
+    EVP_MD_CTX *context;
+};
+void backup_sum_add(struct backup_sum *self, struct slice bytes);
+// Begins anew afterwards.
+void backup_sum_end(struct backup_sum *self, char out[BACKUP_SHA256_TEXT_SIZE]);
+void backup_sum_deinit(struct backup_sum *self);

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+// A backup and its parents are read side by side. Of each key the newest backup that names it wins.
+#include "api/cli/backup_object.h"
+#include "api/cli/progress.h"
+#include "api/cli/text.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/codec/codec.h"
+
+#include <errno.h>
+
+void backup_row_digest(struct digest *digest, const struct backup_row *row) {
+    digest_add(digest, row->key, row->value);
+    digest->hash = hash64_u64(digest->hash + row->type);
+}
+
+bool backup_digests_equal(const struct digest *a, const struct digest *b) {
+    return a->rows == b->rows && a->bytes == b->bytes && a->hash == b->hash && a->crc == b->crc;
+}
+
+// --- The objects of one backup
+
+struct reader {
+    const struct backup_manifest *manifest;
+    size_t place;  // of the object that is open, or the next
+    FILE *file;
+    struct backup_sum sum;
+    uint8_t *block;
+    struct codec_reader rows;
+    struct backup_row row;
+    bool used;  // the row has been passed, or none has been read yet
+};
+
+static enum status damaged(const struct reader *self, const char *how, struct err *err) {
+    return err_set(err, STATUS_CORRUPT, "backup %s: object %06zu.rows %s", self->manifest->id,
+                   self->place + 1, how);
+}
+
+static enum status end_object(struct reader *self, struct err *err) {
+    char sum[BACKUP_SHA256_TEXT_SIZE];
+    backup_sum_end(&self->sum, sum);
+    (void)fclose(self->file);
+    self->file = NULL;
+    if (!slice_equal(slice_from_string(sum),
+                     slice_from_string(self->manifest->objects[self->place].sha256))) {
+        return damaged(self, "is not the one that the manifest names", err);
+    }
+    self->place++;
+    return STATUS_OK;
+}
+
+static enum status read_block(struct reader *self, struct err *err) {
+    char path[PATH_MAX];
+    uint8_t head[BACKUP_BLOCK_HEAD_SIZE] = {0};
+    backup_object_path(self->manifest, self->place, path);
+    if (self->file == NULL) { self->file = fopen(path, "re"); }
+    if (self->file == NULL) { return backup_io_error(path, errno, err); }
+    const size_t got = fread(head, 1, sizeof(head), self->file);
+    if (ferror(self->file)) { return backup_io_error(path, errno, err); }
+    if (got == 0) { return end_object(self, err); }
+    const uint64_t word = codec_load_u64(head);
+    const size_t size = (uint32_t)word;
+    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
+    self->block = mem_realloc(self->block, size);
+    if (got < sizeof(head) || fread(self->block, 1, size, self->file) < size) {
+        return ferror(self->file) ? backup_io_error(path, errno, err)
+                                  : damaged(self, "ends too early", err);
+    }
+    const struct slice rows = slice_make(self->block, size);
+    if (crc32c_extend(0, rows) != word >> 32) { return damaged(self, "is damaged", err); }
+    backup_sum_add(&self->sum, slice_make(head, sizeof(head)));
+    backup_sum_add(&self->sum, rows);
+    codec_reader_init(&self->rows, rows);
+    return STATUS_OK;
+}
+
+static enum status read_row(struct reader *self, struct err *err) {
+    self->used = false;
+    self->row = (struct backup_row){0};
+    while (codec_remaining(&self->rows) == 0) {
+        if (self->place == self->manifest->object_count) { return STATUS_OK; }
+        const enum status st = read_block(self, err);
+        if (st != STATUS_OK) { return st; }
+    }
+    const uint8_t type = codec_get_u8(&self->rows);
+    self->row.gone = type == BACKUP_GONE;
+    self->row.type = self->row.gone ? 0 : type;
+    self->row.key = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
+    self->row.version = codec_get_varint(&self->rows);
+    self->row.value = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
+    const bool sound =
+        self->rows.status == STATUS_OK && self->row.key.size > 0 && self->row.type <= LC_REGISTER;
+    return sound ? STATUS_OK : damaged(self, "has a row that does not decode", err);
+}
+
+// --- The chain
+
+struct chain {
+    struct backup_source source;  // first
+    struct digest state;
+    uint32_t count;
+    struct reader readers[];  // the newest first
+};
+
+// Gives the smallest key, as the newest backup has it.
+static enum status merge(struct chain *self, struct backup_row *out, struct err *err) {
+    *out = (struct backup_row){0};
+    for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
+        const enum status st = it->used ? read_row(it, err) : STATUS_OK;
+        if (st != STATUS_OK) { return st; }
+        if (it->row.key.size > 0 &&
+            (out->key.size == 0 || slice_compare(it->row.key, out->key) < 0)) {
+            *out = it->row;
+        }
+    }
+    for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
+        it->used = slice_equal(it->row.key, out->key);
+    }
+    return STATUS_OK;
+}
+
+static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+    struct chain *self = (struct chain *)source;
+    const struct backup_manifest *newest = self->readers[0].manifest;
+    enum status st = STATUS_OK;
+    do {
+        st = merge(self, out, err);
+    } while (st == STATUS_OK && out->gone);
+    if (st != STATUS_OK) { return st; }
+    if (out->key.size > 0) {
+        backup_row_digest(&self->state, out);
+    } else if (!backup_digests_equal(&self->state, &newest->state)) {
+        return err_set(err, STATUS_CORRUPT, "backup %s: its rows differ from those that were saved",
+                       newest->id);
+    }
+    return STATUS_OK;
+}
+
+static void close_chain(struct backup_source *source) {
+    struct chain *self = (struct chain *)source;
+    for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
+        if (it->file != NULL) { (void)fclose(it->file); }
+        backup_sum_deinit(&it->sum);
+        mem_free(it->block);
+    }
+    mem_free(self);
+}
+
+uint32_t backup_chain_length(const struct backup_shelf *shelf,
+                             const struct backup_manifest *backup) {
+    uint32_t count = 1;
+    for (; backup->parent[0] != '\0' && count <= BACKUP_CHAIN_MAX; count++) {
+        backup = backup_shelf_find(shelf, backup->parent);
+        if (backup == NULL) { return 0; }
+    }
+    return count;
+}
+
+enum status backup_source_open(const struct backup_shelf *shelf,
+                               const struct backup_manifest *backup, struct backup_source **out,
+                               struct err *err) {
+    const uint32_t count = backup_chain_length(shelf, backup);
+    if (count == 0) {
+        while (backup_shelf_find(shelf, backup->parent) != NULL) {
+            backup = backup_shelf_find(shelf, backup->parent);
+        }
+        return err_set(err, STATUS_NOT_FOUND, "backup %s: its parent %s is missing", backup->id,
+                       backup->parent);
+    }
+    struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
+    self->source = (struct backup_source){next, close_chain};
+    for (; self->count < count; backup = backup_shelf_find(shelf, backup->parent)) {
+        self->readers[self->count++] = (struct reader){.manifest = backup, .used = true};
+    }
+    *out = &self->source;
+    return STATUS_OK;
+}
+
+enum status backup_source_drain(struct cli *cli, struct backup_source *source, struct digest *out,
+                                struct err *err) {
+    struct progress progress;
+    struct backup_row row;
+    enum status st = STATUS_OK;
+    progress_init(&progress, cli, "rows");
+    digest_init(out);
+    while ((st = source->next(source, &row, err)) == STATUS_OK && row.key.size > 0) {
+        backup_row_digest(out, &row);
+        progress_show(&progress, out->rows, 0);
+    }
+    progress_end(&progress);
+    source->close(source);
+    return st;
+}

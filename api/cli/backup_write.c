@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// An object gets its name when it is whole and durable; only then `progress` lists it.
+#include "api/cli/backup_object.h"
+#include "api/cli/output.h"
+#include "api/cli/text.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/codec/codec.h"
+
+#include <errno.h>
+
+struct backup_writer {
+    struct backup_manifest *manifest;
+    uint64_t object_size;
+    char path[PATH_MAX];  // of the object that is open; empty = none is
+    struct output output;
+    struct backup_object object;
+    struct backup_sum sum;
+    struct buf block;
+    struct buf last_key;
+};
+
+void backup_sum_add(struct backup_sum *self, struct slice bytes) {
+    if (self->context == NULL) {
+        self->context = EVP_MD_CTX_new();
+        if (self->context == NULL || EVP_DigestInit(self->context, EVP_sha256()) != 1) {
+            FATAL("OpenSSL computes no SHA-256");
+        }
+    }
+    (void)EVP_DigestUpdate(self->context, bytes.data, bytes.size);
+}
+
+void backup_sum_end(struct backup_sum *self, char out[BACKUP_SHA256_TEXT_SIZE]) {
+    uint8_t sum[EVP_MAX_MD_SIZE] = {0};
+    backup_sum_add(self, SLICE_EMPTY);
+    (void)EVP_DigestFinal(self->context, sum, NULL);
+    for (size_t i = 0; i < BACKUP_SHA256_TEXT_SIZE / 2; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", sum[i]);
+    }
+    backup_sum_deinit(self);
+}
+
+void backup_sum_deinit(struct backup_sum *self) {
+    EVP_MD_CTX_free(self->context);
+    self->context = NULL;
+}
+
+struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uint64_t object_size) {
+    struct backup_writer *self = mem_alloc(sizeof(*self));
+    self->manifest = manifest;
+    self->object_size = object_size;
+    buf_init(&self->block, BACKUP_BLOCK_SIZE_MAX);
+    buf_init(&self->last_key, TEXT_BUF_MAX);
+    return self;
+}
+
+void backup_writer_destroy(struct backup_writer *self) {
+    if (self->path[0] != '\0') { (void)output_close(&self->output, false); }
+    backup_sum_deinit(&self->sum);
+    buf_deinit(&self->block);
+    buf_deinit(&self->last_key);
+    mem_free(self);
+}
+
+static bool put(struct backup_writer *self, struct slice bytes) {
+    backup_sum_add(&self->sum, bytes);
+    self->object.size += bytes.size;
+    return fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size;
+}
+
+static enum status end_block(struct backup_writer *self, struct err *err) {
+    const struct slice rows = buf_slice(&self->block);
+    if (rows.size == 0) { return STATUS_OK; }
+    if (self->path[0] == '\0') {
+        backup_object_path(self->manifest, self->manifest->object_count, self->path);
+        const int error = output_open(&self->output, self->path);
+        if (error != 0) {
+            (void)backup_io_error(self->path, error, err);
+            self->path[0] = '\0';
+            return STATUS_IO;
+        }
+    }
+    uint8_t head[BACKUP_BLOCK_HEAD_SIZE];
+    codec_store_u64(head, rows.size | (uint64_t)crc32c_extend(0, rows) << 32);
+    if (!put(self, slice_make(head, sizeof(head))) || !put(self, rows)) {
+        return backup_io_error(self->path, errno, err);
+    }
+    buf_reset(&self->block);
+    return STATUS_OK;
+}
+
+static enum status end_object(struct backup_writer *self, struct err *err) {
+    struct backup_manifest *manifest = self->manifest;
+    enum status st = end_block(self, err);
+    if (st != STATUS_OK || self->path[0] == '\0') { return st; }
+    const int error = output_close(&self->output, true);
+    if (error != 0) { st = backup_io_error(self->path, error, err); }
+    self->path[0] = '\0';
+    if (st != STATUS_OK) { return st; }
+    backup_sum_end(&self->sum, self->object.sha256);
+    manifest->objects =
+        mem_realloc(manifest->objects, (manifest->object_count + 1) * sizeof(self->object));
+    manifest->objects[manifest->object_count++] = self->object;
+    bytes_unref(manifest->last_key);
+    manifest->last_key = bytes_copy(buf_slice(&self->last_key));
+    self->object = (struct backup_object){0};
+    return STATUS_OK;
+}
+
+enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
+                              struct err *err) {
+    struct codec_writer w;
+    codec_writer_init(&w, &self->block);
+    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)row->type);
+    codec_put_slice(&w, row->key);
+    codec_put_varint(&w, row->version);
+    codec_put_slice(&w, row->value);
+    if (w.status != STATUS_OK) { return err_set(err, w.status, "no memory for a row"); }
+    self->object.rows++;
+    buf_reset(&self->last_key);
+    text_add(&self->last_key, row->key);
+    if (self->object.size + self->block.size < self->object_size) {
+        return self->block.size < BACKUP_BLOCK_SIZE ? STATUS_OK : end_block(self, err);
+    }
+    const enum status st = end_object(self, err);
+    return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
+}
+
+enum status backup_writer_finish(struct backup_writer *self, struct err *err) {
+    const enum status st = end_object(self, err);
+    self->manifest->finished = st == STATUS_OK;
+    return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
+#include "api/cli/backup_folder.h"
+#include "api/cli/backup_live.h"
+#include "api/cli/commands.h"
+
+#include <string.h>
+#include <unistd.h>
+
+static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest *backup) {
+    struct session session;
+    struct digest live;
+    struct err err = {0};
+    const enum cli_exit exit =
+        session_open(cli, &(struct session_options){.keyspace = backup->keyspace}, &session);
+    if (exit != CLI_OK) { return exit; }
+    struct backup_manifest moment = {.timestamp = backup->timestamp};
+    enum status st =
+        backup_source_drain(cli, backup_live_open(&session, &moment, SLICE_EMPTY), &live, &err);
+    if (st == STATUS_OK && !backup_digests_equal(&live, &backup->state)) {
+        st = err_set(&err, STATUS_CORRUPT, "backup %s differs from keyspace %s at its timestamp",
+                     backup->id, backup->keyspace);
+    }
+    session_close(&session);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+static enum status clean(struct cli *cli, const struct backup_manifest *backup, struct err *err) {
+    int lock = -1;
+    enum status st = backup_folder_lock(backup, &lock, err);
+    if (st != STATUS_OK) { return st == STATUS_FAILED_PRECONDITION ? STATUS_OK : st; }
+    st = backup_folder_remove(backup, err);
+    (void)close(lock);
+    if (st == STATUS_OK) { cli_warn(cli, "removed the unfinished backup %s", backup->id); }
+    return st;
+}
+
+struct verdicts {
+    json_t *sound;
+    const struct backup_manifest *newest;  // of them
+    uint32_t bad;
+    struct err first;  // of the bad ones
+};
+
+static void verify(struct cli *cli, const struct backup_shelf *shelf,
+                   const struct backup_manifest *backup, struct verdicts *out) {
+    struct backup_source *source = NULL;
+    struct digest digest;
+    struct err err = {0};
+    enum status st = STATUS_OK;
+    if (backup->finished) {
+        st = backup_source_open(shelf, backup, &source, &err);
+        if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, &err); }
+    } else if (args_flag(&cli->args, "clean")) {
+        st = clean(cli, backup, &err);
+    }
+    if (st != STATUS_OK && out->bad++ == 0) { out->first = err; }
+    if (st == STATUS_OK && backup->finished) {
+        (void)json_array_append_new(out->sound, backup_manifest_json(backup));
+        out->newest = backup;
+    }
+    if (cli->format == CLI_TABLE && backup->finished) {
+        (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "sound" : err.message);
+    }
+}
+
+static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shelf) {
+    const char *only = args_text(&cli->args, "backup");
+    struct verdicts verdicts = {json_array(), .bad = only == NULL ? shelf->unreadable : 0,
+                                .first = shelf->why};
+    for (size_t i = 0; i < shelf->count; i++) {
+        if (only == NULL || strcmp(only, shelf->items[i].id) == 0) {
+            verify(cli, shelf, &shelf->items[i], &verdicts);
+        }
+    }
+    enum cli_exit exit = CLI_OK;
+    if (verdicts.bad > 0) {
+        exit = cli_fail_err(cli, &verdicts.first, "take a new full backup");
+    } else if (verdicts.newest == NULL && !args_flag(&cli->args, "clean")) {
+        exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND,
+                                                 .message = "there is no such finished backup",
+                                                 .hint = "lightcone backup list DIR"});
+    } else if (verdicts.newest != NULL && args_flag(&cli->args, "live")) {
+        exit = compare_live(cli, verdicts.newest);
+    }
+    if (exit == CLI_OK && cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:O}", "sound", verdicts.sound));
+    }
+    json_decref(verdicts.sound);
+    return exit;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct backup_shelf shelf;
+    struct err err = {0};
+    const enum cli_exit exit =
+        backup_shelf_read(args_operand(&cli->args, 0), &shelf, &err) == STATUS_OK
+            ? verify_all(cli, &shelf)
+            : cli_fail_err(cli, &err, NULL);
+    backup_shelf_deinit(&shelf);
+    return exit;
+}
+
+static const struct args_option options[] = {
+    {.name = "backup",
+     .kind = ARGS_TEXT,
+     .placeholder = "ID",
+     .help = "only this one, with its parents"},
+    {.name = "live",
+     .kind = ARGS_FLAG,
+     .help =
+         "also compare the newest with the cluster; its timestamp must be within the retention"},
+    {.name = "clean",
+     .kind = ARGS_FLAG,
+     .help = "remove unfinished backups that no process is writing"},
+};
+
+const struct cli_command commands_backup_verify = {
+    .noun = "backup",
+    .verb = "verify",
+    .operands = "DIR",
+    .summary = "read backups back and check every byte",
+    .details = "The exit code is 1 if a backup could not be restored, or if there is none.",
+    .examples = "  lightcone backup verify /srv/backups\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each answer names the key at which the next shard begins, so a walk needs no map.
+#include "api/cli/retain.h"
+
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+
+enum { ATTEMPTS = 3 };
+
+enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetainRequest *request,
+                       uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
+                       struct err *err) {
+    const struct lc_admin_call call = {.method = "ShardRetain",
+                                       .request = &request->base,
+                                       .response =
+                                           &lightcone__v1__shard_retain_response__descriptor,
+                                       .timeout_ms = timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    const enum status st = lc_admin(client, &call, &response, err);
+    if (st == STATUS_OK) { *out = (Lightcone__V1__ShardRetainResponse *)(void *)response; }
+    return st;
+}
+
+enum status retain_walk(struct lc_client *client, Lightcone__V1__ShardRetainRequest request,
+                        retain_visit_fn visit, void *ctx, struct err *err) {
+    Lightcone__V1__ShardRetainResponse *before = NULL;
+    enum status st = STATUS_OK;
+    do {
+        Lightcone__V1__ShardRetainResponse *shard = NULL;
+        for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
+            st = retain_ask(client, &request, 0, &shard, err);
+            if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        }
+        lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
+        before = shard;
+        if (shard == NULL) { return st; }
+        if (visit != NULL) { visit(ctx, shard); }
+        request.key = shard->next;
+    } while (request.key.len > 0);
+    lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
+    return STATUS_OK;
+}
+
+enum status retain_release(const struct session *session, uint64_t id, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    request.release = id;
+    return retain_walk(session->client, request, NULL, NULL, err);
+}
+
+json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {
+    char id[TEXT_SIZE];
+    json_t *object = json_object();
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, pin->id);
+    cli_json_string(object, "id", id);
+    cli_json_timestamp(object, "at", pin->at);
+    cli_json_timestamp(object, "until", pin->until);
+    cli_json_string(object, "owner", pin->owner);
+    return object;
+}
+
+json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
+    json_t *object = json_object();
+    json_t *pins = json_array();
+    cli_json_u64(object, "retention_ms", shard->retention_ms);
+    cli_json_timestamp(object, "gc", shard->gc);
+    cli_json_u64(object, "versions_size", shard->versions_size);
+    cli_json_u64(object, "effects_size", shard->effects_size);
+    cli_json_u64(object, "outcomes_size", shard->outcomes_size);
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        (void)json_array_append_new(pins, retain_pin_json(shard->pins[i]));
+    }
+    (void)json_object_set_new(object, "pins", pins);
+    if (shard->swept_gc == 0) { return object; }
+    json_t *sweep = json_object();
+    cli_json_timestamp(sweep, "gc", shard->swept_gc);
+    cli_json_u64(sweep, "alive_size", shard->alive_size);
+    cli_json_u64(sweep, "history_size", shard->history_size);
+    cli_json_u64(sweep, "dead_size", shard->dead_size);
+    (void)json_object_set_new(object, "sweep", sweep);
+    return object;
+}
+
+void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard) {
+    char texts[3][TEXT_SIZE];
+    const uint64_t all = shard->versions_size + shard->effects_size + shard->outcomes_size;
+    (void)fprintf(cli->out,
+                  "on disk: versions %s, effects %s, outcomes of the last 24 hours %s (%" PRIu64
+                  " %%)\n",
+                  text_format_size(shard->versions_size, texts[0]),
+                  text_format_size(shard->effects_size, texts[1]),
+                  text_format_size(shard->outcomes_size, texts[2]),
+                  all > 0 ? shard->outcomes_size * 100 / all : 0);
+    if (shard->swept_gc != 0) {
+        (void)fprintf(cli->out, "versions at the last sweep: alive %s, history %s, garbage %s\n",
+                      text_format_size(shard->alive_size, texts[0]),
+                      text_format_size(shard->history_size, texts[1]),
+                      text_format_size(shard->dead_size, texts[2]));
+    }
+    (void)fprintf(cli->out, "retention %s; reads go back to %s\n",
+                  text_format_retention(shard->retention_ms, texts[0]),
+                  shard->gc != 0 ? text_format_timestamp(shard->gc, texts[1]) : "the beginning");
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Pin *pin = shard->pins[i];
+        (void)fprintf(cli->out, "pin %016" PRIx64 " (%s) keeps versions from %s on, until %s\n",
+                      pin->id, pin->owner,
+                      pin->at != 0 ? text_format_timestamp(pin->at, texts[0]) : "the beginning",
+                      text_format_timestamp(pin->until, texts[1]));
+    }
+}

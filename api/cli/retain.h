@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// retain.h - asks shards what they hold, sets and releases pins, and shows the answers.
+// Invariants: a walk meets every key of the keyspace, also while shards split.
+// Ownership:  the caller frees an answer of retain_ask; a visit borrows it.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/clients/backup_test.py
+#pragma once
+
+#include "api/cli/session.h"
+
+// A time-out of 0 is the client's.
+NODISCARD enum status retain_ask(struct lc_client *client,
+                                 const Lightcone__V1__ShardRetainRequest *request,
+                                 uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
+                                 struct err *err);
+
+typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
+// Sends the request to each shard of its keyspace in key order. visit may be NULL.
+NODISCARD enum status retain_walk(struct lc_client *client,
+                                  Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
+                                  void *ctx, struct err *err);
+NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
+
+json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
+json_t *retain_pin_json(const Lightcone__V1__Pin *pin);
+void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard);

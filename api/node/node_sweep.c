@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the sweeps of txn/apply on a thread of their own, one stretch at a time. After each stretch
+// the thread rests as long as it has worked, and longer if it walked more than its rate.
+#include "api/node/node_internal.h"
+#include "dataplane/base/assert.h"
+
+enum { BYTES_PER_S = 32 << 20, SLACK_NS = 100000000 };
+
+static void run(struct worker_job *job) {
+    struct node_sweep_job *self = (struct node_sweep_job *)job;
+    const uint64_t begin_ns = loop_monotonic_ns();
+    const uint64_t paced_ns = apply_sweep_step(self->sweep) * 1000000000 / BYTES_PER_S;
+    const uint64_t busy_ns = 2 * (loop_monotonic_ns() - begin_ns);
+    if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
+    self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
+}
+
+void node__sweep_end(struct node *self) {
+    if (self->sweep_job.sweep != NULL) {
+        apply_sweep_end(node_core_apply(self->core), self->sweep_job.sweep);
+    }
+    self->sweep_job.sweep = NULL;
+}
+
+static void done(struct worker_job *job) {
+    struct node_sweep_job *self = (struct node_sweep_job *)job;
+    self->running = false;
+    if (apply_sweep_is_over(self->sweep)) { node__sweep_end(self->node); }
+    node__sweep_on_time(self->node, loop_monotonic_ns());
+}
+
+void node__sweep_on_time(struct node *self, uint64_t now_ns) {
+    struct node_sweep_job *job = &self->sweep_job;
+    if (self->core == NULL || self->stopping || job->running || now_ns + SLACK_NS < job->due_ns) {
+        return;
+    }
+    if (job->sweep == NULL) { job->sweep = apply_sweep_begin(node_core_apply(self->core)); }
+    if (job->sweep == NULL) { return; }
+    job->node = self;
+    job->job = (struct worker_job){.run = run, .done = done};
+    job->running = true;
+    const enum status st = worker_submit(self->sweeper, &job->job, self->loop);
+    ASSERT(st == STATUS_OK);  // one job at a time, and the worker stops with the loop
+}

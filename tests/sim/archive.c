@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// Versions at or below a frontier are final, so the archive copies them from whichever replica
+// comes first. It tells what counts by its own reading of the rule.
+#include "tests/sim/archive.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/world.h"
+
+#include <inttypes.h>
+
+#define MS UINT64_C(1000000)
+
+enum { PAUSE_MS_MAX = 300, SILENCE_MS = 40000, VALUE_SIZE_MAX = 1 << 21 };
+
+// --- Walks ---
+
+// The versions of a shard in one store.
+struct walk {
+    struct engine_cursor *cursor;
+    uint8_t high[MVCC_KEY_SIZE_MAX];
+    struct slice end;
+    bool begun;
+    struct slice stored;  // key with timestamp
+    struct slice value;
+    uint64_t row;  // a hash of the key
+    struct mvcc_version version;
+};
+
+static void walk_open(struct walk *self, struct engine *store,
+                      const struct shard_descriptor *shard) {
+    uint8_t low[MVCC_KEY_SIZE_MAX];
+    self->cursor = engine_cursor_create(store, ENGINE_VERSION);
+    self->end =
+        slice_make(self->high, mvcc_key_encode(bytes_slice(shard->end), HLC_MAX, self->high));
+    self->begun = false;
+    engine_cursor_seek(self->cursor,
+                       slice_make(low, mvcc_key_encode(bytes_slice(shard->start), HLC_MAX, low)));
+}
+
+// Ends the walk when it returns false.
+static bool walk_next(struct walk *self) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    size_t size = 0;
+    struct hlc_ts ts = HLC_ZERO;
+    if (self->begun) { engine_cursor_next(self->cursor); }
+    self->begun = true;
+    if (!engine_cursor_valid(self->cursor) ||
+        slice_compare(engine_cursor_key(self->cursor), self->end) >= 0) {
+        engine_cursor_destroy(self->cursor);
+        return false;
+    }
+    self->stored = engine_cursor_key(self->cursor);
+    self->value = engine_cursor_value(self->cursor);
+    const bool decodes = mvcc_key_decode(self->stored, key, &size, &ts) == STATUS_OK &&
+                         mvcc_version_decode(self->value, ts, &self->version) == STATUS_OK;
+    ASSERT(decodes);
+    self->row = hash64(slice_make(key, size), 0);
+    return true;
+}
+
+struct past {
+    uint64_t sum;   // of the rows that a read at the frontier shows
+    uint64_t rest;  // how many other versions lie at or below it
+};
+
+static struct past past_of(struct engine *store, const struct shard_descriptor *shard,
+                           struct hlc_ts gc) {
+    struct past past = {0};
+    uint64_t row = 0;
+    struct walk walk;
+    for (walk_open(&walk, store, shard); walk_next(&walk);) {
+        if (hlc_before(gc, walk.version.ts)) { continue; }
+        if (walk.row != row && walk.version.kind != MVCC_DELETE) {
+            past.sum += hash64(walk.value, hash64(walk.stored, 0));
+        } else {
+            past.rest++;
+        }
+        row = walk.row;
+    }
+    return past;
+}
+
+// Copies the versions up to `last` that the target lacks. Returns the oldest of them.
+static struct hlc_ts copy(struct engine *from, struct engine *to,
+                          const struct shard_descriptor *shard, struct hlc_ts last) {
+    struct engine_batch *batch = engine_batch_create(to);
+    struct hlc_ts oldest = HLC_MAX;
+    struct buf value;
+    struct walk walk;
+    buf_init(&value, VALUE_SIZE_MAX);
+    for (walk_open(&walk, from, shard); walk_next(&walk);) {
+        if (hlc_before(last, walk.version.ts) ||
+            engine_get(to, ENGINE_VERSION, walk.stored, &value) == STATUS_OK) {
+            continue;
+        }
+        engine_put(batch, ENGINE_VERSION, walk.stored, walk.value);
+        oldest = hlc_smaller(oldest, walk.version.ts);
+    }
+    const enum status st = engine_write(to, batch, true);
+    ASSERT(st == STATUS_OK);
+    buf_deinit(&value);
+    engine_batch_destroy(batch);
+    return oldest;
+}
+
+// --- The judge ---
+
+static bool holds_rows(const struct replica *replica) {
+    return !shard_descriptor_is_empty(replica_descriptor(replica)) &&
+           replica_health(replica) == RAFT_WHOLE;
+}
+
+static struct hlc_ts gc_of(const struct sim_archive *self, const struct replica *replica) {
+    return apply_gc(node_core_apply(self->node->core), replica_shard(replica));
+}
+
+static void compare(void *ctx, struct replica *replica) {
+    struct sim_archive *self = ctx;
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    if (holds_rows(replica) && past_of(self->node->data_engine, shard, gc_of(self, replica)).sum !=
+                                   past_of(self->store, shard, gc_of(self, replica)).sum) {
+        sim_fail(self->world,
+                 "shard %" PRIu64 ": node %u has other rows at its frontier than the archive",
+                 shard->id.v, self->node->id.v);
+    }
+}
+
+static void look(void *ctx, struct replica *replica) {
+    struct sim_archive *self = ctx;
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    ASSERT(shard->id.v < SIM_ARCHIVE_SHARDS_MAX);
+    struct hlc_ts *seen = &self->seen[self->node->position][shard->id.v];
+    struct hlc_ts *archived = &self->archived[shard->id.v];
+    const struct hlc_ts gc = holds_rows(replica) ? gc_of(self, replica) : HLC_ZERO;
+    if (hlc_equal(gc, *seen)) { return; }
+    *seen = gc;
+    if (gc.v == 0) { return; }
+    if (!hlc_before(*archived, copy(self->node->data_engine, self->store, shard, gc))) {
+        sim_fail(self->world, "shard %" PRIu64 ": a version came below the frontier", shard->id.v);
+    }
+    *archived = hlc_larger(*archived, gc);
+    compare(self, replica);
+    sim_past_check_pins(&self->world->past, shard, gc,
+                        apply_latest(node_core_apply(self->node->core), shard->id));
+}
+
+void sim_archive_turn(struct sim_archive *self, struct sim_node *node) {
+    if (self->store == NULL || self->ended) { return; }
+    self->node = node;
+    replica_table_each(node_core_table(node->core), look, self);
+}
+
+// --- Compactions ---
+
+static void on_compaction(struct sim_world *world, struct sim_event *event) {
+    struct sim_archive *self = (struct sim_archive *)event;
+    self->node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
+    // Nodes that sleep through an hour would cost as many events as it has pauses.
+    const uint64_t from_ns =
+        world->plan.sleeper && self->node->paused_until_ns > world->now_ns + 60000 * MS
+            ? world->now_ns + 10000 * MS
+            : world->now_ns;
+    sim_world_put(world, event, from_ns + prng_between(&self->prng, 1, PAUSE_MS_MAX * MS));
+    if (!self->node->up) { return; }
+    const uint64_t dropped = sim_engine_compaction_end(self->node->data_engine);
+    self->dropped += dropped;
+    SIM_NOTE(world, self->node, SIM_TRACE_FLUSH, "compacted", dropped, 0, 0);
+    if (dropped > 0) { replica_table_each(node_core_table(self->node->core), compare, self); }
+    sim_engine_compaction_begin(self->node->data_engine, &self->prng);
+}
+
+void sim_archive_init(struct sim_archive *self, struct sim_world *world) {
+    *self = (struct sim_archive){{.fire = on_compaction}, .world = world};
+    if (world->plan.retention_ms == 0) { return; }
+    prng_init(&self->prng, hash64(SLICE_LITERAL("archive"), world->plan.seed));
+    self->store = sim_engine_create(&(struct sim_engine_options){0});
+}
+
+void sim_archive_deinit(struct sim_archive *self) {
+    sim_world_cancel(self->world, &self->compaction);
+    if (self->store != NULL) { engine_close(self->store); }
+    self->store = NULL;
+}
+
+void sim_archive_start(struct sim_archive *self) {
+    if (self->store != NULL) { sim_world_put(self->world, &self->compaction, self->world->now_ns); }
+}
+
+// --- The end ---
+
+struct counting {
+    struct sim_node *node;
+    uint64_t rest;
+};
+
+static void count_rest(void *ctx, struct replica *replica) {
+    struct counting *self = ctx;
+    if (holds_rows(replica)) {
+        self->rest += past_of(self->node->data_engine, replica_descriptor(replica), HLC_MAX).rest;
+    }
+}
+
+static bool is_clean(struct sim_archive *self) {
+    struct counting counting = {0};
+    for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
+        counting.node = &self->world->nodes[i];
+        if (!counting.node->up) { continue; }
+        sim_engine_compaction_begin(counting.node->data_engine, NULL);
+        self->dropped += sim_engine_compaction_end(counting.node->data_engine);
+        replica_table_each(node_core_table(counting.node->core), count_rest, &counting);
+    }
+    return counting.rest == 0;
+}
+
+static void give_back(void *ctx, struct replica *replica) {
+    struct sim_archive *self = ctx;
+    look(self, replica);
+    compare(self, replica);
+    if (holds_rows(replica)) {
+        (void)copy(self->store, self->node->data_engine, replica_descriptor(replica), HLC_MAX);
+    }
+}
+
+static bool never(struct sim_world *world) {
+    (void)world;
+    return false;
+}
+
+// Where clocks were hours ahead, the versions are as far in the future.
+void sim_archive_finish(struct sim_archive *self) {
+    struct sim_world *world = self->world;
+    if (self->store == NULL) { return; }
+    const bool collects = world->past.has_retention && !world->plan.clock_hours;
+    for (uint64_t ms = 0; collects && !world->failed && !is_clean(self); ms += 1000) {
+        if (ms == SILENCE_MS) {
+            sim_fail(world, "silent shards keep versions that no read can show");
+        }
+        (void)sim_world_until(world, 1000 * MS, never);
+    }
+    sim_world_cancel(world, &self->compaction);
+    self->ended = true;
+}
+
+void sim_archive_give_back(struct sim_archive *self) {
+    struct sim_world *world = self->world;
+    if (!self->ended) { return; }
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        self->node = &world->nodes[i];
+        if (!self->node->up) { continue; }
+        (void)sim_engine_compaction_end(self->node->data_engine);
+        replica_table_each(node_core_table(self->node->core), give_back, self);
+        mvcc_reader_renew(apply_reader(node_core_apply(self->node->core)));
+    }
+}

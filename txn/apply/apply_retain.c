@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+// The frontier gc of a shard and the pins that hold it. The log alone moves them.
+//
+//   0x19 | be64 shard -> u8 format | u64 timestamp | u64 newest write | frontier and pins
+//
+// The first two are local: while the shard still stands at that timestamp, a restart knows that
+// nothing has been written since, and the shard stays silent.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+enum {
+    RECORD_SIZE_MAX = 2 * SNAPSHOT_META_SIZE_MAX,
+    STEPS = 50,  // of the frontier in one retention, unless they are too short or too long
+    STEP_US_MIN = 5000000,
+    STEP_US_MAX = 600000000,
+    AGED_US = 1000000,
+};
+
+// --- The record ---
+
+static void put_held(struct apply *self, const struct apply_shard *shard, struct hlc_ts timestamp) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, RECORD_SIZE_MAX);
+    codec_writer_init(&w, &value);
+    codec_put_u8(&w, APPLY_LOCAL_FORMAT);
+    codec_put_u64(&w, timestamp.v);
+    codec_put_u64(&w, shard->garbage.newest.v);
+    command_held_encode(&w, &shard->held);
+    if (w.status != STATUS_OK) { FATAL("no memory for the pins of a shard"); }
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HELD, shard->id, key),
+               buf_slice(&value));
+    buf_deinit(&value);
+}
+
+void apply__held_put(struct apply *self, const struct apply_shard *shard) {
+    if (shard->held.gc.v != 0 || shard->held.pin_count > 0) { put_held(self, shard, HLC_ZERO); }
+}
+
+void apply__held_load(struct apply *self, struct apply_shard *shard) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct hlc_ts newest = shard->timestamp;
+    struct buf value;
+    buf_init(&value, RECORD_SIZE_MAX);
+    enum status st = engine_get(self->engine, ENGINE_LOCAL,
+                                apply__shard_key(APPLY_LOCAL_HELD, shard->id, key), &value);
+    if (st == STATUS_OK) {
+        struct codec_reader r;
+        codec_reader_init(&r, buf_slice(&value));
+        if (codec_get_u8(&r) != APPLY_LOCAL_FORMAT) { codec_fail(&r); }
+        const bool silent = codec_get_u64(&r) == shard->timestamp.v;
+        const struct hlc_ts recorded = {codec_get_u64(&r)};
+        if (silent) { newest = recorded; }
+        command_held_decode(&r, &shard->held);
+        st = codec_finish(&r);
+    }
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        FATAL("shard %llu: its frontier cannot be read: %s", (unsigned long long)shard->id.v,
+              status_text(st));
+    }
+    buf_deinit(&value);
+    if (!shard->hollow) { apply__note_writes(shard, (struct hlc_ts){1}, newest); }
+}
+
+void apply__held_split(struct apply *self, const struct apply_shard *left,
+                       struct apply_shard *right) {
+    command_held_deinit(&right->held);
+    right->held.gc = left->held.gc;
+    if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
+        right->held.pin_count = left->held.pin_count;
+        right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
+        memcpy(right->held.pins, left->held.pins, left->held.pin_count * sizeof(*left->held.pins));
+    }
+    // A crash before the next flush gives the keys back to the left half, as far as it had got.
+    right->garbage = left->garbage;
+    apply__held_put(self, right);
+}
+
+void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct hlc_ts last) {
+    struct apply_garbage *garbage = &shard->garbage;
+    if (last.v == 0) { return; }
+    garbage->newest = last;
+    if (garbage->oldest.v == 0 && hlc_before(shard->held.gc, last)) { garbage->oldest = first; }
+    if (garbage->versions_due.v == 0) { garbage->versions_due = first; }
+    if (garbage->outcomes_due.v == 0) { garbage->outcomes_due = first; }
+}
+
+// --- Entries ---
+
+static void remove_pin(struct command_held *held, uint32_t at) {
+    held->pin_count--;
+    memmove(held->pins + at, held->pins + at + 1, (held->pin_count - at) * sizeof(*held->pins));
+}
+
+// Lowers the frontier to the pins that live at `now`.
+static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts frontier,
+                                struct hlc_ts now) {
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        if (!hlc_before(held->pins[i].until, now)) {
+            frontier = hlc_smaller(frontier, held->pins[i].at);
+        }
+    }
+    return frontier;
+}
+
+static void move_frontier(struct apply_shard *shard, const struct log_entry *entry,
+                          struct hlc_ts want) {
+    struct hlc_ts gc = MUTANT(ABOVE_CLOSED) ? want : hlc_smaller(want, entry->closed);
+    if (!MUTANT(PINS_AT_LEADER)) { gc = below_pins(&shard->held, gc, entry->timestamp); }
+    if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
+    shard->held.gc = hlc_larger(shard->held.gc, gc);
+    if (!hlc_before(shard->held.gc, shard->garbage.newest)) { shard->garbage.oldest = HLC_ZERO; }
+}
+
+static uint32_t find_pin(const struct command_held *held, uint64_t id) {
+    uint32_t at = 0;
+    while (at < held->pin_count && held->pins[at].id != id) {
+        at++;
+    }
+    return at;
+}
+
+static enum status set_pin(struct command_held *held, const struct command_retain *order,
+                           struct hlc_ts now) {
+    const uint32_t at = find_pin(held, order->id);
+    if (order->at.v != 0 && hlc_before(order->at, held->gc) && !MUTANT(PIN_TOO_LATE)) {
+        MARK("apply.pin_too_late");
+        return STATUS_SNAPSHOT_TOO_OLD;
+    }
+    if (at == COMMAND_PINS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
+    if (at == held->pin_count) {
+        held->pins = mem_realloc(held->pins, ++held->pin_count * sizeof(*held->pins));
+    }
+    held->pins[at] = (struct command_pin){order->id, order->at.v != 0 ? order->at : held->gc,
+                                          .until = hlc_add_us(now, order->ttl_us)};
+    memcpy(held->pins[at].owner, order->owner, sizeof(order->owner));
+    return STATUS_OK;
+}
+
+void apply__retain(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
+                   struct apply_result *out) {
+    struct command_held *held = &shard->held;
+    struct command_retain order;
+    if (command_retain_decode(entry->payload, &order) != STATUS_OK) {
+        out->status = STATUS_INVALID_ARGUMENT;
+        return;
+    }
+    for (uint32_t i = held->pin_count; i > 0; i--) {
+        const struct command_pin *pin = &held->pins[i - 1];
+        const bool ended = hlc_before(pin->until, entry->timestamp);
+        if (ended) { MARK("apply.pin_ended"); }
+        if (ended || (order.action == COMMAND_RETAIN_UNPIN && pin->id == order.id)) {
+            remove_pin(held, i - 1);
+        }
+    }
+    if (order.action == COMMAND_RETAIN_FRONTIER) { move_frontier(shard, entry, order.at); }
+    if (order.action == COMMAND_RETAIN_PIN) {
+        out->status = set_pin(held, &order, entry->timestamp);
+    }
+    put_held(self, shard, entry->timestamp);
+}
+
+// --- Looking ---
+
+struct hlc_ts apply_gc(struct apply *self, struct shard_id id) {
+    return apply__shard(self, id)->held.gc;
+}
+
+static uint64_t space_size(const struct apply *self, uint64_t name) {
+    static const uint8_t kinds[] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
+    uint64_t size = 0;
+    for (size_t i = 0; i < sizeof(kinds); i++) {
+        uint8_t low[APPLY_SHARD_KEY_SIZE];
+        uint8_t high[APPLY_SHARD_KEY_SIZE];
+        size += engine_approximate_size(
+            self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], (struct shard_id){name}, low),
+            apply__shard_key(kinds[i], (struct shard_id){name + 1}, high));
+    }
+    return size;
+}
+
+static uint64_t span_size(const struct apply *self, const struct apply__spans *spans, uint32_t at) {
+    const struct snapshot_span *span = &spans->items[at];
+    return at < spans->count
+               ? engine_approximate_size(self->engine, span->family, span->start, span->end)
+               : 0;
+}
+
+void apply_space(struct apply *self, struct shard_id id, struct command_space *out) {
+    struct apply__spans spans;
+    const struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
+    *out = (struct command_space){.held = shard->held,
+                                  .end = bytes_slice(shard->range_end),
+                                  .versions_size = span_size(self, &spans, APPLY_SPAN_VERSIONS),
+                                  .effects_size = span_size(self, &spans, APPLY_SPAN_EFFECTS),
+                                  .outcomes_size = space_size(self, shard->space),
+                                  .census = shard->garbage.census};
+    for (uint32_t i = 0; i < shard->closed_count; i++) {
+        out->outcomes_size += space_size(self, shard->closed[i].name);
+    }
+}
+
+static uint64_t step_us(uint64_t retention_us) {
+    const uint64_t least = retention_us / 2 < STEP_US_MIN ? retention_us / 2 : STEP_US_MIN;
+    const uint64_t step = retention_us / STEPS;
+    return step < least ? least : step > STEP_US_MAX ? STEP_US_MAX : step;
+}
+
+// The frontier never has to pass the newest write. So a silent shard still answers at the old
+// timestamp at which it stands.
+bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us,
+                        uint64_t retention_us, struct hlc_ts *out_want) {
+    const struct apply_shard *shard = apply__shard(self, id);
+    const struct apply_garbage *garbage = &shard->garbage;
+    const struct hlc_ts now = hlc_from_wall(wall_us);
+    const bool keeps_all = retention_us == 0 || retention_us > wall_us;
+    *out_want =
+        keeps_all ? HLC_ZERO : hlc_smaller(hlc_from_wall(wall_us - retention_us), garbage->newest);
+    const bool silent = hlc_equal(*out_want, garbage->newest);
+    if (garbage->newest.v == 0 || (silent && MUTANT(SILENT_FOR_EVER))) { return false; }
+    const struct hlc_ts reach = below_pins(&shard->held, *out_want, now);
+    if (MUTANT(PINS_AT_LEADER)) { *out_want = reach; }
+    if (garbage->oldest.v != 0 && hlc_before(shard->held.gc, reach) &&
+        !hlc_before(reach, garbage->oldest) &&
+        (silent || !hlc_before(reach, hlc_add_us(shard->held.gc, step_us(retention_us))))) {
+        return true;
+    }
+    return !apply__is_old(self->kept_us, garbage->newest, shard->timestamp) &&
+           apply__is_old(self->kept_us + AGED_US, garbage->newest, now);
+}

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+// A shard is swept when its horizon has passed something written: at most four times in one
+// retention, and once more behind its last write. The same holds for outcomes and their day.
+#include "txn/apply/apply_sweep.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "storage/mvcc/mvcc_gc.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+enum {
+    SWEEPS_PER_PERIOD = 4,
+    STRETCH_SIZE = 64 << 20,
+    // A compaction rewrites whole files. Less garbage waits for the store's own ones.
+    DEAD_COUNT_MIN = 4096,
+    DEAD_SIZE_MIN = 1 << 20,
+    DEAD_SHARE = 8,
+};
+
+struct apply_sweep {
+    struct engine *engine;
+    struct shard_id shard;
+    struct apply__spans spans;  // points into itself
+    bool wanted[APPLY_SPAN_COUNT];
+    struct apply__age age;
+    struct mvcc_sieve sieve;
+    uint32_t span;
+    struct bytes *next;  // NULL = the start of the span
+    struct buf row;      // the latest version's key, without its timestamp
+    struct command_census census;
+};
+
+// --- Which shard is due ---
+
+static bool has_passed(struct hlc_ts horizon, struct hlc_ts due) {
+    return due.v != 0 && !hlc_before(horizon, due);
+}
+
+static bool versions_are_due(const struct apply_shard *shard) {
+    return has_passed(shard->garbage.flushed.gc, shard->garbage.versions_due);
+}
+
+static bool outcomes_are_due(const struct apply *self, const struct apply_shard *shard) {
+    const struct apply_garbage *garbage = &shard->garbage;
+    return garbage->outcomes_due.v != 0 &&
+           apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.timestamp);
+}
+
+void apply__sweeps_list(struct apply *self) {
+    if (self->unswept_count > 0) { return; }  // each shard has its turn before any has a second
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        if (!versions_are_due(it) && !outcomes_are_due(self, it)) { continue; }
+        self->unswept = mem_realloc(self->unswept, (self->unswept_count + 1) * sizeof(it->id));
+        self->unswept[self->unswept_count++] = it->id;
+    }
+}
+
+static struct hlc_ts next_due(const struct apply_garbage *garbage, struct hlc_ts horizon) {
+    if (!hlc_before(horizon, garbage->newest)) { return HLC_ZERO; }
+    const uint64_t period = garbage->flushed.timestamp.v - horizon.v;
+    return hlc_smaller(garbage->newest, (struct hlc_ts){horizon.v + period / SWEEPS_PER_PERIOD});
+}
+
+static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shard) {
+    struct apply_garbage *garbage = &shard->garbage;
+    struct apply_sweep *sweep = mem_alloc(sizeof(*sweep));
+    sweep->engine = self->engine;
+    sweep->shard = shard->id;
+    apply__spans(shard, &sweep->spans);
+    sweep->age = apply__age_of(self, shard, garbage->flushed.timestamp);
+    (void)bytes_ref(sweep->age.start);
+    (void)bytes_ref(sweep->age.end);
+    buf_init(&sweep->row, MVCC_KEY_SIZE_MAX);
+    if (versions_are_due(shard)) {
+        sweep->wanted[APPLY_SPAN_VERSIONS] = true;
+        sweep->sieve.gc = sweep->census.gc = garbage->flushed.gc;
+        garbage->versions_due = next_due(garbage, garbage->flushed.gc);
+    }
+    if (outcomes_are_due(self, shard)) {
+        sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
+        sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0;
+        const uint64_t kept = hlc_add_us(HLC_ZERO, self->kept_us).v;
+        garbage->outcomes_due =
+            next_due(garbage, (struct hlc_ts){garbage->flushed.timestamp.v - kept - 1});
+    }
+    return sweep;
+}
+
+struct apply_sweep *apply_sweep_begin(struct apply *self) {
+    while (self->unswept_count > 0) {
+        struct apply_shard *shard = apply__shard(self, self->unswept[--self->unswept_count]);
+        if (versions_are_due(shard) || outcomes_are_due(self, shard)) {
+            return sweep_of(self, shard);
+        }
+    }
+    return NULL;
+}
+
+void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
+    struct apply_shard *shard = apply__shard(self, sweep->shard);
+    if (apply_sweep_is_over(sweep) && sweep->census.gc.v != 0 &&
+        shard->range_end == sweep->age.end) {
+        shard->garbage.census = sweep->census;
+    }
+    bytes_unref(sweep->age.start);
+    bytes_unref(sweep->age.end);
+    bytes_unref(sweep->next);
+    buf_deinit(&sweep->row);
+    mem_free(sweep);
+}
+
+// --- One stretch ---
+
+struct stretch {
+    uint64_t size;
+    uint64_t dead_size;
+    uint64_t dead_count;
+    bool has_delete;
+    struct buf first;  // of the dead records
+    struct buf last;
+};
+
+static void keep_key(struct buf *out, struct slice key) {
+    buf_reset(out);
+    (void)!buf_append(out, key);  // no record has a longer key
+}
+
+static bool version_counts(struct apply_sweep *self, struct stretch *stretch, struct slice key,
+                           struct slice value) {
+    struct mvcc_version version;
+    if (key.size <= ENGINE_VERSION_SUFFIX_SIZE) { return true; }
+    const struct slice row = slice_make(key.data, key.size - ENGINE_VERSION_SUFFIX_SIZE);
+    const bool newest = !slice_equal(row, buf_slice(&self->row));
+    const bool deletes =
+        mvcc_version_decode(value, HLC_MAX, &version) == STATUS_OK && version.kind == MVCC_DELETE;
+    if (newest) { keep_key(&self->row, row); }
+    if (!mvcc_sieve_counts(&self->sieve, key, value)) {
+        stretch->has_delete = stretch->has_delete || deletes;
+        return false;
+    }
+    *(newest && !deletes ? &self->census.alive : &self->census.history) += key.size + value.size;
+    return true;
+}
+
+static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct stretch *out) {
+    struct engine_cursor *cursor =
+        engine_cursor_create_below(self->engine, span->family, span->end);
+    engine_cursor_seek(cursor, self->next != NULL ? bytes_slice(self->next) : span->start);
+    bytes_unref(self->next);
+    self->next = NULL;
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        const struct slice value = engine_cursor_value(cursor);
+        if (slice_compare(key, span->end) >= 0) { break; }
+        if (out->size >= STRETCH_SIZE) {
+            self->next = bytes_copy(key);
+            break;
+        }
+        out->size += key.size + value.size;
+        if (span->family == ENGINE_VERSION ? version_counts(self, out, key, value)
+                                           : !apply__is_forgotten(&self->age, key.data[0], value)) {
+            continue;
+        }
+        if (out->dead_count++ == 0) { keep_key(&out->first, key); }
+        keep_key(&out->last, key);
+        out->dead_size += key.size + value.size;
+    }
+    engine_cursor_destroy(cursor);
+}
+
+static bool is_dead(const struct stretch *stretch) {
+    return (stretch->dead_count >= DEAD_COUNT_MIN || stretch->dead_size >= DEAD_SIZE_MIN) &&
+           stretch->dead_size >= stretch->size / DEAD_SHARE;
+}
+
+uint64_t apply_sweep_step(struct apply_sweep *sweep) {
+    ASSERT(!apply_sweep_is_over(sweep));
+    const struct snapshot_span *span = &sweep->spans.items[sweep->span];
+    struct stretch stretch = {0};
+    buf_init(&stretch.first, MVCC_KEY_SIZE_MAX);
+    buf_init(&stretch.last, MVCC_KEY_SIZE_MAX);
+    if (sweep->wanted[sweep->span]) { walk(sweep, span, &stretch); }
+    if (is_dead(&stretch)) {
+        // Deletes go in a second pass, behind the versions that they hide.
+        for (int pass = stretch.has_delete ? 2 : 1; pass > 0; pass--) {
+            engine_compact(sweep->engine, span->family, buf_slice(&stretch.first),
+                           buf_slice(&stretch.last));
+        }
+    } else if (span->family == ENGINE_VERSION) {
+        sweep->census.dead += stretch.dead_size;
+    }
+    if (sweep->next == NULL) { sweep->span++; }
+    buf_deinit(&stretch.first);
+    buf_deinit(&stretch.last);
+    return stretch.size;
+}
+
+bool apply_sweep_is_over(const struct apply_sweep *sweep) {
+    return sweep->span == sweep->spans.count;
+}

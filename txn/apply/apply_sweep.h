@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// apply_sweep.h - finds the dead stretches of a shard and has them compacted. The store compacts
+// only where it is written to, so a queue or a silent shard would keep its garbage.
+// Invariants: a sweep decides nothing: the store's filter judges each record.
+// Ownership:  the caller owns a sweep from apply_sweep_begin to apply_sweep_end; one at a time.
+// Thread:     the shard loop; apply_sweep_step on any, while the loop leaves the sweep alone.
+// See:        docs/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+#pragma once
+
+#include "txn/apply/apply.h"
+
+struct apply_sweep;
+
+// Returns NULL when no shard waits for one.
+struct apply_sweep *apply_sweep_begin(struct apply *self);
+// Walks one stretch, and compacts it if enough of it is dead. Blocks as long as that takes. Returns
+// how many bytes it has walked.
+uint64_t apply_sweep_step(struct apply_sweep *sweep);
+bool apply_sweep_is_over(const struct apply_sweep *sweep);
+void apply_sweep_end(struct apply *self, struct apply_sweep *sweep);

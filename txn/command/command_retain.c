@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+//   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
+//   held:  u64 gc | varint count | (u64 id | u64 at | u64 until | slice owner)*
+#include "txn/command/command_retain.h"
+
+#include "dataplane/base/mem.h"
+#include "txn/command/command_internal.h"
+
+#include <string.h>
+
+enum { RETAIN_FORMAT = 0x28, PIN_SIZE_MIN = 25 };
+
+static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
+    const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
+    memset(out, 0, COMMAND_PIN_OWNER_SIZE);
+    if (text.size > 0) { memcpy(out, text.data, text.size); }
+    if (strlen(out) != text.size) { codec_fail(r); }
+}
+
+bool command_is_retain(struct slice encoded) {
+    return encoded.size > 0 && encoded.data[0] == RETAIN_FORMAT;
+}
+
+void command_retain_encode(struct codec_writer *w, const struct command_retain *self) {
+    codec_put_u8(w, RETAIN_FORMAT);
+    codec_put_u8(w, (uint8_t)self->action);
+    codec_put_varint(w, self->at.v);
+    codec_put_varint(w, self->id);
+    codec_put_varint(w, self->ttl_us);
+    codec_put_slice(w, slice_from_string(self->owner));
+}
+
+enum status command_retain_decode(struct slice encoded, struct command_retain *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, encoded);
+    if (codec_get_u8(&r) != RETAIN_FORMAT) { codec_fail(&r); }
+    out->action = command__get_enum(&r, COMMAND_RETAIN_LOOK, COMMAND_RETAIN_ACTION_COUNT);
+    out->at.v = codec_get_varint(&r);
+    out->id = codec_get_varint(&r);
+    out->ttl_us = codec_get_varint(&r);
+    get_owner(&r, out->owner);
+    if (out->ttl_us > COMMAND_PIN_TTL_US_MAX ||
+        (out->action >= COMMAND_RETAIN_PIN && out->id == 0)) {
+        codec_fail(&r);
+    }
+    return codec_finish(&r);
+}
+
+void command_held_encode(struct codec_writer *w, const struct command_held *self) {
+    codec_put_u64(w, self->gc.v);
+    codec_put_varint(w, self->pin_count);
+    for (uint32_t i = 0; i < self->pin_count; i++) {
+        codec_put_u64(w, self->pins[i].id);
+        codec_put_u64(w, self->pins[i].at.v);
+        codec_put_u64(w, self->pins[i].until.v);
+        codec_put_slice(w, slice_from_string(self->pins[i].owner));
+    }
+}
+
+void command_held_decode(struct codec_reader *r, struct command_held *out) {
+    *out = (struct command_held){.gc = {codec_get_u64(r)}};
+    const uint64_t count = codec_get_count(r, PIN_SIZE_MIN);
+    if (count > COMMAND_PINS_MAX) { codec_fail(r); }
+    if (r->status != STATUS_OK || count == 0) { return; }
+    out->pins = mem_alloc_array(count, sizeof(*out->pins));
+    for (; out->pin_count < count; out->pin_count++) {
+        struct command_pin *pin = &out->pins[out->pin_count];
+        pin->id = codec_get_u64(r);
+        pin->at.v = codec_get_u64(r);
+        pin->until.v = codec_get_u64(r);
+        get_owner(r, pin->owner);
+    }
+}
+
+void command_held_deinit(struct command_held *self) {
+    mem_free(self->pins);
+    *self = (struct command_held){0};
+}
+
+void command_space_encode(struct codec_writer *w, const struct command_space *self) {
+    command_held_encode(w, &self->held);
+    codec_put_slice(w, self->end);
+    codec_put_varint(w, self->versions_size);
+    codec_put_varint(w, self->effects_size);
+    codec_put_varint(w, self->outcomes_size);
+    codec_put_varint(w, self->census.gc.v);
+    codec_put_varint(w, self->census.alive);
+    codec_put_varint(w, self->census.history);
+    codec_put_varint(w, self->census.dead);
+}
+
+enum status command_space_decode(struct slice encoded, struct command_space *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, encoded);
+    command_held_decode(&r, &out->held);
+    out->end = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+    out->versions_size = codec_get_varint(&r);
+    out->effects_size = codec_get_varint(&r);
+    out->outcomes_size = codec_get_varint(&r);
+    out->census.gc.v = codec_get_varint(&r);
+    out->census.alive = codec_get_varint(&r);
+    out->census.history = codec_get_varint(&r);
+    out->census.dead = codec_get_varint(&r);
+    return codec_finish(&r);
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// command_retain.h - orders that move or hold a shard's frontier `gc`, and what the shard keeps.
+// Invariants: an order's encoding is its log entry; a LOOK enters no log.
+// Ownership:  values.
+// Thread:     pure.
+// See:        docs/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+#pragma once
+
+#include "dataplane/codec/codec.h"
+#include "dataplane/hlc/hlc.h"
+
+enum { COMMAND_PINS_MAX = 64, COMMAND_PIN_OWNER_SIZE = 96 };
+#define COMMAND_PIN_TTL_US_MAX (UINT64_C(7) * 24 * 3600 * 1000 * 1000)
+
+// By value in logs: append only.
+enum command_retain_action {
+    COMMAND_RETAIN_LOOK,
+    COMMAND_RETAIN_FRONTIER,
+    COMMAND_RETAIN_PIN,  // an id that is there gets the new timestamp and time
+    COMMAND_RETAIN_UNPIN,
+    COMMAND_RETAIN_ACTION_COUNT
+};
+
+struct command_retain {
+    enum command_retain_action action;
+    struct hlc_ts
+        at;           // FRONTIER: the one that is wanted; PIN: what it keeps, zero = the present gc
+    uint64_t id;      // PIN, UNPIN; not zero
+    uint64_t ttl_us;  // PIN: from its entry on
+    char owner[COMMAND_PIN_OWNER_SIZE];
+};
+bool command_is_retain(struct slice encoded);
+void command_retain_encode(struct codec_writer *w, const struct command_retain *self);
+NODISCARD enum status command_retain_decode(struct slice encoded, struct command_retain *out);
+
+struct command_pin {
+    uint64_t id;
+    struct hlc_ts at;
+    struct hlc_ts until;
+    char owner[COMMAND_PIN_OWNER_SIZE];
+};
+
+// The frontier and the pins of a shard: the same on all replicas at one index.
+struct command_held {
+    struct hlc_ts gc;
+    uint32_t pin_count;
+    struct command_pin *pins;  // in the order of their coming
+};
+void command_held_encode(struct codec_writer *w, const struct command_held *self);
+// Allocates the pins; the caller frees them, also after an error of the reader.
+void command_held_decode(struct codec_reader *r, struct command_held *out);
+void command_held_deinit(struct command_held *self);
+
+// What a sweep of a replica's versions has left, in bytes before compression.
+struct command_census {
+    struct hlc_ts gc;  // that it went by; zero = there has been none
+    uint64_t alive;    // the newest version of each key that has a value
+    uint64_t history;  // other versions that count
+    uint64_t dead;     // those that do not, and were too few for a compaction
+};
+
+// The leader's answer to every action.
+struct command_space {
+    struct command_held held;
+    struct slice end;  // of the shard
+    // Bytes of the store's files.
+    uint64_t versions_size;
+    uint64_t effects_size;
+    uint64_t outcomes_size;  // with the records of transactions
+    struct command_census census;
+};
+void command_space_encode(struct codec_writer *w, const struct command_space *self);
+// The caller ends out->held, whatever the status. out->end is a view.
+NODISCARD enum status command_space_decode(struct slice encoded, struct command_space *out);

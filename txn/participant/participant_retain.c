@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pins go through the log. Every answer tells what the shard holds, and where it ends: a caller
+// goes through a keyspace from key to key, and the halves of a split take the pins with them.
+#include "txn/participant/participant_internal.h"
+
+void participant__answer_space(struct participant_exec *self, struct command_response *out) {
+    if (out->status == STATUS_SNAPSHOT_TOO_OLD) {
+        out->detail =
+            SLICE_LITERAL("at: the timestamp is older than the retention of the keyspace");
+    } else if (out->status == STATUS_RESOURCE_EXHAUSTED) {
+        out->detail = SLICE_LITERAL("the shard has 64 pins; see `pin list`");
+    }
+    if (out->status != STATUS_OK) { return; }
+    struct command_space space;
+    struct codec_writer w;
+    apply_space(self->participant->config.apply, self->shard, &space);
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    command_space_encode(&w, &space);
+    out->status = w.status;
+    out->payload = buf_slice(&self->rows);
+}
+
+bool participant__exec_retain(struct participant_exec *self, struct replica *replica,
+                              struct command_response *out) {
+    struct command_retain order;
+    if (command_retain_decode(self->payload, &order) != STATUS_OK ||
+        order.action == COMMAND_RETAIN_FRONTIER) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the order for a pin does not decode");
+        return true;
+    }
+    if (order.action != COMMAND_RETAIN_LOOK) { return participant__propose(self, replica, out); }
+    participant__answer_space(self, out);
+    return true;
+}
