@@ -169,7 +169,8 @@ static void add_space(struct rows *rows, uint8_t kind, uint64_t name, struct app
     row->age = (struct apply__age){age.kept_us, age.now, bytes_ref(age.start), bytes_ref(age.end)};
 }
 
-// A dead record may hide an older one in a closed space. Those are left to apply_collect.
+// A dead record may hide an older one in a closed space, so it stays while a crash could bring
+// that space back.
 static void add_shard(struct apply_filters *table, const struct apply *self,
                       struct apply_shard *shard) {
     struct apply_horizon horizon = shard->garbage.flushed;
@@ -183,7 +184,9 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     shard->garbage.used.gc = hlc_larger(shard->garbage.used.gc, horizon.gc);
     shard->garbage.used.timestamp = hlc_larger(shard->garbage.used.timestamp, horizon.timestamp);
     add_space(&table->local, APPLY_LOCAL_OUTCOME, shard->space, age);
-    if (shard->closed_count == 0) { add_space(&table->local, APPLY_LOCAL_TXN, shard->space, age); }
+    if (shard->closed_count == 0 && !horizon.has_closed) {
+        add_space(&table->local, APPLY_LOCAL_TXN, shard->space, age);
+    }
     if (horizon.gc.v == 0) { return; }
     struct apply__spans spans;
     apply__spans(shard, &spans);
@@ -201,7 +204,8 @@ void apply_flush_begin(struct apply *self) {
     apply__write(self);
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
-            it->garbage.flushing = (struct apply_horizon){it->held.gc, it->timestamp};
+            it->garbage.flushing =
+                (struct apply_horizon){it->held.gc, it->timestamp, it->closed_count > 0};
         }
     }
 }

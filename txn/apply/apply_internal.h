@@ -86,6 +86,7 @@ struct apply_space {
 struct apply_horizon {
     struct hlc_ts gc;
     struct hlc_ts timestamp;
+    bool has_closed;  // it lists closed spaces
 };
 
 // What this store knows of a shard's garbage. No part of the state: replicas differ in it.

@@ -81,7 +81,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     }
     if (outcomes_are_due(self, shard)) {
         sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
-        sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0;
+        sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0 && !garbage->flushed.has_closed;
         const uint64_t kept = hlc_add_us(HLC_ZERO, self->kept_us).v;
         garbage->outcomes_due =
             next_due(garbage, (struct hlc_ts){garbage->flushed.timestamp.v - kept - 1});

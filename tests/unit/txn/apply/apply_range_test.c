@@ -356,6 +356,25 @@ static void test_the_middle_key_halves_small_and_large_shards(void **state) {
     assert_in_range(middle_number(), 5900, 6100);
 }
 
+// Goal: a crash may bring a closed space back, so what hides its records stays until the next
+// flush.
+static void test_a_dead_record_stays_until_its_closed_spaces_are_durably_gone(void **state) {
+    (void)state;
+    (void)commit(LEFT, 1, OPS(PUT("a", "1")));
+    split(LEFT, KEY("m"), RIGHT);
+    resolve(RIGHT, 2, COMMAND_DECIDE_ABORT);
+    f.clock = hlc_add_us(f.clock, 25 * HOUR_US);
+    (void)commit(RIGHT, 3, OPS(PUT("x", "1")));
+    apply_flush_begin(f.apply);
+    assert_int_equal(engine_flush(f.engine), STATUS_OK);
+    (void)apply_collect(f.apply, 1000);
+    assert_int_equal(mark_count("apply.space_left"), 1);
+    apply_flush_done(f.apply, true);
+    assert_int_equal(fixture_compact(&f), 0);
+    fixture_flush(&f);
+    assert_int_equal(fixture_compact(&f), 1);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -369,6 +388,7 @@ int main(void) {
         TEST(test_a_closed_space_goes_when_no_half_needs_it),
         TEST(test_a_committed_record_waits_for_forget_in_one_half),
         TEST(test_the_middle_key_halves_small_and_large_shards),
+        TEST(test_a_dead_record_stays_until_its_closed_spaces_are_durably_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
