@@ -227,10 +227,8 @@ static void on_stop(void *ctx) {
     self->stopping = true;
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
-    if (self->sweeper != NULL) {
-        rocksdb_engine_stop_compacting(self->data_engine);
-        worker_stop(self->sweeper);
-    }
+    if (self->data_engine != NULL) { rocksdb_engine_stop_compacting(self->data_engine); }
+    if (self->sweeper != NULL) { worker_stop(self->sweeper); }
     if (self->transport != NULL) { transport_close(self->transport); }
 }
 
