@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Amend: effects that follow one another in one shard go in one entry, entry after entry.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "api/stream/effect_wire.h"
 
 #include <string.h>
@@ -73,6 +73,7 @@ static bool take_effect(struct admin_call *call, const struct catalog_keyspace *
         return false;
     }
     out->key.data = memcpy(admin__alloc(call, out->key.size), key, out->key.size);
+    if (!admin__permit(call, access_span_of_key(out->key), ACCESS_WRITE)) { return false; }
     out->topic = admin__topic_of(call, keyspace, ref->topic);
     return out->topic != 0;
 }
@@ -80,7 +81,7 @@ static bool take_effect(struct admin_call *call, const struct catalog_keyspace *
 void admin__outbox_amend(struct admin_call *call) {
     static const enum command_act_kind kinds[] = {COMMAND_SKIP, COMMAND_BACK, COMMAND_DROP};
     const Lightcone__V1__OutboxAmendRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = admin__keyspace_granted(call, request->keyspace, 0);
     const uint32_t kind = (uint32_t)request->amendment - 1;
     if (keyspace == NULL) { return; }
     if (kind >= sizeof(kinds) / sizeof(kinds[0])) {

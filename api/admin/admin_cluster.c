@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_cluster.c - the cluster and its nodes.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "api/node/node_health.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
@@ -129,28 +129,33 @@ static void fill_incomplete(struct admin_call *call, struct node_core *core,
     }
 }
 
+static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *out) {
+    struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct shard_descriptor *group =
+        shard_map_by_id(catalog_shard_map(catalog), SHARD_CATALOG);
+    out->catalog_version = catalog_version(catalog);
+    add_spoken(call, catalog, out);
+    out->catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        out->keyspace_count += !catalog_keyspace_is_deleted(catalog_keyspace_at(catalog, i));
+    }
+    out->shard_count = catalog_shard_count(catalog);
+    fill_liveness(call, catalog, out);
+    fill_incomplete(call, admin__core(call), out);
+    admin__remarks(call, out);
+}
+
+// Every command begins with this call, so any user learns the versions. The rest is an operator's.
 void admin__cluster_status(struct admin_call *call) {
     Lightcone__V1__ClusterStatusResponse response = LIGHTCONE__V1__CLUSTER_STATUS_RESPONSE__INIT;
     response.version = admin__text(call, RELEASE_VERSION);
     struct node_core *core = admin__core(call);
     if (core != NULL) {
-        struct catalog *catalog = node_core_catalog(core);
-        const struct shard_descriptor *group =
-            shard_map_by_id(catalog_shard_map(catalog), SHARD_CATALOG);
+        const struct catalog *catalog = node_core_catalog(core);
         response.cluster_id = cluster_id_field(call);
         response.initialized = true;
-        response.catalog_version = catalog_version(catalog);
         response.cluster_version = catalog_cluster_version(catalog);
-        add_spoken(call, catalog, &response);
-        response.catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
-        for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
-            response.keyspace_count +=
-                !catalog_keyspace_is_deleted(catalog_keyspace_at(catalog, i));
-        }
-        response.shard_count = catalog_shard_count(catalog);
-        fill_liveness(call, catalog, &response);
-        fill_incomplete(call, core, &response);
-        admin__remarks(call, &response);
+        if (admin__oversees(call)) { fill_state(call, &response); }
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
         response.served_by = node_self(call->admin->node)->id.v;
     }

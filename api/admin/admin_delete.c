@@ -3,7 +3,7 @@
 //
 // Each is answered when every node that can be heard goes by it.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "api/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
@@ -101,7 +101,8 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     command->keyspace = keyspace->id;
     command->deletion.version = deletes ? keyspace->version : keyspace->deletion.version;
     command->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
-    st = admin__take_text("by", request->by, command->deletion.by, CATALOG_BY_SIZE, err);
+    st = admin__take_text("by", access_by(call->call, request->by), command->deletion.by,
+                          CATALOG_BY_SIZE, err);
     if (st != STATUS_OK) { return st; }
     st = admin__take_text("new_name",
                           request->new_name[0] != '\0' ? request->new_name : keyspace->name,

@@ -2,7 +2,7 @@
 // admin_history.c - the versions of a key: a call of the gateway like a client's read, so that it
 // finds the leader, waits and proves as reads do.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_versions.h"
 
@@ -121,9 +121,10 @@ static void told(struct router_call *router, const struct router_result *result)
 void admin__key_history(struct admin_call *call) {
     const Lightcone__V1__KeyHistoryRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
-        admin__keyspace_of(call, request->keyspace, request->keyspace_id);
+        admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     struct slice key;
-    if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->key, "key", &key)) {
+    if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->key, "key", &key) ||
+        !admin__permit(call, access_span_of_key(key), ACCESS_READ)) {
         return;
     }
     const struct command_versions versions = {

@@ -103,6 +103,14 @@ Lightcone__V1__Policy *admin__policy(struct admin_call *call,
                                      const struct catalog_keyspace *keyspace);
 // admin_settings.c
 void admin__cluster_settings(struct admin_call *call);
+// admin_access.c, admin_grant.c, admin_token.c
+void admin__who_am_i(struct admin_call *call);
+void admin__grant_add(struct admin_call *call);
+void admin__grant_remove(struct admin_call *call);
+void admin__grant_list(struct admin_call *call);
+void admin__token_create(struct admin_call *call);
+void admin__token_revoke(struct admin_call *call);
+void admin__token_list(struct admin_call *call);
 // admin_upgrade.c
 void admin__cluster_upgrade(struct admin_call *call);
 // The newest cluster version that a node's program speaks; 0 = this node has not heard yet.
@@ -164,6 +172,7 @@ bool admin__shard_is_shown(const struct catalog *catalog, const struct shard_des
 void admin__shard_list(struct admin_call *call);
 void admin__shard_show(struct admin_call *call);
 void admin__shard_transfer_leader(struct admin_call *call);
+// admin_map.c
 void admin__map_get(struct admin_call *call);
 // admin_retain.c
 void admin__shard_retain(struct admin_call *call);

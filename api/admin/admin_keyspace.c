@@ -5,7 +5,7 @@
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/assert.h"
 
@@ -164,6 +164,7 @@ void admin__keyspace_list(struct admin_call *call) {
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
         if (catalog_keyspace_is_deleted(keyspace) != (request->deleted != 0)) { continue; }
+        if (!admin__shows(call, keyspace->id)) { continue; }
         response.keyspaces[response.n_keyspaces++] = admin__keyspace(call, keyspace);
     }
     admin__reply(call, &response.base);

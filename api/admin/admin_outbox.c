@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Show: pages of one shard after the other, written into the answer until that is full.
 // `resume` is a position and a user key.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "api/stream/effect_wire.h"
 #include "dataplane/loop/clock.h"
 #include "txn/command/command_outbox.h"
@@ -109,14 +109,19 @@ static bool take_range(struct admin_call *call, uint32_t keyspace, struct show *
     }
     if (!admin__full_key(call, keyspace, start, "start", &self->next.from.key)) { return false; }
     self->next.end = command_keyspace_end(self->next.from.key, self->end);
-    return request->end.len == 0 ||
-           admin__full_key(call, keyspace, request->end, "end", &self->next.end);
+    if (request->end.len > 0 &&
+        !admin__full_key(call, keyspace, request->end, "end", &self->next.end)) {
+        return false;
+    }
+    // Judges the range that is read, which begins where `resume` says.
+    return admin__permit(call, access_span_of_range(self->next.from.key, self->next.end),
+                         ACCESS_READ);
 }
 
 void admin__outbox_show(struct admin_call *call) {
     const Lightcone__V1__OutboxShowRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
-        admin__keyspace_of(call, request->keyspace, request->keyspace_id);
+        admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     if (keyspace == NULL) { return; }
     struct show *self = admin__alloc(call, sizeof(*self));
     self->next =

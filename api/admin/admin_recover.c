@@ -3,7 +3,7 @@
 //
 // A confirmation plans again, and goes on only when the plan has the token that the operator saw.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 #include "api/node/node_recover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
@@ -75,7 +75,8 @@ static enum status confirm(struct recovering *self, struct err *err) {
     if (request->reason[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT, "reason: it is needed for the record");
     }
-    enum status st = admin__take_text("by", request->by, recovery->by, sizeof(recovery->by), err);
+    enum status st = admin__take_text("by", access_by(self->call->call, request->by), recovery->by,
+                                      sizeof(recovery->by), err);
     if (st != STATUS_OK) { return st; }
     st = admin__take_text("reason", request->reason, recovery->reason, sizeof(recovery->reason),
                           err);

@@ -271,35 +271,3 @@ void admin__shard_transfer_leader(struct admin_call *call) {
         admin__wait(call, transfer_is_settled, transfer_answer);
     }
 }
-
-void admin__map_get(struct admin_call *call) {
-    const Lightcone__V1__MapGetRequest *request = (const void *)call->request;
-    const struct catalog *catalog = node_core_catalog(admin__core(call));
-    const struct join_cluster *cluster = node_cluster(call->admin->node);
-    Lightcone__V1__MapGetResponse response = LIGHTCONE__V1__MAP_GET_RESPONSE__INIT;
-    response.version = catalog_version(catalog);
-    response.cluster_id =
-        (ProtobufCBinaryData){sizeof(cluster->cluster.v), (uint8_t *)(uintptr_t)cluster->cluster.v};
-    // Leader hints are no part of the catalogue's version: shards are told whole, whatever the
-    // version asked from.
-    response.shards = admin__alloc(call, catalog_shard_count(catalog) * sizeof(*response.shards));
-    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
-        response.shards[response.n_shards++] = admin__shard(call, catalog_shard_at(catalog, i));
-    }
-    response.nodes = admin__alloc(call, catalog_node_count(catalog) * sizeof(*response.nodes));
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct catalog_node *node = catalog_node_at(catalog, i);
-        if (node->version > request->since_version) {
-            response.nodes[response.n_nodes++] = admin__node(call, node);
-        }
-    }
-    response.keyspaces =
-        admin__alloc(call, catalog_keyspace_count(catalog) * sizeof(*response.keyspaces));
-    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
-        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
-        if (keyspace->version > request->since_version && !catalog_keyspace_is_deleted(keyspace)) {
-            response.keyspaces[response.n_keyspaces++] = admin__keyspace(call, keyspace);
-        }
-    }
-    admin__reply(call, &response.base);
-}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Tally: adds up the pages of one shard after the other.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 
 #include <string.h>
 
@@ -79,8 +79,10 @@ static void ask(struct admin_call *call) {
 
 void admin__outbox_tally(struct admin_call *call) {
     const Lightcone__V1__OutboxTallyRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = admin__keyspace_granted(call, request->keyspace, 0);
     if (keyspace == NULL) { return; }
+    const struct access_span all = {.keyspace = keyspace->id};
+    if (!admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) { return; }
     struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
     call->keyspace_id = keyspace->id;
     shard_keyspace_prefix(keyspace->id, self->key);

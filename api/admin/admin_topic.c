@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics are created and altered as keyspaces are created: the answer waits until every node that
 // can be heard knows.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_permit.h"
 
 static Lightcone__V1__Topic *topic_of(struct admin_call *call,
                                       const struct catalog_keyspace *keyspace, const char *name) {
@@ -84,14 +84,16 @@ void admin__topic_list(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const bool all = request->keyspace[0] == '\0';
     const struct catalog_keyspace *named =
-        all ? NULL : admin__keyspace_of(call, request->keyspace, 0);
+        all ? NULL : admin__keyspace_granted(call, request->keyspace, 0);
     if (!all && named == NULL) { return; }
     const uint32_t count = all ? catalog_keyspace_count(catalog) : 1;
     Lightcone__V1__TopicListResponse response = LIGHTCONE__V1__TOPIC_LIST_RESPONSE__INIT;
     response.topics = admin__alloc(call, sizeof(*response.topics) * CATALOG_TOPICS_MAX * count);
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = all ? catalog_keyspace_at(catalog, i) : named;
-        if (catalog_keyspace_is_deleted(keyspace)) { continue; }
+        if (catalog_keyspace_is_deleted(keyspace) || !admin__shows(call, keyspace->id)) {
+            continue;
+        }
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {
             response.topics[response.n_topics++] = topic_of(call, keyspace, keyspace->topics[k]);
         }

@@ -110,6 +110,7 @@ static void take_globals(struct cli *cli) {
     cli->escapes = args_flag(&cli->args, "escape");
     cli->timeout_ms = (uint32_t)args_number(&cli->args, "timeout");
     cli->address = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_ADDRESS]);
+    cli->certs = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_CERTS]);
 }
 
 static enum cli_exit check_operands(struct cli *cli) {
@@ -286,15 +287,29 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
     json_decref(object);
 }
 
+// A refusal of the caller has the same remedy in every command.
+static const char *hint_of(const struct cli_error *error) {
+    if (error->status == STATUS_UNAUTHENTICATED) {
+        return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN: lightcone cert show DIR; "
+               "lightcone whoami";
+    }
+    if (error->status == STATUS_PERMISSION_DENIED) {
+        return "lightcone whoami shows your grants; an admin gives one by lightcone grant add";
+    }
+    return error->hint;
+}
+
 enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error) {
+    struct cli_error hinted = *error;
+    hinted.hint = hint_of(error);
     const char *message = error->message != NULL && error->message[0] != '\0'
                               ? error->message
                               : status_text(error->status);
     flush_out(cli);
     if (cli->format == CLI_JSON) {
-        report_json(cli, error, message);
+        report_json(cli, &hinted, message);
     } else {
-        report_text(cli, error, message);
+        report_text(cli, &hinted, message);
     }
     return error->status == STATUS_OK ? CLI_FAILED : cli_exit_of(error->status);
 }

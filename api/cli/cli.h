@@ -60,6 +60,7 @@ struct cli {
     bool verbose;  // set by commands that have --verbose
     uint32_t timeout_ms;
     const char *address;     // as given; NULL = not given
+    const char *certs;       // likewise
     bool cut_off;            // the command has stopped because out is broken
     bool escapes;            // --escape
     uint64_t escaped_count;  // fields for a pipe that held a separator

@@ -76,8 +76,9 @@ const struct cli_command commands_cluster_settings = {
     .verb = "settings",
     .operands = "[KEY=VALUE ...]",
     .summary = "list or change the settings of the whole cluster",
-    .details = "A value is a whole number, `on`, `off` or `default`. All changes of one line\n"
-               "are made together, or none is. They hold at once, and over restarts.",
+    .details = "A value is a whole number, `on`, `off` or `default`; auth is `on` or `log`.\n"
+               "All changes of one line are made together, or none is. They hold at once, and\n"
+               "over restarts.",
     .examples = "  lightcone cluster settings\n"
                 "  lightcone cluster settings ranges.size_max_mb=64 splits=on\n",
     .operand_max = SETTINGS_MAX,

@@ -45,13 +45,14 @@ static void add_incomplete(json_t *list, const Lightcone__V1__ClusterStatusRespo
 }
 
 // A node that does not answer leads nothing for long.
-static void ask_node(const char *address, json_t *list) {
+static void ask_node(const char *address, const char *certs, json_t *list) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "ClusterStatus",
         .request = &request.base,
         .response = &lightcone__v1__cluster_status_response__descriptor,
         .timeout_ms = NODE_TIMEOUT_MS,
+        .certs = certs,
     };
     ProtobufCMessage *message = NULL;
     struct err err = {0};
@@ -60,6 +61,7 @@ static void ask_node(const char *address, json_t *list) {
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
+// Returns NULL for a user that is no operator, whose status has no figures.
 static json_t *incomplete_json(struct cli *cli,
                                const Lightcone__V1__ClusterStatusResponse *status) {
     json_t *list = json_array();
@@ -72,13 +74,21 @@ static json_t *incomplete_json(struct cli *cli,
         .timeout_ms = cli->timeout_ms,
     };
     ProtobufCMessage *message = NULL;
-    if (status->initialized == 0 || session_direct(cli, &call, &message) != CLI_OK) { return list; }
+    struct session_addresses addresses;
+    struct err err = {0};
+    if (status->initialized == 0 || session_addresses(cli, &addresses) != CLI_OK) { return list; }
+    if (session_try(&addresses, &call, &message, &err) != STATUS_OK) {
+        (void)session_try_failed(cli, &err);
+        if (err.status != STATUS_PERMISSION_DENIED) { return list; }
+        json_decref(list);
+        return NULL;
+    }
     const Lightcone__V1__NodeListResponse *nodes = (const void *)message;
     for (size_t i = 0; i < nodes->n_nodes; i++) {
         const Lightcone__V1__Node *node = nodes->nodes[i];
         if (node->id != status->served_by && node->silent_ms == 0 &&
             node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
-            ask_node(node->rpc_address, list);
+            ask_node(node->rpc_address, addresses.certs, list);
         }
     }
     protobuf_c_message_free_unpacked(message, NULL);
@@ -233,11 +243,20 @@ static enum status check_all_nodes(const struct session_addresses *addresses, st
     const Lightcone__V1__NodeListResponse *list = (const void *)message;
     for (size_t i = 0; st == STATUS_OK && i < list->n_nodes; i++) {
         const Lightcone__V1__Node *node = list->nodes[i];
-        st = check_node(&(struct session_addresses){.items = {node->rpc_address}, .count = 1}, err);
+        st = check_node(&(struct session_addresses){.items = {node->rpc_address},
+                                                    .count = 1,
+                                                    .certs = addresses->certs},
+                        err);
         if (st != STATUS_OK) { err_wrap(err, "node %" PRIu32, node->id); }
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return st;
+}
+
+// Waiting mends neither a refusal nor a folder of certificates that cannot be used.
+static bool may_pass(enum status st) {
+    return st != STATUS_UNAUTHENTICATED && st != STATUS_PERMISSION_DENIED &&
+           st != STATUS_INVALID_ARGUMENT && st != STATUS_NOT_FOUND && st != STATUS_IO;
 }
 
 static enum cli_exit wait_healthy(struct cli *cli) {
@@ -250,7 +269,9 @@ static enum cli_exit wait_healthy(struct cli *cli) {
     struct err told = {0};
     struct err err = {0};
     while (check_all_nodes(&addresses, &err) != STATUS_OK) {
-        if (progress_now_ns() >= end_ns) { return cli_fail_err(cli, &err, NULL); }
+        if (progress_now_ns() >= end_ns || !may_pass(err.status)) {
+            return cli_fail_err(cli, &err, NULL);
+        }
         if (strcmp(err.message, told.message) != 0) { cli_warn(cli, "waiting: %s", err.message); }
         told = err;
         (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_PAUSE_NS}, NULL);
@@ -271,8 +292,13 @@ static enum cli_exit run_status(struct cli *cli) {
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ClusterStatusResponse *status = (void *)message;
+    json_t *incomplete = incomplete_json(cli, status);
+    if (incomplete == NULL) {
+        lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
+        return CLI_FAILED;
+    }
     json_t *object = status_json(status);
-    (void)json_object_set_new(object, "incomplete", incomplete_json(cli, status));
+    (void)json_object_set_new(object, "incomplete", incomplete);
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_incref(object));
     } else if (status->initialized == 0) {

@@ -37,7 +37,7 @@ static enum status tell(const struct dev_cluster *cluster, uint32_t place,
             ids[count++] = dev_cluster_name(&cluster->nodes[i]);
         }
     }
-    return dev_ask_block(&cluster->nodes[place], ids, count, err);
+    return dev_ask_block(cluster, &cluster->nodes[place], ids, count, err);
 }
 
 static enum cli_exit tell_all(struct cli *cli, const struct dev_cluster *cluster,

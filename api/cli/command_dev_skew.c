@@ -27,7 +27,7 @@ static enum cli_exit shift(struct cli *cli, struct dev_cluster *cluster) {
     if (exit == CLI_OK) { exit = read_offset(cli, &offset_ms); }
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
-    if (dev_ask_clock(node, offset_ms, &err) != STATUS_OK) {
+    if (dev_ask_clock(cluster, node, offset_ms, &err) != STATUS_OK) {
         err_wrap(&err, "node %u", dev_cluster_name(node));
         return cli_fail_err(cli, &err, "lightcone dev status");
     }

@@ -3,6 +3,7 @@
 // in the order of their numbers; the first three, which found the cluster, get their ids in that
 // order, later ones in the order in which the catalogue registers them. A step that fails leaves
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
+#include "api/cert/cert.h"
 #include "api/cli/commands.h"
 #include "api/cli/dev_ask.h"
 #include "api/cli/dev_ports.h"
@@ -15,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 enum {
     UP_START_MS = 20000,
@@ -96,6 +98,23 @@ static enum cli_exit choose_addresses(struct cli *cli, struct dev_cluster *clust
     return cli_fail_err(cli, &err, ANEW_HINT);
 }
 
+// Takes --secure for a new cluster. One that exists stays as it is.
+static enum cli_exit choose_security(struct cli *cli, struct dev_cluster *cluster) {
+    if (!args_flag(&cli->args, "secure")) { return CLI_OK; }
+    if (args_flag(&cli->args, "distance")) {
+        return cli_usage(cli, "--secure and --distance do not go together: the relay finds each "
+                              "delay in the nodes' greetings, which TLS hides");
+    }
+    if (cluster->exists && !cluster->secure) {
+        struct err err = {0};
+        (void)err_set(&err, STATUS_ALREADY_EXISTS,
+                      "the cluster in %.150s was made without --secure", cluster->dir);
+        return cli_fail_err(cli, &err, ANEW_HINT);
+    }
+    cluster->secure = true;
+    return CLI_OK;
+}
+
 static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
     const char *regions = args_text(&cli->args, "regions");
     uint32_t nodes = (uint32_t)args_number(&cli->args, "nodes");
@@ -121,6 +140,44 @@ static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
     return cli_fail_err(cli, &err, may_choose ? "choose other ports with --port" : NULL);
 }
 
+static bool has_file(const char *dir, const char *name) {
+    char path[DEV_FILE_SIZE + 16];
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
+// Makes the certificate unless it is there. It lasts nearly as long as the CA, since a development
+// cluster has no operator to renew it.
+static enum status issue(const struct dev_cluster *cluster, enum tls_kind kind, const char *name,
+                         struct err *err) {
+    char dir[DEV_FILE_SIZE];
+    dev_cluster_certs(cluster, name, dir);
+    if (has_file(dir, kind == TLS_NODE ? "node.crt" : "client.crt")) { return STATUS_OK; }
+    dev_cluster_certs(cluster, "", dir);
+    const struct cert_request request = {.dir = dir,
+                                         .now_s = time(NULL),
+                                         .days = CERT_CA_DAYS,
+                                         .kind = kind,
+                                         .names = &name,
+                                         .name_count = 1};
+    return cert_issue(&request, NULL, err);
+}
+
+static enum cli_exit certify(struct cli *cli, const struct dev_cluster *cluster) {
+    char dir[DEV_FILE_SIZE];
+    struct err err = {0};
+    dev_cluster_certs(cluster, "", dir);
+    const struct cert_request ca = {.dir = dir, .now_s = time(NULL), .cluster = "dev"};
+    enum status st = has_file(dir, "ca.crt") ? STATUS_OK : cert_ca_create(&ca, NULL, &err);
+    if (st == STATUS_OK) { st = issue(cluster, TLS_USER, DEV_ROOT, &err); }
+    for (uint32_t i = 0; st == STATUS_OK && i < cluster->node_count; i++) {
+        char name[TLS_WORD_SIZE];
+        (void)snprintf(name, sizeof(name), "node-%u", cluster->nodes[i].number);
+        st = issue(cluster, TLS_NODE, name, &err);
+    }
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, ANEW_HINT);
+}
+
 static enum cli_exit start(struct cli *cli, const struct dev_cluster *cluster) {
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct dev_node *node = &cluster->nodes[i];
@@ -138,7 +195,7 @@ static enum cli_exit initialize(struct cli *cli, struct dev_cluster *cluster) {
     if (cluster->initialized) { return CLI_OK; }
     struct err err = {0};
     uint32_t replicas = cluster->node_count >= 3 ? 3 : 1;
-    if (dev_ask_init(&cluster->nodes[0], replicas, &err) != STATUS_OK) {
+    if (dev_ask_init(cluster, &cluster->nodes[0], replicas, &err) != STATUS_OK) {
         return node_failed(cli, cluster, &cluster->nodes[0], &err);
     }
     cluster->initialized = true;
@@ -158,7 +215,8 @@ static struct missing find_missing_node(struct dev_cluster *cluster, uint64_t *o
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct dev_answer answer = {0};
         struct err ignored = {0};
-        enum status st = dev_ask_status(&cluster->nodes[i], DEV_STATUS_MS, &answer, &ignored);
+        enum status st =
+            dev_ask_status(cluster, &cluster->nodes[i], DEV_STATUS_MS, &answer, &ignored);
         if (st != STATUS_OK) { return (struct missing){i, "does not answer"}; }
         if (answer.node_id == 0) { return (struct missing){i, "has not joined the cluster"}; }
         cluster->nodes[i].id = answer.node_id;
@@ -176,7 +234,7 @@ static struct missing find_missing_leader(const struct dev_cluster *cluster, uin
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         Lightcone__V1__NodeShowResponse *show = NULL;
         struct err ignored = {0};
-        if (dev_ask_show(&cluster->nodes[i], UP_ASK_MS, &show, &ignored) != STATUS_OK) {
+        if (dev_ask_show(cluster, &cluster->nodes[i], UP_ASK_MS, &show, &ignored) != STATUS_OK) {
             return (struct missing){i, "does not answer"};
         }
         led += show->leader_count;
@@ -217,16 +275,26 @@ static enum cli_exit wait_complete(struct cli *cli, struct dev_cluster *cluster)
 }
 
 static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
-    enum cli_exit exit = choose_addresses(cli, cluster);
+    enum cli_exit exit = choose_security(cli, cluster);
+    if (exit == CLI_OK) { exit = choose_addresses(cli, cluster); }
     if (exit == CLI_OK) { exit = plan(cli, cluster); }
+    if (exit == CLI_OK && cluster->secure) { exit = certify(cli, cluster); }
     if (exit == CLI_OK) { exit = start(cli, cluster); }
     if (exit == CLI_OK) { exit = initialize(cli, cluster); }
     if (exit == CLI_OK) { exit = wait_complete(cli, cluster); }
-    if (exit == CLI_OK) {
-        dev_ask_print(cli, cluster);
-        cli_note(cli, "insecure, on loopback, for development; data and logs in %s", cluster->dir);
+    if (exit != CLI_OK) { return exit; }
+    dev_ask_print(cli, cluster);
+    if (cluster->secure) {
+        cli_note(cli, "TLS, on loopback, for development; data and logs in %s", cluster->dir);
+        cli_note(cli, "commands act as root; for programs: LIGHTCONE_CERTS=%s/certs/" DEV_ROOT,
+                 cluster->dir);
+    } else {
+        cli_note(
+            cli,
+            "insecure: plain text and no users, on loopback, for development; data and logs in %s",
+            cluster->dir);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -257,6 +325,9 @@ static const struct args_option options[] = {
     {.name = "distance",
      .kind = ARGS_FLAG,
      .help = "delay what the nodes send each other, by the places of their regions"},
+    {.name = "secure",
+     .kind = ARGS_FLAG,
+     .help = "speak TLS and check users; makes a CA, and certificates for the nodes and root"},
     {.name = "port",
      .kind = ARGS_NUMBER,
      .placeholder = "PORT",
@@ -275,12 +346,15 @@ const struct cli_command commands_dev_up = {
     .details =
         "Writes configurations, starts lightconed once a node, makes them a cluster when they\n"
         "are new, and waits until all serve. Nodes that run already are left alone; nodes\n"
-        "that were killed are started again. No TLS, loopback only. A cluster keeps the\n"
-        "regions, the distance and the ports that it was made with.",
+        "that were killed are started again. Loopback only, and plain text unless --secure is\n"
+        "given: then the certificates lie in certs/ of the state directory, and commands that\n"
+        "find the cluster use root's. A cluster keeps the regions, the distance, the ports and\n"
+        "the security that it was made with.",
     .examples = "  lightcone dev up\n"
                 "  lightcone dev up && lightcone dev up --nodes 4   # a node more\n"
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"
                 "  lightcone dev up --regions us-east,eu-west,ap-south --distance\n"
+                "  lightcone dev up --secure && lightcone whoami\n"
                 "  lightcone dev up --dir ./second --port 8401\n"
                 "  LIGHTCONED=./lightconed lightcone dev up --dir ./dev\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -13,6 +13,7 @@
 struct showing {
     Lightcone__V1__ShardShowResponse *show;
     uint64_t hlc;
+    bool wants_space;
     Lightcone__V1__ShardRetainResponse *space;  // NULL = no leader has told it
 };
 
@@ -330,7 +331,7 @@ static enum status ask(struct lc_client *client, uint64_t shard, struct showing 
     request.shard = shard;
     enum status st = lc_admin_shard_show(client, 0, &request, &out->show, err);
     if (st != STATUS_OK) { return st; }
-    ask_space(client, out);
+    if (out->wants_space) { ask_space(client, out); }
     Lightcone__V1__ClusterStatusRequest status_request =
         LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     Lightcone__V1__ClusterStatusResponse *status = NULL;
@@ -347,7 +348,7 @@ static enum cli_exit run(struct cli *cli) {
     struct session session;
     exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    struct showing showing = {0};
+    struct showing showing = {.wants_space = !args_flag(&cli->args, "frontiers")};
     struct err err = {0};
     if (ask(session.client, shard, &showing, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list");
@@ -361,6 +362,12 @@ static enum cli_exit run(struct cli *cli) {
     session_close(&session);
     return exit;
 }
+
+static const struct args_option options[] = {
+    {.name = "frontiers",
+     .kind = ARGS_FLAG,
+     .help = "leave space out: asking for it is a read, which wakes an idle shard"},
+};
 
 const struct cli_command commands_shard_show = {
     .noun = "shard",
@@ -376,7 +383,8 @@ const struct cli_command commands_shard_show = {
         "timestamp above CEILING is served or assigned.\n"
         "The last lines say what holds space at the leader.",
     .examples = "  lightcone shard show 16\n"
-                "  watch -n1 lightcone shard show 16\n",
+                "  watch -n1 lightcone shard show 16 --frontiers\n",
+    .options = {options, sizeof(options) / sizeof(options[0])},
     .operand_min = 1,
     .operand_max = 1,
     .run = run,

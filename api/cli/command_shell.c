@@ -225,8 +225,9 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         return CLI_USAGE;
     }
     char address[SESSION_ADDRESSES_SIZE + 16];
+    char certs[PATH_MAX + 16];
     char timeout[TEXT_SIZE];
-    char *words[STATEMENT_WORDS_MAX + 4];
+    char *words[STATEMENT_WORDS_MAX + 5];
     static char program[] = "lightcone";
     int count = 0;
     words[count++] = program;
@@ -235,6 +236,10 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
     if (cli->address != NULL) {
         (void)snprintf(address, sizeof(address), "--address=%s", cli->address);
         words[count++] = address;
+    }
+    if (cli->certs != NULL) {
+        (void)snprintf(certs, sizeof(certs), "--certs=%s", cli->certs);
+        words[count++] = certs;
     }
     for (uint32_t i = 0; i < statement->word_count; i++) {
         words[count++] = (char *)(uintptr_t)statement->words[i].data;

@@ -12,6 +12,13 @@ static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
                                  .help = "nodes to ask, the first that answers; default "
                                          "$LIGHTCONE_ADDRESS, else a running development cluster, "
                                          "else 127.0.0.1:7401"},
+    [COMMANDS_GLOBAL_CERTS] = {.name = "certs",
+                               .kind = ARGS_TEXT,
+                               .placeholder = "DIR",
+                               .help = "speak TLS with the certificates in this folder; default "
+                                       "$LIGHTCONE_CERTS. prefer:DIR also takes nodes without "
+                                       "TLS. Without client.crt the user is that of "
+                                       "$LIGHTCONE_TOKEN"},
     [COMMANDS_GLOBAL_FORMAT] = {.name = "format",
                                 .kind = ARGS_CHOICE,
                                 .placeholder = "table|json",
@@ -47,6 +54,10 @@ const struct commands_noun commands_nouns[] = {
     {"shard", "key ranges, their replicas and leaders"},
     {"backup", "copies of a keyspace outside the cluster"},
     {"pin", "what keeps old versions"},
+    {"cert", "certificates for nodes and clients"},
+    {"grant", "what users may do"},
+    {"token", "secrets for users without a certificate"},
+    {"whoami", "the user that a node takes you for"},
     {"op", "what the cluster has still to do"},
     {"kv", "keys and values"},
     {"txn", "transactions"},

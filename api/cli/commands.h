@@ -11,6 +11,7 @@
 
 enum {
     COMMANDS_GLOBAL_ADDRESS,
+    COMMANDS_GLOBAL_CERTS,
     COMMANDS_GLOBAL_FORMAT,
     COMMANDS_GLOBAL_TIMEOUT,
     COMMANDS_GLOBAL_QUIET,
@@ -89,6 +90,17 @@ bool commands_stands_alone(const char *noun);
     X(backup_restore)        \
     X(pin_list)              \
     X(pin_release)           \
+    X(cert_ca)               \
+    X(cert_node)             \
+    X(cert_client)           \
+    X(cert_show)             \
+    X(grant_add)             \
+    X(grant_remove)          \
+    X(grant_list)            \
+    X(token_create)          \
+    X(token_revoke)          \
+    X(token_list)            \
+    X(whoami)                \
     X(op_list)               \
     X(op_why)                \
     X(op_cancel)             \

@@ -14,15 +14,19 @@
 
 enum { DEV_ASK_MS = 1000, DEV_PAUSE_MS = 50, DEV_INIT_MS = 10000 };
 
-static enum status ask(const struct dev_node *node, const struct lc_admin_call *call,
-                       ProtobufCMessage **out, struct err *err) {
+static enum status ask(const struct dev_cluster *cluster, const struct dev_node *node,
+                       const struct lc_admin_call *call, ProtobufCMessage **out, struct err *err) {
     char address[DEV_ADDRESS_SIZE];
     dev_cluster_rpc_address(node, address);
-    return lc_admin_direct(address, call, out, err);
+    char certs[DEV_FILE_SIZE] = "";
+    if (cluster->secure) { dev_cluster_certs(cluster, DEV_ROOT, certs); }
+    struct lc_admin_call own = *call;
+    own.certs = certs;
+    return lc_admin_direct(address, &own, out, err);
 }
 
-enum status dev_ask_status(const struct dev_node *node, uint32_t timeout_ms, struct dev_answer *out,
-                           struct err *err) {
+enum status dev_ask_status(const struct dev_cluster *cluster, const struct dev_node *node,
+                           uint32_t timeout_ms, struct dev_answer *out, struct err *err) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "ClusterStatus",
@@ -31,7 +35,7 @@ enum status dev_ask_status(const struct dev_node *node, uint32_t timeout_ms, str
         .timeout_ms = timeout_ms,
     };
     ProtobufCMessage *message = NULL;
-    enum status st = ask(node, &call, &message, err);
+    enum status st = ask(cluster, node, &call, &message, err);
     if (st != STATUS_OK) { return st; }
     Lightcone__V1__ClusterStatusResponse *status = (void *)message;
     *out = (struct dev_answer){.initialized = status->initialized != 0,
@@ -42,8 +46,9 @@ enum status dev_ask_status(const struct dev_node *node, uint32_t timeout_ms, str
     return STATUS_OK;
 }
 
-enum status dev_ask_show(const struct dev_node *node, uint32_t timeout_ms,
-                         Lightcone__V1__NodeShowResponse **out, struct err *err) {
+enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_node *node,
+                         uint32_t timeout_ms, Lightcone__V1__NodeShowResponse **out,
+                         struct err *err) {
     Lightcone__V1__NodeShowRequest request = LIGHTCONE__V1__NODE_SHOW_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "NodeShow",
@@ -52,13 +57,13 @@ enum status dev_ask_show(const struct dev_node *node, uint32_t timeout_ms,
         .timeout_ms = timeout_ms,
     };
     ProtobufCMessage *message = NULL;
-    enum status st = ask(node, &call, &message, err);
+    enum status st = ask(cluster, node, &call, &message, err);
     if (st == STATUS_OK) { *out = (void *)message; }
     return st;
 }
 
-enum status dev_ask_block(const struct dev_node *node, const uint32_t *ids, uint32_t count,
-                          struct err *err) {
+enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
+                          const uint32_t *ids, uint32_t count, struct err *err) {
     Lightcone__V1__DevBlockRequest request = LIGHTCONE__V1__DEV_BLOCK_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "DevBlock",
@@ -69,12 +74,13 @@ enum status dev_ask_block(const struct dev_node *node, const uint32_t *ids, uint
     request.nodes = (uint32_t *)ids;
     request.n_nodes = count;
     ProtobufCMessage *message = NULL;
-    enum status st = ask(node, &call, &message, err);
+    enum status st = ask(cluster, node, &call, &message, err);
     if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
     return st;
 }
 
-enum status dev_ask_clock(const struct dev_node *node, int64_t offset_ms, struct err *err) {
+enum status dev_ask_clock(const struct dev_cluster *cluster, const struct dev_node *node,
+                          int64_t offset_ms, struct err *err) {
     Lightcone__V1__DevClockRequest request = LIGHTCONE__V1__DEV_CLOCK_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "DevClock",
@@ -84,7 +90,7 @@ enum status dev_ask_clock(const struct dev_node *node, int64_t offset_ms, struct
     };
     request.offset_ms = offset_ms;
     ProtobufCMessage *message = NULL;
-    enum status st = ask(node, &call, &message, err);
+    enum status st = ask(cluster, node, &call, &message, err);
     if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
     return st;
 }
@@ -96,7 +102,8 @@ static void pause_a_little(void) {
 }
 
 // FAILED_PRECONDITION: the others have not asked to join yet; they try again all the time.
-enum status dev_ask_init(const struct dev_node *node, uint32_t replicas, struct err *err) {
+enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_node *node,
+                         uint32_t replicas, struct err *err) {
     uint64_t end = progress_now_ns() + DEV_INIT_MS * UINT64_C(1000000);
     enum status st = STATUS_OK;
     do {
@@ -110,7 +117,7 @@ enum status dev_ask_init(const struct dev_node *node, uint32_t replicas, struct 
         ProtobufCMessage *message = NULL;
         request.replicas = replicas;
         *err = (struct err){0};
-        st = ask(node, &call, &message, err);
+        st = ask(cluster, node, &call, &message, err);
         if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
         if (st == STATUS_OK || st == STATUS_ALREADY_EXISTS) { return STATUS_OK; }
         pause_a_little();
@@ -124,7 +131,7 @@ enum status dev_ask_wait_up(const struct dev_cluster *cluster, const struct dev_
     do {
         struct dev_answer answer;
         struct err ignored = {0};
-        if (dev_ask_status(node, DEV_STATUS_MS, &answer, &ignored) == STATUS_OK) {
+        if (dev_ask_status(cluster, node, DEV_STATUS_MS, &answer, &ignored) == STATUS_OK) {
             return STATUS_OK;
         }
         if (dev_cluster_state(cluster, node, NULL) == DEV_DOWN) {
@@ -235,7 +242,9 @@ static void look(const struct dev_cluster *cluster, const struct dev_node *node,
     *out = (struct sight){.state = DEV_DOWN};
     out->state = dev_cluster_state(cluster, node, &out->process);
     struct err ignored = {0};
-    if (out->state == DEV_RUNNING) { (void)!dev_ask_show(node, DEV_ASK_MS, &out->show, &ignored); }
+    if (out->state == DEV_RUNNING) {
+        (void)!dev_ask_show(cluster, node, DEV_ASK_MS, &out->show, &ignored);
+    }
 }
 
 static void add_row(struct table *table, const struct dev_node *node, const struct sight *sight) {
@@ -305,6 +314,9 @@ static void print_json(struct cli *cli, const struct dev_cluster *cluster,
     json_t *object = json_object();
     cli_json_string(object, "dir", cluster->dir);
     cli_json_bool(object, "initialized", cluster->initialized);
+    char certs[DEV_FILE_SIZE];
+    dev_cluster_certs(cluster, DEV_ROOT, certs);
+    cli_json_string(object, "certs", cluster->secure ? certs : NULL);
     (void)json_object_set_new(object, "nodes", nodes);
     dev_trips_json(object, cluster, shows);
     cli_print_json(cli, object);

@@ -19,18 +19,20 @@ struct dev_answer {
     uint32_t node_count;   // nodes that it knows of
     uint64_t shard_count;  // of the cluster, as it knows it
 };
-NODISCARD enum status dev_ask_status(const struct dev_node *node, uint32_t timeout_ms,
-                                     struct dev_answer *out, struct err *err);
-NODISCARD enum status dev_ask_show(const struct dev_node *node, uint32_t timeout_ms,
-                                   Lightcone__V1__NodeShowResponse **out, struct err *err);
+NODISCARD enum status dev_ask_status(const struct dev_cluster *cluster, const struct dev_node *node,
+                                     uint32_t timeout_ms, struct dev_answer *out, struct err *err);
+NODISCARD enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_node *node,
+                                   uint32_t timeout_ms, Lightcone__V1__NodeShowResponse **out,
+                                   struct err *err);
 // Founds the cluster at this node. OK, too, when it was founded before.
-NODISCARD enum status dev_ask_init(const struct dev_node *node, uint32_t replicas, struct err *err);
+NODISCARD enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_node *node,
+                                   uint32_t replicas, struct err *err);
 // Cuts the node off from those in `ids`, and from nobody else.
-NODISCARD enum status dev_ask_block(const struct dev_node *node, const uint32_t *ids,
-                                    uint32_t count, struct err *err);
+NODISCARD enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
+                                    const uint32_t *ids, uint32_t count, struct err *err);
 // Shifts the clock that the node sees.
-NODISCARD enum status dev_ask_clock(const struct dev_node *node, int64_t offset_ms,
-                                    struct err *err);
+NODISCARD enum status dev_ask_clock(const struct dev_cluster *cluster, const struct dev_node *node,
+                                    int64_t offset_ms, struct err *err);
 
 // Until the node answers; NOT_FOUND when its process ended meanwhile.
 NODISCARD enum status dev_ask_wait_up(const struct dev_cluster *cluster,

@@ -114,10 +114,12 @@ static bool read_state(struct dev_cluster *self, json_t *root) {
     int version = 0;
     int initialized = 0;
     int distance = 0;
+    int secure = 0;
     json_int_t first_port = 0;
     json_t *nodes = NULL;
-    if (json_unpack(root, "{s:i,s:b,s?b,s?I,s:o}", "version", &version, "initialized", &initialized,
-                    "distance", &distance, "first_port", &first_port, "nodes", &nodes) != 0 ||
+    if (json_unpack(root, "{s:i,s:b,s?b,s?b,s?I,s:o}", "version", &version, "initialized",
+                    &initialized, "distance", &distance, "secure", &secure, "first_port",
+                    &first_port, "nodes", &nodes) != 0 ||
         version != DEV_STATE_VERSION || !json_is_array(nodes) || json_array_size(nodes) == 0 ||
         json_array_size(nodes) > DEV_NODES_MAX || first_port < 0 ||
         first_port > DEV_FIRST_PORT_MAX) {
@@ -125,6 +127,7 @@ static bool read_state(struct dev_cluster *self, json_t *root) {
     }
     self->initialized = initialized != 0;
     self->distance = distance != 0;
+    self->secure = secure != 0;
     self->first_port = (uint16_t)first_port;
     self->node_count = (uint32_t)json_array_size(nodes);
     for (uint32_t i = 0; i < self->node_count; i++) {
@@ -187,9 +190,9 @@ static json_t *state_json(const struct dev_cluster *self) {
                              (int)node->rpc_port, "http_port", (int)node->http_port, "relay_port",
                              (int)node->relay_port, "region", node->region));
     }
-    return json_pack("{s:i,s:b,s:b,s:i,s:o}", "version", DEV_STATE_VERSION, "initialized",
-                     (int)self->initialized, "distance", (int)self->distance, "first_port",
-                     (int)self->first_port, "nodes", nodes);
+    return json_pack("{s:i,s:b,s:b,s:b,s:i,s:o}", "version", DEV_STATE_VERSION, "initialized",
+                     (int)self->initialized, "distance", (int)self->distance, "secure",
+                     (int)self->secure, "first_port", (int)self->first_port, "nodes", nodes);
 }
 
 // Written beside it, synced and renamed, so that a crash leaves the old state or the new one.
@@ -299,4 +302,8 @@ void dev_cluster_path(const struct dev_cluster *self, const struct dev_node *nod
                       char out[DEV_FILE_SIZE]) {
     (void)snprintf(out, DEV_FILE_SIZE, "%s/node-%u%s%s", self->dir, node->number,
                    name[0] == '\0' ? "" : "/", name);
+}
+
+void dev_cluster_certs(const struct dev_cluster *self, const char *name, char out[DEV_FILE_SIZE]) {
+    (void)snprintf(out, DEV_FILE_SIZE, "%s/certs%s%s", self->dir, name[0] == '\0' ? "" : "/", name);
 }

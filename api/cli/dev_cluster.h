@@ -11,6 +11,9 @@
 
 #include "api/cli/dev_process.h"
 
+// The user whose certificate the commands take for a secure cluster.
+#define DEV_ROOT "root"
+
 enum {
     DEV_NODES_MAX = 9,
     DEV_PATH_SIZE = 3072,  // of the directory; names inside it are short
@@ -34,6 +37,7 @@ struct dev_cluster {
     bool exists;          // read-only: the directory held a cluster when it was opened
     bool initialized;     // `cluster init` was done
     bool distance;        // the nodes reach each other through the relay; all regions have places
+    bool secure;          // the nodes speak TLS, with the certificates of dev_cluster_certs
     uint16_t first_port;  // as chosen; 0 = free ports are looked for
     uint32_t node_count;
     struct dev_node nodes[DEV_NODES_MAX];
@@ -83,5 +87,7 @@ uint32_t dev_cluster_stop(const struct dev_cluster *self, uint32_t timeout_ms);
 // The program of a node: $LIGHTCONED, beside this program, or in $PATH. NOT_FOUND says where it was
 // looked for.
 NODISCARD enum status dev_cluster_program(char out[DEV_FILE_SIZE], struct err *err);
+// Writes the path of a folder of certificates: DEV_ROOT, "node-1", or "" for that of the CA.
+void dev_cluster_certs(const struct dev_cluster *self, const char *name, char out[DEV_FILE_SIZE]);
 // Addresses of the running nodes of the directory, "a:1,b:2"; false when none runs.
 bool dev_cluster_running_addresses(const char *dir, char *out, size_t size);

@@ -15,15 +15,19 @@ static void write_place(const char *name, FILE *out) {
 
 void dev_config_write(const struct dev_cluster *cluster, const struct dev_node *node, FILE *out) {
     (void)fprintf(out,
-                  "# Written by `lightcone dev up`; for development only: no TLS, loopback only.\n"
+                  "# Written by `lightcone dev up`; for development only: %s, loopback only.\n"
                   "data_dir: \"%s/node-%u/data\"\n"
                   "listen:\n"
                   "  peer: \"127.0.0.1:%u\"\n"
                   "  rpc: \"127.0.0.1:%u\"\n",
-                  cluster->dir, node->number, node->peer_port, node->rpc_port);
+                  cluster->secure ? "TLS" : "no TLS", cluster->dir, node->number, node->peer_port,
+                  node->rpc_port);
     if (node->http_port != 0) { (void)fprintf(out, "  http: \"127.0.0.1:%u\"\n", node->http_port); }
     if (cluster->distance) {
         (void)fprintf(out, "advertise:\n  peer: \"127.0.0.1:%u\"\n", node->relay_port);
+    }
+    if (cluster->secure) {
+        (void)fprintf(out, "tls:\n  dir: \"%s/certs/node-%u\"\n", cluster->dir, node->number);
     }
     (void)fputs("join:\n", out);
     for (uint32_t i = 0; i < cluster->node_count; i++) {

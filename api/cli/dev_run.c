@@ -138,17 +138,24 @@ static int remove_one(const char *path, const struct stat *status, int type, str
     return remove(path);
 }
 
+// Links are removed, not followed, and the walk stays on its file system.
+static enum status remove_tree(const char *path, struct err *err) {
+    if (nftw(path, remove_one, DEV_WIPE_DEPTH, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) != 0 &&
+        errno != ENOENT) {
+        return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
+    }
+    return STATUS_OK;
+}
+
 enum status dev_cluster_wipe(struct dev_cluster *self, struct err *err) {
     ASSERT(self->exists);
     char path[DEV_FILE_SIZE];
     for (uint32_t i = 0; i < self->node_count; i++) {
         dev_cluster_path(self, &self->nodes[i], "", path);
-        // Links are removed, not followed, and the walk stays on its file system.
-        if (nftw(path, remove_one, DEV_WIPE_DEPTH, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) != 0 &&
-            errno != ENOENT) {
-            return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
-        }
+        if (remove_tree(path, err) != STATUS_OK) { return STATUS_IO; }
     }
+    dev_cluster_certs(self, "", path);
+    if (self->secure && remove_tree(path, err) != STATUS_OK) { return STATUS_IO; }
     dev_relay_path(self, "log", path);
     if (self->distance && unlink(path) != 0 && errno != ENOENT) {
         return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));

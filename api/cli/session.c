@@ -46,10 +46,17 @@ enum status session_split(const char *text, struct session_addresses *out, struc
     return STATUS_OK;
 }
 
-static bool dev_addresses(char *out, size_t size) {
-    char dir[DEV_PATH_SIZE];
-    return dev_cluster_directory(NULL, dir, NULL) == STATUS_OK &&
-           dev_cluster_running_addresses(dir, out, size);
+static bool is_set(const char *variable) {
+    const char *text = getenv(variable);
+    return text != NULL && text[0] != '\0';
+}
+
+// With a token the user is the token's, not root.
+static void take_dev_certs(const char *dir, struct session_addresses *out) {
+    struct dev_cluster cluster;
+    if (dev_cluster_load(&cluster, dir, NULL) != STATUS_OK || !cluster.secure) { return; }
+    dev_cluster_certs(&cluster, is_set("LIGHTCONE_TOKEN") ? "" : DEV_ROOT, out->dev_certs);
+    out->certs = out->dev_certs;
 }
 
 enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) {
@@ -61,13 +68,20 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
         text = getenv("LIGHTCONE_ADDRESS");
         if (text != NULL && text[0] == '\0') { text = NULL; }
     }
-    if (text == NULL) {
-        text = dev_addresses(found, sizeof(found)) ? found : SESSION_ADDRESS_DEFAULT;
-    }
+    char dir[DEV_PATH_SIZE];
+    const bool dev = text == NULL && dev_cluster_directory(NULL, dir, NULL) == STATUS_OK &&
+                     dev_cluster_running_addresses(dir, found, sizeof(found));
+    if (text == NULL) { text = dev ? found : SESSION_ADDRESS_DEFAULT; }
     struct err err = {0};
     if (session_split(text, out, &err) != STATUS_OK) {
         return cli_usage(cli, "%s: %s", origin, err.message);
     }
+    // An empty value is most likely a variable that a script forgot to set.
+    if (cli->certs != NULL && cli->certs[0] == '\0') {
+        return cli_usage(cli, "--certs: names no folder");
+    }
+    out->certs = cli->certs;
+    if (dev && cli->certs == NULL && !is_set("LIGHTCONE_CERTS")) { take_dev_certs(dir, out); }
     return CLI_OK;
 }
 
@@ -85,8 +99,10 @@ enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
 
 enum status session_try(const struct session_addresses *addresses, const struct lc_admin_call *call,
                         ProtobufCMessage **out_response, struct err *err) {
+    struct lc_admin_call own = *call;
+    own.certs = addresses->certs;
     const enum status st =
-        lc_admin_first(addresses->items, addresses->count, call, out_response, err);
+        lc_admin_first(addresses->items, addresses->count, &own, out_response, err);
     if (st != STATUS_OK && addresses->count == 1 &&
         strstr(err->message, addresses->items[0]) == NULL) {
         err_wrap(err, "%.100s", addresses->items[0]);
@@ -132,6 +148,7 @@ static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
 
 static enum cli_exit connect_failed(struct cli *cli, const struct session_addresses *addresses,
                                     const struct err *err) {
+    if (err->status == STATUS_UNAUTHENTICATED) { return cli_fail_err(cli, err, NULL); }
     char message[ERR_MESSAGE_SIZE + 128];
     (void)snprintf(message, sizeof(message), "%.100s%s: %s", addresses->items[0],
                    addresses->count > 1 ? " and others" : "", err->message);
@@ -176,7 +193,8 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
     struct err err = {0};
     exit = options->patient ? CLI_OK : probe(cli, &session.cluster_version);
     if (exit != CLI_OK) { return exit; }
-    for (enum status st; (st = lc_connect(&config, &session.client, &err)) != STATUS_OK;) {
+    for (enum status st; (st = lc_connect_tls(&config, addresses.certs, NULL, &session.client,
+                                              &err)) != STATUS_OK;) {
         if (!options->patient || (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED)) {
             return connect_failed(cli, &addresses, &err);
         }
@@ -273,7 +291,10 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
     static const uint8_t nobody[LC_TXN_ID_SIZE];
     char message[512];
     char field[128];
-    copy_text(message, sizeof(message), result->message);
+    const bool is_open = result->outcome == LC_UNKNOWN && result->message.size > 0;
+    const size_t used =
+        (size_t)snprintf(message, sizeof(message), "%s", is_open ? "the outcome is unknown: " : "");
+    copy_text(message + used, sizeof(message) - used, result->message);
     copy_text(field, sizeof(field), result->field);
     struct cli_error error = {.status = result->status,
                               .field = field,

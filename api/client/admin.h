@@ -18,7 +18,8 @@ struct lc_admin_call {
     const ProtobufCMessageDescriptor *response;
     uint32_t node;  // ask this node; 0 = any
     uint32_t timeout_ms;
-    bool only_reads;  // may be sent again to another node; known by name for methods of Admin
+    bool only_reads;    // may be sent again to another node; known by name for methods of Admin
+    const char *certs;  // of calls without a client, as in lc_connect_tls
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

@@ -105,10 +105,7 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
                                  .details = grpc_empty_slice()};
     grpc_metadata_array_init(&attempt.initial_metadata);
     grpc_metadata_array_init(&attempt.trailing_metadata);
-    grpc_slice method = grpc_slice_from_copied_string(call->path);
-    attempt.call = grpc_channel_create_call(call->channel, NULL, 0, cq, method, NULL,
-                                            lc__timespec(call->deadline_ns), NULL);
-    grpc_slice_unref(method);
+    attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
     lc_attempt_run(&attempt, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
     if (attempt.in != NULL) { grpc_byte_buffer_destroy(attempt.in); }
@@ -123,21 +120,7 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
 
 // --- Admin ---
 
-// Waits until the channel is connected: a change that is not sent need not be feared.
-static bool lc_wait_ready(grpc_channel *channel, uint64_t until_ns) {
-    grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
-    grpc_connectivity_state state = grpc_channel_check_connectivity_state(channel, 1);
-    while (state != GRPC_CHANNEL_READY && state != GRPC_CHANNEL_TRANSIENT_FAILURE &&
-           state != GRPC_CHANNEL_SHUTDOWN && lc__now_ns() < until_ns) {
-        grpc_channel_watch_connectivity_state(channel, state, lc__timespec(until_ns), cq, cq);
-        (void)grpc_completion_queue_pluck(cq, cq, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
-        state = grpc_channel_check_connectivity_state(channel, 1);
-    }
-    lc_cq_end(cq);
-    return state == GRPC_CHANNEL_READY;
-}
-
-uint32_t lc__first_ready(grpc_channel *const *channels, uint32_t count, uint64_t until_ns) {
+uint32_t lc__first_ready(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
     uint32_t begun = 0;
     uint32_t failed = 0;
     uint64_t next_ns = 0;
@@ -148,9 +131,9 @@ uint32_t lc__first_ready(grpc_channel *const *channels, uint32_t count, uint64_t
         }
         failed = 0;
         for (uint32_t i = 0; i < begun; i++) {
-            if (lc_wait_ready(channels[i], lc__now_ns() + LC_LOOK_MS * LC_MS)) { return i; }
-            failed += grpc_channel_check_connectivity_state(channels[i], 0) ==
-                      GRPC_CHANNEL_TRANSIENT_FAILURE;
+            const enum lc_reach reach = lc__link_wait(links[i], lc__now_ns() + LC_LOOK_MS * LC_MS);
+            if (reach == LC_READY) { return i; }
+            failed += reach == LC_FAILED;
         }
     }
     return count;
@@ -166,7 +149,7 @@ static bool lc_only_reads(const char *method) {
     return lc_ends_with(method, "List") || lc_ends_with(method, "Show") ||
            lc_ends_with(method, "Status") || lc_ends_with(method, "Get") ||
            lc_ends_with(method, "History") || lc_ends_with(method, "Why") ||
-           lc_ends_with(method, "Trace");
+           lc_ends_with(method, "Trace") || strcmp(method, "WhoAmI") == 0;
 }
 
 // The call's path is filled in here.
@@ -190,7 +173,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     return STATUS_OK;
 }
 
-// The channels to try, in order: those that are connected first, since waiting for one that hangs
+// The nodes to try, in order: those that are connected first, since waiting for one that hangs
 // takes a part of the time. Nodes live as long as the client.
 static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
                                struct lc_node *out[LC_NODES_MAX]) {
@@ -201,7 +184,7 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
         if (wanted != 0 && node->id != wanted) { continue; }
-        if (grpc_channel_check_connectivity_state(node->channel, 0) == GRPC_CHANNEL_READY) {
+        if (lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;
         } else {
             others[other_count++] = node;
@@ -221,6 +204,14 @@ static struct slice lc_pack(const ProtobufCMessage *message, uint8_t **out_memor
     return slice_make(*out_memory, size);
 }
 
+// Returns st, unless TLS is why none of the links is connected.
+static enum status lc_unreached(struct lc_link *const *links, uint32_t count, enum status st,
+                                struct err *err) {
+    struct err refusal = {0};
+    if (!lc__links_refusal(links, count, &refusal)) { return st; }
+    return err_set(err, refusal.status, "%s", refusal.message);
+}
+
 enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
                             struct slice request, ProtobufCMessage **out_response,
                             struct err *err) {
@@ -231,17 +222,23 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
+    struct lc_link *links[LC_NODES_MAX];
+    uint32_t failed = 0;
     for (uint32_t i = 0; i < count; i++) {
         uint64_t connect_ns = timeout_ms * LC_MS / LC_CONNECT_SHARE;
-        if (!lc_wait_ready(nodes[i]->channel, lc__now_ns() + connect_ns)) { continue; }
+        // Waits for the connection: a change that is not sent need not be feared.
+        if (lc__link_wait(nodes[i]->link, lc__now_ns() + connect_ns) != LC_READY) {
+            links[failed++] = nodes[i]->link;
+            continue;
+        }
         struct lc_blocking blocking = {
-            .channel = nodes[i]->channel, .request = request, .deadline_ns = until_ns};
+            .link = nodes[i]->link, .request = request, .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
         if (st != STATUS_UNAVAILABLE || !(call->only_reads || lc_only_reads(call->method))) {
             break;
         }
     }
-    return st;
+    return failed == count ? lc_unreached(links, count, st, err) : st;
 }
 
 enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
@@ -269,29 +266,37 @@ enum status lc_admin_first(const char *const *addresses, uint32_t count,
                            const struct lc_admin_call *call, ProtobufCMessage **out_response,
                            struct err *err) {
     ASSERT(count > 0 && count <= LC_ADDRESSES_MAX);
+    struct lc_credentials credentials;
+    enum status st = lc__credentials_init(&credentials, call->certs, NULL, err);
+    if (st != STATUS_OK) {
+        lc__credentials_deinit(&credentials);
+        return st;
+    }
     rpc_core_init();
     grpc_init();
-    grpc_channel *channels[LC_ADDRESSES_MAX];
+    struct lc_link *links[LC_ADDRESSES_MAX];
     for (uint32_t i = 0; i < count; i++) {
-        channels[i] = lc__channel_create(addresses[i]);
+        links[i] = lc__link_create(addresses[i], &credentials);
     }
     uint8_t *memory = NULL;
     struct lc_blocking blocking = {
         .request = lc_pack(call->request, &memory),
         .deadline_ns = lc__now_ns() + (call->timeout_ms == 0 ? 10000 : call->timeout_ms) * LC_MS};
-    enum status st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
-                             count > 1 ? " and the other addresses" : "");
+    st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
+                 count > 1 ? " and the other addresses" : "");
     for (uint32_t i = 0; i < count && st == STATUS_UNAVAILABLE; i++) {
-        i += lc__first_ready(channels + i, count - i, blocking.deadline_ns);
+        i += lc__first_ready(links + i, count - i, blocking.deadline_ns);
         if (i == count) { break; }
-        blocking.channel = channels[i];
+        blocking.link = links[i];
         st = lc_admin_at(&blocking, call, out_response, err);
         if (st != STATUS_OK && count > 1) { err_wrap(err, "%s", addresses[i]); }
     }
+    if (blocking.link == NULL) { st = lc_unreached(links, count, st, err); }
     mem_free(memory);
     for (uint32_t i = 0; i < count; i++) {
-        grpc_channel_destroy(channels[i]);
+        lc__link_destroy(links[i]);
     }
+    lc__credentials_deinit(&credentials);
     grpc_shutdown();
     return st;
 }
@@ -313,6 +318,20 @@ static uint32_t lc_keyspace_id(struct lc_client *self, const char *name) {
     return id;
 }
 
+// A user's map lacks the keyspaces that the user has no grant for. A call that names the keyspace
+// brings out the node's refusal.
+static enum status lc_keyspace_missing(struct lc_client *self, const char *name, struct err *err) {
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    Lightcone__V1__TopicListResponse *response = NULL;
+    request.keyspace = (char *)(uintptr_t)name;
+    if (self->credentials.dir[0] != '\0') {
+        const enum status st = lc_admin_topic_list(self, 0, &request, &response, err);
+        lightcone__v1__topic_list_response__free_unpacked(response, NULL);
+        if (lc__is_refusal(st)) { return st; }
+    }
+    return err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'", name);
+}
+
 enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                         struct err *err) {
     *out_id = lc_keyspace_id(self, name);
@@ -331,5 +350,5 @@ enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_
     (void)pthread_mutex_lock(&self->mu);
     self->map_wanted = true;
     (void)pthread_mutex_unlock(&self->mu);
-    return *out_id != 0 ? STATUS_OK : err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'", name);
+    return *out_id != 0 ? STATUS_OK : lc_keyspace_missing(self, name, err);
 }

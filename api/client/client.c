@@ -8,8 +8,6 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard.h"
 
-#include <grpc/slice.h>
-
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -151,8 +149,9 @@ static void *lc_run(void *arg) {
 static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uint64_t deadline_ns,
                                struct err *err) {
     struct lc_blocking call = {
-        .channel = node->channel, .path = "/lightcone.v1.Admin/MapGet", .deadline_ns = deadline_ns};
+        .link = node->link, .path = "/lightcone.v1.Admin/MapGet", .deadline_ns = deadline_ns};
     grpc_byte_buffer *response = NULL;
+    lc__link_prepare(node->link, deadline_ns);
     enum status st = lc__blocking_call(&call, &response, err);
     if (st != STATUS_OK) { return st; }
     grpc_slice flat = lc__flat(response);
@@ -166,12 +165,12 @@ static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uin
 
 // Returns the place of the first address that connects. Requests avoid those before it for a while.
 static uint32_t lc_pass_silent(struct lc_client *self, uint64_t until_ns) {
-    grpc_channel *channels[LC_ADDRESSES_MAX] = {0};
+    struct lc_link *links[LC_ADDRESSES_MAX] = {0};
     if (self->node_count < 2) { return 0; }
     for (uint32_t i = 0; i < self->node_count; i++) {
-        channels[i] = self->nodes[i]->channel;
+        links[i] = self->nodes[i]->link;
     }
-    const uint32_t first = lc__first_ready(channels, self->node_count, until_ns) % self->node_count;
+    const uint32_t first = lc__first_ready(links, self->node_count, until_ns) % self->node_count;
     for (uint32_t i = 0; i < first; i++) {
         self->nodes[i]->usable_at_ns = lc__now_ns() + LC_SILENT_NS;
     }
@@ -188,6 +187,11 @@ static enum status lc_first_map(struct lc_client *self, struct err *err) {
         uint64_t turn_ns = lc__now_ns() + whole_ns / addresses;
         st = lc_map_from(self, self->nodes[i % addresses], turn_ns < until_ns ? turn_ns : until_ns,
                          err);
+        struct err refusal = {0};
+        if ((st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
+            lc__nodes_refusal(self, &refusal)) {
+            st = err_set(err, refusal.status, "%s", refusal.message);
+        }
         if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
         const struct timespec pause = {.tv_nsec = LC_FIRST_MAP_PAUSE_NS};
         (void)nanosleep(&pause, NULL);
@@ -232,11 +236,17 @@ static enum status lc_check_place(const struct lc_config *config, struct err *er
 
 enum status lc_connect(const struct lc_config *config, struct lc_client **out_client,
                        struct err *err) {
+    return lc_connect_tls(config, NULL, NULL, out_client, err);
+}
+
+enum status lc_connect_tls(const struct lc_config *config, const char *certs, const char *token,
+                           struct lc_client **out_client, struct err *err) {
     ASSERT(config->address_count > 0 && config->address_count <= LC_ADDRESSES_MAX);
     rpc_core_init();
     grpc_init();
     struct lc_client *self = lc_make(config);
-    enum status st = lc_check_place(config, err);
+    enum status st = lc__credentials_init(&self->credentials, certs, token, err);
+    if (st == STATUS_OK) { st = lc_check_place(config, err); }
     for (uint32_t i = 0; st == STATUS_OK && i < config->address_count; i++) {
         if (lc__node(self, config->addresses[i], 0) == NULL) {
             st = err_set(err, STATUS_INVALID_ARGUMENT, "the address is too long");
@@ -244,10 +254,7 @@ enum status lc_connect(const struct lc_config *config, struct lc_client **out_cl
     }
     if (st == STATUS_OK) { st = lc_first_map(self, err); }
     if (st == STATUS_OK) {
-        self->wake_call =
-            grpc_channel_create_call(self->nodes[0]->channel, NULL, 0, self->cq,
-                                     grpc_slice_from_static_string("/lightcone.v1.Data/Read"), NULL,
-                                     gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+        self->wake_call = lc__link_route(self->nodes[0]->link, LC_ROUTE_READ, self->cq, UINT64_MAX);
         if (pthread_create(&self->thread, NULL, lc_run, self) != 0) {
             st = err_set(err, STATUS_RESOURCE_EXHAUSTED, "cannot start a thread");
         } else {
@@ -306,6 +313,7 @@ static void lc_free(struct lc_client *self) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         lc__node_destroy(self->nodes[i]);
     }
+    lc__credentials_deinit(&self->credentials);
     grpc_completion_queue_destroy(self->cq);
     heap_deinit(&self->timers);
     buf_deinit(&self->message);

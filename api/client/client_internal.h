@@ -10,6 +10,7 @@
 
 #include "api/client/admin.h"
 #include "api/client/lightcone.h"
+#include "api/client/link.h"
 #include "api/proto/wire.h"
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
@@ -93,6 +94,8 @@ struct lc_stream {
     bool writing;
     bool metadata_sent;
     bool ended;
+    bool refused;  // it has ended with a refusal of the caller
+    bool lossy;    // a batch has failed, upon which the core may drop replies
     struct lc_tag written, read, initial, status_tag;
     grpc_byte_buffer *in;
     grpc_byte_buffer *out;
@@ -129,9 +132,7 @@ struct lc_node {
     struct lc_client *client;
     uint32_t id;  // 0 = not known yet
     char address[LC_ADDRESS_SIZE];
-    grpc_channel *channel;
-    void *handles[LC_KIND_COUNT];
-    void *batch_handle;
+    struct lc_link *link;
     struct lc_stream *stream;    // NULL = none
     struct lc_request *sent;     // whose answers are awaited
     struct lc_pending *pending;  // attempts to be sent, oldest first
@@ -165,6 +166,7 @@ struct lc_client {
     uint32_t outstanding_max;
     char region[LC_PLACE_SIZE];  // fixed from lc_connect on; empty = anywhere
     char zone[LC_PLACE_SIZE];
+    struct lc_credentials credentials;  // has a mutex of its own
     pthread_mutex_t mu;
     pthread_cond_t idle;  // starting == 0
     grpc_completion_queue *cq;
@@ -222,11 +224,26 @@ bool lc__is_own_thread(const struct lc_client *self);
 void lc__wake_for(struct lc_client *self, uint64_t at_ns);
 
 // --- node.c ---
-grpc_channel *lc__channel_create(const char *address);
+struct lc_error;  // decode.c
+
 // Found by address, or made; id 0 leaves the id as it is. NULL when there are too many.
 struct lc_node *lc__node(struct lc_client *self, const char *address, uint32_t id);
 void lc__node_destroy(struct lc_node *self);
 void lc__node_failed(struct lc_node *self, uint64_t now_ns);
+// Does what lc__links_refusal does, for all nodes. Mutex held.
+bool lc__nodes_refusal(const struct lc_client *self, struct err *err);
+// Gives the error of a failed connection its cause, if that is TLS; the text lies in `memory`.
+// Mutex held.
+void lc__explain(const struct lc_client *self, struct lc_error *error, struct err *memory);
+// How a call has ended.
+struct lc_ending {
+    const grpc_metadata_array *trailing;
+    grpc_status_code code;
+    const grpc_slice *details;
+};
+// Does lc__error_of_call, and lc__explain unless the node has spoken. Takes the mutex.
+void lc__error_explained(struct lc_client *self, const struct lc_ending *ending,
+                         struct lc_error *out, struct err *memory);
 
 // --- stream.c (mutex held unless said otherwise) ---
 // Adds the attempt to the node's next message.
@@ -247,8 +264,6 @@ void lc__map_ask(struct lc_client *self, uint64_t now_ns);
 void lc__on_map(struct lc_unary *unary);
 
 // --- request.c ---
-struct lc_error;  // decode.c
-
 // A new request with empty body and route, or NULL at outstanding_max. Takes the mutex.
 struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
                                    const struct lc_call *call);
@@ -269,6 +284,10 @@ void lc__request_end_status(struct lc_request *request, enum status st, const ch
 // Attempts that are due, and deadlines; returns when to look again. Without the mutex.
 uint64_t lc__timers_run(struct lc_client *self);
 
+// Whether the caller is not known, or not allowed: no other node and no later attempt does better.
+static inline bool lc__is_refusal(enum status st) {
+    return st == STATUS_UNAUTHENTICATED || st == STATUS_PERMISSION_DENIED;
+}
 // Whether it promises luck to send the same again.
 bool lc__may_retry(enum status st);
 // How long to wait before the attempt behind this many. Mutex held.
@@ -352,7 +371,7 @@ void lc__ask_wait(struct lc_client *self, const struct lc_question *question, ui
 
 // --- blocking.c: one call on the caller's thread ---
 struct lc_blocking {
-    grpc_channel *channel;
+    struct lc_link *link;
     const char *path;
     struct slice request;
     uint64_t deadline_ns;
@@ -361,9 +380,9 @@ struct lc_blocking {
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
                                       struct slice request, ProtobufCMessage **out_response,
                                       struct err *err);
-// Connects the channels, each with a head start on the next. Returns the place of the first that
+// Connects the links, each with a head start on the next. Returns the place of the first that
 // is ready, or `count`.
-uint32_t lc__first_ready(grpc_channel *const *channels, uint32_t count, uint64_t until_ns);
+uint32_t lc__first_ready(struct lc_link *const *links, uint32_t count, uint64_t until_ns);
 // The response message, which the caller destroys, or the error in err.
 NODISCARD enum status lc__blocking_call(const struct lc_blocking *call,
                                         grpc_byte_buffer **out_response, struct err *err);

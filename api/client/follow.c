@@ -68,31 +68,28 @@ static bool receive(struct lc_follow *self, uint64_t until_ns) {
 // --- Calls ---
 
 // Begins with the nearest node, and goes on through all in their order.
-static grpc_channel *next_channel(struct lc_follow *self) {
+static struct lc_link *next_link(struct lc_follow *self) {
     struct lc_client *client = self->client;
     (void)pthread_mutex_lock(&client->mu);
     for (uint32_t i = 0; self->calls == 0 && !client->via_gateway && i < client->node_count; i++) {
         if (client->nodes[i]->distance < client->nodes[self->place]->distance) { self->place = i; }
     }
-    grpc_channel *channel =
-        client->nodes[(self->place + self->calls++) % client->node_count]->channel;
+    struct lc_link *link = client->nodes[(self->place + self->calls++) % client->node_count]->link;
     if (self->calls > 1) {
         client->map_wanted = true;
         lc__wake_for(client, 0);
     }
     (void)pthread_mutex_unlock(&client->mu);
-    return channel;
+    return link;
 }
 
 static void dial(struct lc_follow *self) {
-    grpc_channel *channel = next_channel(self);
+    struct lc_link *link = next_link(self);
     (void)pthread_mutex_lock(&self->mu);
     self->details = grpc_empty_slice();
     grpc_metadata_array_init(&self->initial_metadata);
     grpc_metadata_array_init(&self->trailing_metadata);
-    self->call = grpc_channel_create_call(channel, NULL, 0, self->cq,
-                                          grpc_slice_from_static_string(self->path), NULL,
-                                          lc__timespec(UINT64_MAX), NULL);
+    self->call = lc__link_call(link, self->path, self->cq, UINT64_MAX);
     const bool joined = buf_append(&self->unsent, buf_slice(&self->request)) == STATUS_OK;
     const grpc_op sends[] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
                              message_op(self, buf_slice(joined ? &self->unsent : &self->request)),
@@ -122,7 +119,10 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
         (void)await(self, tag, UINT64_MAX);
     }
     struct lc_error error;
-    lc__error_of_call(&self->trailing_metadata, self->code, &self->details, &error);
+    struct err cause = {0};
+    lc__error_explained(self->client,
+                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
+                        &error, &cause);
     enum status st = error.status;
     if (lc__may_retry(st) || st == STATUS_CANCELLED || st == STATUS_DEADLINE_EXCEEDED) {
         st = STATUS_UNAVAILABLE;

@@ -44,9 +44,19 @@ struct lc_config {
     const char *zone;
 };
 
-// Waits until a node has sent the shard map. UNAVAILABLE when none does in time.
+// Waits until a node has sent the shard map. UNAVAILABLE when none does in time. Speaks TLS if
+// $LIGHTCONE_CERTS is set: it is lc_connect_tls with NULL for certs and token.
 NODISCARD enum status lc_connect(const struct lc_config *config, struct lc_client **out_client,
                                  struct err *err);
+// Connects with TLS. `certs` is a folder with ca.crt and, unless the token names the user,
+// client.crt and client.key; new connections use the files as they are then. "prefer:DIR" speaks
+// plain text, without the token, to nodes that speak no TLS yet. NULL stands for $LIGHTCONE_CERTS
+// and $LIGHTCONE_TOKEN, "" for none.
+// UNAUTHENTICATED, here and from any request: TLS fails at every node, or the user is not known.
+// PERMISSION_DENIED: the user lacks a grant. Both are final, and the message names the cause.
+NODISCARD enum status lc_connect_tls(const struct lc_config *config, const char *certs,
+                                     const char *token, struct lc_client **out_client,
+                                     struct err *err);
 // Ends what is in flight (UNKNOWN or ABORTED, with status CANCELLED) and frees the client. Not from
 // a callback; nothing else may be running in the client. Waits. NULL is allowed.
 void lc_close(struct lc_client *self);

@@ -184,8 +184,7 @@ static bool lc_holds(const struct shard_descriptor *shard, const struct lc_node 
 }
 
 static bool lc_is_connected(const struct lc_node *node) {
-    return node->stream != NULL ||
-           grpc_channel_check_connectivity_state(node->channel, 0) == GRPC_CHANNEL_READY;
+    return node->stream != NULL || lc__link_state(node->link, false) == GRPC_CHANNEL_READY;
 }
 
 // The nearest first; among equals connected ones, then those that the caller named first: nodes

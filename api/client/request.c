@@ -198,11 +198,12 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     if (error->settled) { request->maybe_applied = false; }
     // The keyspace was deleted, and its name may be another's by now: lc_keyspace asks again.
     if (st == STATUS_NOT_FOUND) { self->keyspace_count = 0; }
-    // After an attempt without an answer only the transaction's fate ends the request early.
+    // After an attempt without an answer only the transaction's fate ends the request early, or a
+    // refusal to tell it.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;
     bool final = error->settled || !lc__may_retry(st) ||
                  (st == STATUS_ABORTED_RETRY && request->abort_is_final);
-    if ((!open && final) || at_ns >= request->deadline_ns || self->closing) {
+    if ((!open && final) || lc__is_refusal(st) || at_ns >= request->deadline_ns || self->closing) {
         heap_remove(&self->timers, &request->timer);
         return true;
     }
@@ -233,6 +234,9 @@ void lc__request_end(struct lc_request *request, struct lc_result *result) {
     }
     if (commit && result->status != STATUS_OK && result->status != STATUS_CONDITION_FAILED) {
         result->outcome = request->maybe_applied ? LC_UNKNOWN : LC_ABORTED;
+        if (request->maybe_applied && lc__is_refusal(result->status)) {
+            result->status = STATUS_UNKNOWN_OUTCOME;
+        }
     }
     // The place is free before the callback, which may want it for the next request.
     lc_done_fn done = request->done;

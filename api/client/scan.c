@@ -121,9 +121,9 @@ static void lc_scan_connect(struct lc_scan *self) {
     self->details = grpc_empty_slice();
     grpc_metadata_array_init(&self->initial_metadata);
     grpc_metadata_array_init(&self->trailing_metadata);
-    self->call = grpc_channel_create_call(self->node->channel, NULL, 0, self->cq,
-                                          grpc_slice_from_static_string("/lightcone.v1.Data/Scan"),
-                                          NULL, lc__timespec(self->deadline_ns), NULL);
+    lc__link_prepare(self->node->link, self->deadline_ns);
+    self->call =
+        lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
     lc_scan_start(self);
 }
 
@@ -234,7 +234,10 @@ static void lc_scan_pause(uint64_t ns) {
 static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     struct lc_error error;
     lc_scan_settle(self);
-    lc__error_of_call(&self->trailing_metadata, self->code, &self->details, &error);
+    struct err cause = {0};
+    lc__error_explained(self->client,
+                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
+                        &error, &cause);
     enum status st = error.status;
     if (st == STATUS_OK) {
         self->finished = true;

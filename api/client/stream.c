@@ -50,20 +50,21 @@ static void lc_watch(struct lc_node *node, grpc_connectivity_state state) {
     node->connecting = true;
     node->connect_tag = (struct lc_tag){.event = LC_EVENT_CONNECT, .owner = node};
     atomic_fetch_add_explicit(&node->connect_tag.order, 1, memory_order_release);
-    grpc_channel_watch_connectivity_state(node->channel, state,
-                                          lc__timespec(lc__now_ns() + LC_WATCH_NS),
-                                          node->client->cq, &node->connect_tag);
+    lc__link_watch(node->link, state, lc__now_ns() + LC_WATCH_NS, node->client->cq,
+                   &node->connect_tag);
 }
 
-// Ends the attempts on a node. The mutex is held, and given up for the callbacks.
-static void lc_fail_sent(struct lc_node *node, enum status st, const char *text) {
+// Ends the attempts on a node; `unread`: it has read none of them. The mutex is held, and given up
+// for the callbacks.
+static void lc_fail_sent(struct lc_node *node, const struct lc_error *error, bool unread) {
     struct lc_client *self = node->client;
-    const struct lc_error error = {.status = st};
     struct lc_request *ended = NULL;
     while (node->sent != NULL) {
         struct lc_request *request = node->sent;
-        if (request->kind == LC_KIND_COMMIT && request->handed) { request->maybe_applied = true; }
-        if (lc__attempt_ended(request, &error)) {
+        if (request->kind == LC_KIND_COMMIT && request->handed && !unread) {
+            request->maybe_applied = true;
+        }
+        if (lc__attempt_ended(request, error)) {
             request->next_done = ended;
             ended = request;
         }
@@ -74,14 +75,16 @@ static void lc_fail_sent(struct lc_node *node, enum status st, const char *text)
     while (ended != NULL) {
         struct lc_request *request = ended;
         ended = request->next_done;
-        lc__request_end_status(request, request->maybe_applied ? STATUS_UNKNOWN_OUTCOME : st, text);
+        struct lc_result result = lc__result_of(error);
+        if (request->maybe_applied) { result.status = STATUS_UNKNOWN_OUTCOME; }
+        lc__request_end(request, &result);
     }
     (void)pthread_mutex_lock(&self->mu);
 }
 
 // Whether messages may be handed to the core; if not, the way there is watched. Mutex held.
 static bool lc_connected(struct lc_node *node) {
-    grpc_connectivity_state state = grpc_channel_check_connectivity_state(node->channel, 1);
+    grpc_connectivity_state state = lc__link_state(node->link, true);
     if (state == GRPC_CHANNEL_READY) { return true; }
     if (!node->connecting && !node->client->closing) { lc_watch(node, state); }
     return false;
@@ -90,11 +93,15 @@ static bool lc_connected(struct lc_node *node) {
 void lc__on_connect(struct lc_node *node) {
     struct lc_client *self = node->client;
     (void)pthread_mutex_lock(&self->mu);
-    grpc_connectivity_state state = grpc_channel_check_connectivity_state(node->channel, 1);
+    grpc_connectivity_state state = lc__link_state(node->link, true);
     node->connecting = false;
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE && node->stream == NULL && !self->closing) {
         lc__node_failed(node, lc__now_ns());
-        lc_fail_sent(node, STATUS_UNAVAILABLE, "the node cannot be reached");
+        struct lc_error error = {.status = STATUS_UNAVAILABLE,
+                                 .message = SLICE_LITERAL("the node cannot be reached")};
+        struct err cause = {0};
+        lc__explain(self, &error, &cause);
+        lc_fail_sent(node, &error, false);
     }
     (void)pthread_mutex_unlock(&self->mu);  // the flush after each event goes on
 }
@@ -145,9 +152,7 @@ static struct lc_stream *lc_stream_make(struct lc_node *node) {
     stream->details = grpc_empty_slice();
     grpc_metadata_array_init(&stream->initial_metadata);
     grpc_metadata_array_init(&stream->trailing_metadata);
-    stream->call = grpc_channel_create_registered_call(node->channel, NULL, 0, node->client->cq,
-                                                       node->batch_handle,
-                                                       gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+    stream->call = lc__link_route(node->link, LC_ROUTE_BATCH, node->client->cq, UINT64_MAX);
     return stream;
 }
 
@@ -203,7 +208,8 @@ static void lc_stream_take(struct lc_stream *stream) {
 // True when the node had something to send. The mutex is held, and given up while a batch starts.
 static bool lc_node_flush(struct lc_node *node) {
     struct lc_client *self = node->client;
-    if (node->pending_count == 0 || (node->stream != NULL && node->stream->writing)) {
+    if (node->pending_count == 0 ||
+        (node->stream != NULL && (node->stream->writing || node->stream->ended))) {
         return false;
     }
     if (node->stream == NULL && !lc_connected(node)) { return false; }
@@ -341,7 +347,7 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
     grpc_slice_unref(flat);
     (void)pthread_mutex_lock(&self->mu);
     stream->node->failures = 0;
-    bool again = !stream->ended && lc__may_start(self);
+    bool again = (!stream->ended || stream->refused) && lc__may_start(self);
     if (again) { stream->ops++; }
     (void)pthread_mutex_unlock(&self->mu);
     if (again) {
@@ -350,34 +356,48 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
     }
 }
 
-static void lc_on_ended(struct lc_stream *stream) {
-    struct lc_client *self = stream->client;
+// Ends the attempts that the stream has left without an answer. Mutex held.
+static void lc_stream_over(struct lc_stream *stream) {
     struct lc_node *node = stream->node;
     struct lc_error error;
     lc__error_of_call(&stream->trailing_metadata, stream->code, &stream->details, &error);
-    enum status st = error.status == STATUS_OK ? STATUS_UNAVAILABLE : error.status;
-    // Refusals of the stream as a whole say nothing about a request; those are tried elsewhere.
-    if (!status_is_retryable(st)) { st = STATUS_UNAVAILABLE; }
-    (void)pthread_mutex_lock(&self->mu);
-    stream->ended = true;
-    node->stream = NULL;
-    if (!self->closing) {
-        lc__node_failed(node, lc__now_ns());
-        lc_fail_sent(node, st, "the connection to the node broke");
+    // A node that refuses the caller has answered all that it has begun. Other ends of the stream
+    // say nothing about a request, which is tried elsewhere.
+    const bool unread =
+        stream->refused && !stream->lossy && lc__was_told(&stream->trailing_metadata);
+    if (!stream->refused) {
+        error = (struct lc_error){.status = status_is_retryable(error.status) ? error.status
+                                                                              : STATUS_UNAVAILABLE,
+                                  .message = SLICE_LITERAL("the connection to the node broke")};
     }
-    (void)pthread_mutex_unlock(&self->mu);
+    node->stream = NULL;
+    if (!stream->client->closing) {
+        lc__node_failed(node, lc__now_ns());
+        lc_fail_sent(node, &error, unread);
+    }
+}
+
+// After a refusal the stream is over only when its last reply has been read. Mutex held.
+static void lc_on_ended(struct lc_stream *stream) {
+    struct lc_error error;
+    lc__error_of_call(&stream->trailing_metadata, stream->code, &stream->details, &error);
+    stream->ended = true;
+    stream->refused = lc__is_refusal(error.status);
+    if (!stream->refused) { lc_stream_over(stream); }
 }
 
 void lc__on_stream_event(struct lc_stream *stream, enum lc_event event, bool ok) {
     struct lc_client *self = stream->client;
     if (event == LC_EVENT_STREAM_READ) { lc_on_read(stream, ok); }
-    if (event == LC_EVENT_STREAM_ENDED) { lc_on_ended(stream); }
     (void)pthread_mutex_lock(&self->mu);
+    stream->lossy = stream->lossy || !ok;
+    if (event == LC_EVENT_STREAM_ENDED) { lc_on_ended(stream); }
     if (event == LC_EVENT_STREAM_WRITTEN) {
         grpc_byte_buffer_destroy(stream->out);
         stream->out = NULL;
         stream->writing = false;
     }
+    if (stream->refused && stream->ops == 1) { lc_stream_over(stream); }
     lc_stream_unhold(stream);
     (void)pthread_mutex_unlock(&self->mu);
 }

@@ -43,6 +43,8 @@ static uint32_t lc_left_ms(uint64_t deadline_ns) {
 void lc__txn_find_out(struct lc_txn *self, struct lc_result *out, struct lc_reply *memory) {
     struct lc_question question = {
         .keyspace = self->keyspace, .txn = self->id, .key = buf_slice(&self->home)};
+    struct slice why =
+        SLICE_LITERAL("the deadline passed and the transaction may have been committed");
     for (uint32_t asks = 0;; asks++) {
         uint32_t left_ms = lc_left_ms(self->deadline_ns);
         if (left_ms == 0) { break; }
@@ -54,13 +56,14 @@ void lc__txn_find_out(struct lc_txn *self, struct lc_result *out, struct lc_repl
             *out = memory->result;
             return;
         }
+        if (lc__is_refusal(memory->result.status)) {
+            why = memory->result.message;
+            break;
+        }
         if (!lc_back_off(self->client, asks, 0, self->deadline_ns)) { break; }
     }
     *out = (struct lc_result){
-        .outcome = LC_UNKNOWN,
-        .status = STATUS_UNKNOWN_OUTCOME,
-        .message = SLICE_LITERAL("the deadline passed and the transaction may have been committed"),
-        .attempts = 1};
+        .outcome = LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME, .message = why, .attempts = 1};
     memcpy(out->txn, self->id, LC_TXN_ID_SIZE);
 }
 

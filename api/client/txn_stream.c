@@ -121,7 +121,10 @@ static void lc_txn_broke(struct lc_txn *self) {
     // When sending failed the status may not have come yet.
     (void)grpc_call_cancel(self->call, NULL);
     lc_txn_drain(self);
-    lc__error_of_call(&self->trailing_metadata, self->code, &self->details, &error);
+    struct err cause = {0};
+    lc__error_explained(client,
+                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
+                        &error, &cause);
     bool told = lc__was_told(&self->trailing_metadata);
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     if (!told) {
@@ -258,10 +261,8 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
     self->details = grpc_empty_slice();
     grpc_metadata_array_init(&self->initial_metadata);
     grpc_metadata_array_init(&self->trailing_metadata);
-    self->call =
-        grpc_channel_create_call(self->node->channel, NULL, 0, self->cq,
-                                 grpc_slice_from_static_string("/lightcone.v1.Data/Transact"), NULL,
-                                 lc__timespec(until_ns), NULL);
+    lc__link_prepare(self->node->link, until_ns);
+    self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, until_ns);
     lc_txn_listen(self);
     lc_txn_encode_begin(self);
     self->owed = 1;

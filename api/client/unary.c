@@ -10,8 +10,8 @@
 
 static const uint64_t LC_MAP_TIMEOUT_NS = UINT64_C(2000000000);
 
-static struct lc_unary *lc_unary_make(struct lc_node *node, void *handle, enum lc_event event,
-                                      uint64_t deadline_ns) {
+static struct lc_unary *lc_unary_make(struct lc_node *node, enum lc_route route,
+                                      enum lc_event event, uint64_t deadline_ns) {
     struct lc_client *self = node->client;
     struct lc_unary *unary = mem_alloc(sizeof(*unary));
     unary->client = self;
@@ -19,8 +19,7 @@ static struct lc_unary *lc_unary_make(struct lc_node *node, void *handle, enum l
     unary->details = grpc_empty_slice();
     grpc_metadata_array_init(&unary->initial_metadata);
     grpc_metadata_array_init(&unary->trailing_metadata);
-    unary->call = grpc_channel_create_registered_call(node->channel, NULL, 0, self->cq, handle,
-                                                      lc__timespec(deadline_ns), NULL);
+    unary->call = lc__link_route(node->link, route, self->cq, deadline_ns);
     unary->next = self->unaries;
     if (unary->next != NULL) { unary->next->previous = unary; }
     self->unaries = unary;
@@ -65,11 +64,14 @@ static void lc_unary_start(struct lc_unary *unary) {
 }
 
 void lc__unary_send(struct lc_node *node, struct lc_request *request, uint64_t now_ns) {
+    static const enum lc_route routes[LC_KIND_COUNT] = {[LC_KIND_READ] = LC_ROUTE_READ,
+                                                        [LC_KIND_COMMIT] = LC_ROUTE_COMMIT,
+                                                        [LC_KIND_TXN_STATUS] = LC_ROUTE_TXN_STATUS};
     struct lc_client *self = node->client;
     if (!lc__may_start(self)) { return; }  // lc_close ends it
     uint64_t left_ns = request->deadline_ns > now_ns ? request->deadline_ns - now_ns : 1;
-    struct lc_unary *unary = lc_unary_make(node, node->handles[request->kind], LC_EVENT_UNARY,
-                                           now_ns + left_ns - left_ns / 8);
+    struct lc_unary *unary =
+        lc_unary_make(node, routes[request->kind], LC_EVENT_UNARY, now_ns + left_ns - left_ns / 8);
     unary->slot = request->slot;
     unary->generation = request->generation;
     unary->out = lc__byte_buffer(buf_slice(&request->body));
@@ -84,7 +86,10 @@ void lc__unary_send(struct lc_node *node, struct lc_request *request, uint64_t n
 static void lc_unary_failed(struct lc_unary *unary, struct lc_request *request) {
     struct lc_client *self = unary->client;
     struct lc_error error;
-    lc__error_of_call(&unary->trailing_metadata, unary->code, &unary->details, &error);
+    struct err cause = {0};
+    lc__error_explained(
+        self, &(struct lc_ending){&unary->trailing_metadata, unary->code, &unary->details}, &error,
+        &cause);
     // "OK" without a message is no answer.
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     // Without a detail the status is not the node's word: a commit may have arrived.
@@ -142,9 +147,8 @@ void lc__map_ask(struct lc_client *self, uint64_t now_ns) {
         node = self->nodes[self->map_rotor++ % self->node_count];
         if (node->usable_at_ns <= now_ns) { break; }
     }
-    void *handle =
-        grpc_channel_register_call(node->channel, "/lightcone.v1.Admin/MapGet", NULL, NULL);
-    struct lc_unary *unary = lc_unary_make(node, handle, LC_EVENT_MAP, now_ns + LC_MAP_TIMEOUT_NS);
+    struct lc_unary *unary =
+        lc_unary_make(node, LC_ROUTE_MAP, LC_EVENT_MAP, now_ns + LC_MAP_TIMEOUT_NS);
     unary->out = lc__byte_buffer(SLICE_EMPTY);
     self->map_asked = true;
     self->map_wanted = false;

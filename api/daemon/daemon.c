@@ -6,6 +6,7 @@
 
 #include "api/daemon/daemon.h"
 
+#include "api/access/access.h"
 #include "api/admin/admin.h"
 #include "api/daemon/monitor.h"
 #include "api/data/data.h"
@@ -26,15 +27,19 @@
 #include <time.h>
 
 enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000 };
+// With TLS a connection takes no new calls after an hour, and its long streams have to leave it.
+enum { DAEMON_STREAM_AGE_MS = 3600000 };
 static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
 
 struct daemon {
     bool current;             // loop: the catalogue is as new as others say
+    bool confirmed;           // loop: others have really said so
     enum node_health health;  // loop: as published
     uint64_t health_due_ns;
     struct monitor *monitor;
     struct node *node;
     struct rpc_server *server;
+    struct access *access;
     struct data *data;
     struct admin *admin;
     struct streams streams;
@@ -57,6 +62,8 @@ static void add_topics(struct directory *directory, const struct catalog_keyspac
 
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
+    // The grants go first: a request is never judged by grants older than its keyspace.
+    if (self->confirmed) { access_set_catalog(self->access, catalog); }
     const uint32_t all = catalog_keyspace_count(catalog);
     struct directory_entry *entries = mem_alloc_array(all + 1, sizeof(*entries));
     uint32_t count = 0;
@@ -98,10 +105,13 @@ static void on_catalog_changed(void *ctx) {
 }
 
 // After a start the catalogue may be old: until it is current, requests get UNAVAILABLE instead
-// of NOT_FOUND.
+// of NOT_FOUND. Keyspaces are served after some seconds of silence too. Grants are not, since those
+// on the disk may be older than a removal that this node has confirmed.
 static void open_when_current(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
-    if (self->current || core == NULL || !node_core_is_current(core)) { return; }
+    if (self->confirmed || core == NULL || !node_core_is_current(core)) { return; }
+    self->confirmed = node_core_is_confirmed_current(core);
+    if (self->current && !self->confirmed) { return; }
     self->current = true;
     publish_directory(self);
 }
@@ -131,6 +141,7 @@ static void on_turn(void *ctx) {
     if (self->current) { publish_health(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
+    access_turn(self->access, env_now(node_env(self->node)));
     monitor_turn(self->monitor);
 }
 
@@ -156,10 +167,12 @@ static enum status check_listen(const struct daemon_options *options, struct err
     if (st != STATUS_OK) {
         return err_set(err, st, "\"%s\" is not host:port", options->rpc_listen);
     }
-    if (options->node.insecure || is_loopback_name(address.host)) { return STATUS_OK; }
+    if (options->node.tls != NULL || options->node.insecure || is_loopback_name(address.host)) {
+        return STATUS_OK;
+    }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "clients are neither encrypted nor asked who they are: listening on %s, beyond "
-                   "the loopback, needs insecure: true",
+                   "the loopback, needs insecure: true, or tls.dir",
                    options->rpc_listen);
 }
 
@@ -169,6 +182,9 @@ static enum status start_server(struct daemon *self, const struct daemon_options
         .address = options->rpc_listen,
         .poller_count = options->poller_count,
         .calls_max = options->node.calls_max,
+        .tls = options->node.tls,
+        .stream_age_ms = options->node.tls != NULL ? DAEMON_STREAM_AGE_MS : 0,
+        .gate = access_gate(self->access),
         .descriptors = slice_make(services_descriptor_set, services_descriptor_set_size),
     };
     enum status st = rpc_create(&config, &self->server, err);
@@ -218,6 +234,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     node.turn = on_turn;
     node.ctx = self;
     enum status st = check_listen(options, err);
+    if (st == STATUS_OK) { st = access_create(options->audit_file, &self->access, err); }
     if (st == STATUS_OK) { st = monitor_create(options->http_listen, &self->monitor, err); }
     if (st == STATUS_OK) { st = node_create(&node, &self->node, err); }
     if (st == STATUS_OK) { st = start_server(self, options, err); }
@@ -246,6 +263,7 @@ void daemon_stop(struct daemon *self) {
     if (self->data != NULL) { data_destroy(self->data); }
     rpc_destroy(self->server);
     if (self->node != NULL) { node_destroy(self->node); }
+    access_destroy(self->access);
     log_flush(true);
     (void)pthread_cond_destroy(&self->changed);
     (void)pthread_mutex_destroy(&self->mu);
@@ -276,6 +294,9 @@ const char *daemon_peer_address(const struct daemon *self) {
 }
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms) {
     data_set_slow_ms(self->data, ms);
+}
+void daemon_reopen_audit(const struct daemon *self) {
+    access_reopen_audit(self->access);
 }
 uint16_t daemon_rpc_port(const struct daemon *self) {
     return rpc_port(self->server);

@@ -16,6 +16,7 @@ struct daemon_options {
     const char *rpc_listen;     // "host:port"
     const char *rpc_advertise;  // NULL: rpc_listen with the bound port
     const char *http_listen;    // NULL: the default address, if it is free
+    const char *audit_file;     // NULL: audit lines go into the log
     uint64_t commit_size_max;   // 0 = the largest
     uint32_t poller_count;
     bool dev;
@@ -34,3 +35,5 @@ uint16_t daemon_rpc_port(const struct daemon *self);
 uint64_t daemon_connections_refused(const struct daemon *self);
 // Any thread: the setting log.slow_ms.
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms);
+// Any thread: opens audit.file anew, after it was rotated.
+void daemon_reopen_audit(const struct daemon *self);

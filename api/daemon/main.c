@@ -25,6 +25,7 @@ enum { EXIT_FAILED = 1, EXIT_USAGE = 2, DEV_START_MS = 10000, FILES_MIN = 128 };
 
 struct arguments {
     char *config;
+    char **sets;  // ended by NULL
     char *data;
     char *rpc;
     char *peer;
@@ -35,13 +36,14 @@ struct arguments {
 };
 
 static const char USAGE[] =
-    "usage: lightconed --config node.yaml [--pollers N]\n"
+    "usage: lightconed --config node.yaml [--set KEY=VALUE]... [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
     "       lightconed --version\n"
     "\n"
     "lightconed is a node of a Lightcone cluster. `dev` needs no configuration: one process, one\n"
     "node, on loopback, with its data in a temporary directory that is removed at the end, unless\n"
     "--data names one. --pollers is the number of threads that serve clients.\n"
+    "--set gives a setting of the file, and wins over it; with --set the file may be left out.\n"
     "\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
     "  lightconed dev --data ./data        # keeps the data\n";
@@ -57,6 +59,7 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     int help = 0;
     struct poptOption options[] = {
         {"config", 'c', POPT_ARG_STRING, &out->config, 0, "configuration of the node", "FILE"},
+        {"set", 0, POPT_ARG_ARGV, &out->sets, 0, "one setting", "KEY=VALUE"},
         {"data", 'd', POPT_ARG_STRING, &out->data, 0, "data directory (dev)", "DIR"},
         {"rpc", 0, POPT_ARG_STRING, &out->rpc, 0, "where clients dial (dev)", "HOST:PORT"},
         {"peer", 0, POPT_ARG_STRING, &out->peer, 0, "where nodes dial (dev)", "HOST:PORT"},
@@ -78,11 +81,14 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     const char *verb = poptGetArg(context);
     out->dev = verb != NULL && strcmp(verb, "dev") == 0;
     if (result == 0 && verb != NULL && !out->dev) { result = usage("unknown argument", verb); }
-    if (result == 0 && out->version == 0 && !out->dev && out->config == NULL) {
+    if (result == 0 && out->version == 0 && !out->dev && out->config == NULL && out->sets == NULL) {
         result = usage("--config is missing", NULL);
     }
     if (result == 0 && out->dev && out->config != NULL) {
         result = usage("dev takes no --config", NULL);
+    }
+    if (result == 0 && out->dev && out->sets != NULL) {
+        result = usage("dev takes no --set", NULL);
     }
     (void)poptFreeContext(context);
     return result;
@@ -97,6 +103,7 @@ static void options_from(const struct node_config *config, struct daemon_options
         .rpc_listen = config->listen_rpc,
         .rpc_advertise = or_null(config->advertise_rpc),
         .http_listen = or_null(config->listen_http),
+        .audit_file = or_null(config->audit_file),
         .dev = config->dev,
         .commit_size_max = config->max_commit_bytes,
         .node =
@@ -110,6 +117,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                 .latitude_microdegrees = config->latitude_microdegrees,
                 .longitude_microdegrees = config->longitude_microdegrees,
                 .insecure = config->insecure,
+                .plain_peers = config->tls_plain_peers,
                 .cache_size = config->cache_mb << 20,
                 .write_buffer_size = config->write_buffer_mb << 20,
                 .support_duration_ms = config->support_duration_ms,
@@ -169,6 +177,10 @@ static void announce(const struct node_config *config, const struct daemon *daem
     (void)fflush(stdout);
 }
 
+static struct node_config_source source_of(const struct arguments *arguments) {
+    return (struct node_config_source){arguments->config, (const char *const *)arguments->sets};
+}
+
 static int run(const struct arguments *arguments, const struct node_config *config,
                bool temporary) {
     watch_block_signals();
@@ -179,7 +191,13 @@ static int run(const struct arguments *arguments, const struct node_config *conf
     options.poller_count = arguments->pollers > 0 ? (uint32_t)arguments->pollers : 0;
     struct daemon *daemon = NULL;
     struct err err = {0};
-    if (daemon_start(&options, &daemon, &err) != STATUS_OK) {
+    struct certificates certificates;
+    enum status st =
+        certificates_open(&certificates, config->tls_dir, config->tls_plain_peers, &err);
+    options.node.tls = certificates.keeper;
+    if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
+    if (st != STATUS_OK) {
+        certificates_close(&certificates);
         (void)fprintf(stderr, "lightconed: %s\n", err.message);
         return EXIT_FAILED;
     }
@@ -189,9 +207,10 @@ static int run(const struct arguments *arguments, const struct node_config *conf
     }
     // Ready means open stores and ports: waiting for a majority would hang the first node.
     (void)notify_manager("READY=1");
-    watch_until_stopped(daemon, arguments->config);
+    watch_until_stopped(daemon, source_of(arguments), &certificates);
     (void)notify_manager("STOPPING=1");
     daemon_stop(daemon);
+    certificates_close(&certificates);
     return EXIT_SUCCESS;
 }
 
@@ -215,8 +234,9 @@ static int serve(const struct arguments *arguments) {
     struct node_config *config = mem_alloc(sizeof(*config));
     struct err err = {0};
     bool temporary = false;
+    const struct node_config_source source = source_of(arguments);
     enum status st = arguments->dev ? dev_config(arguments, config, &temporary, &err)
-                                    : node_config_load(arguments->config, config, &err);
+                                    : node_config_gather(&source, config, &err);
     if (st != STATUS_OK) {
         (void)fprintf(stderr, "lightconed: %s\n", err.message);
     } else {
@@ -240,6 +260,10 @@ int main(int argc, const char **argv) {
     } else if (code == 0) {
         code = serve(&arguments);
     }
+    for (char **set = arguments.sets; set != NULL && *set != NULL; set++) {
+        free(*set);  // lint: allow allocation: made by popt
+    }
+    free(arguments.sets);    // lint: allow allocation: made by popt
     free(arguments.config);  // lint: allow allocation: made by popt
     free(arguments.data);    // lint: allow allocation: made by popt
     free(arguments.rpc);     // lint: allow allocation: made by popt

@@ -6,6 +6,7 @@
 #include "api/http/http.h"
 #include "api/node/node_metrics.h"
 #include "api/node/node_ready.h"
+#include "api/rpc/core_init.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
@@ -93,6 +94,7 @@ static void set_calls(const struct monitor *self) {
     metrics_set(METRIC_rpc_in_flight_requests, NULL, (int64_t)(calls.in_flight + items.in_flight));
     metrics_set(METRIC_rpc_refused_total, "overloaded", (int64_t)calls.refused);
     metrics_set(METRIC_rpc_refused_total, "descriptors", (int64_t)calls.connections_refused);
+    metrics_set(METRIC_rpc_refused_total, "tls", (int64_t)rpc_core_handshakes_failed());
 }
 
 static bool write_metrics(void *ctx, struct buf *body) {

@@ -16,7 +16,7 @@ enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20 };
 
 struct watch {
     const struct daemon *daemon;
-    const char *config_path;
+    struct node_config_source source;
     uint64_t files_max;
     bool files_low;
     uint64_t refused;  // connections, when last told
@@ -54,13 +54,14 @@ static void look_at_files(struct watch *self) {
 
 // What is wrong with the file is told, and the node goes on with what it has.
 static void reload(const struct watch *self) {
-    if (self->config_path == NULL) {
+    daemon_reopen_audit(self->daemon);
+    if (self->source.path == NULL) {
         LOG_INFO("daemon.reloaded");
         return;
     }
     struct node_config *config = mem_alloc(sizeof(*config));
     struct err err = {0};
-    if (node_config_load(self->config_path, config, &err) == STATUS_OK) {
+    if (node_config_gather(&self->source, config, &err) == STATUS_OK) {
         daemon_set_slow_ms(self->daemon, config->log_slow_ms);
         // Told at the level that says more, before or after.
         if (log_is_enabled(config->log_level)) {
@@ -76,9 +77,9 @@ static void reload(const struct watch *self) {
     mem_free(config);
 }
 
-void watch_until_stopped(const struct daemon *daemon, const char *config_path) {
-    struct watch self = {
-        .daemon = daemon, .config_path = config_path, .files_max = process_raise_files()};
+void watch_until_stopped(const struct daemon *daemon, struct node_config_source source,
+                         struct certificates *certificates) {
+    struct watch self = {.daemon = daemon, .source = source, .files_max = process_raise_files()};
     const struct timespec interval = {.tv_nsec = WATCH_INTERVAL_NS};
     sigset_t signals;
     signals_taken(&signals);
@@ -88,6 +89,7 @@ void watch_until_stopped(const struct daemon *daemon, const char *config_path) {
             LOG_INFO("daemon.stopping", LOG_I64("signal", number));
             return;
         }
+        certificates_look(certificates, number == SIGHUP);
         if (number == SIGHUP) { reload(&self); }
         if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) { look_at_files(&self); }
         log_flush(false);

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // watch.h - what the main thread of lightconed does while the node serves: signals and descriptors.
 // Invariants: only SIGTERM and SIGINT end the wait.
-// Ownership:  the daemon and the path are borrowed for the call.
+// Ownership:  the arguments are borrowed for the call.
 // Thread:     the main thread; watch_block_signals before any other starts.
 // See:        docs/OPERATIONS.md, "Signals"; tests/clients/process_test.py
 #pragma once
 
+#include "api/daemon/certificates.h"
 #include "api/daemon/daemon.h"
+#include "api/node/config.h"
 
 void watch_block_signals(void);
 
-// Returns at SIGTERM and SIGINT. SIGHUP reads the log's level from the configuration again (NULL:
-// there is none). Says when file descriptors run short, and what holds them.
-void watch_until_stopped(const struct daemon *daemon, const char *config_path);
+// Returns at SIGTERM and SIGINT. SIGHUP reads the certificates, and the log's level from the
+// configuration, again. Says when file descriptors run short, and what holds them.
+void watch_until_stopped(const struct daemon *daemon, struct node_config_source source,
+                         struct certificates *certificates);

@@ -16,6 +16,7 @@ lightcone_cc_library(
         "decode_transact.c",
         "directory.c",
         "encode.c",
+        "permit.c",
         "scan.c",
         "slow.c",
         "slow.h",
@@ -30,6 +31,7 @@ lightcone_cc_library(
     ],
     visibility = ["//visibility:public"],
     deps = [
+        "//api/access",
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",

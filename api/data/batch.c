@@ -317,8 +317,7 @@ static void data_stream_finish(struct data_stream *stream) {
         error.status = STATUS_CANCELLED;
     } else if (!stream->ended[DATA_END_HALF_CLOSED]) {
         ASSERT(stream->ended[DATA_END_DRAIN]);
-        error.status = STATUS_UNAVAILABLE;
-        error.message = SLICE_LITERAL("the node is stopping");
+        error = rpc_call_drain_error(call);
     }
     if (error.status == STATUS_OK) {
         rpc_finish(call);
@@ -614,7 +613,7 @@ static struct data_batch *data_batch_make(struct data_stream *stream, struct sli
     thread_worked(count);
     uint64_t before = atomic_fetch_add_explicit(&data->items, count, memory_order_relaxed);
     atomic_fetch_add(&stream->in_flight, count);
-    struct data_scratch *scratch = data__scratch_take(data);
+    struct data_scratch *scratch = data__scratch_take_for(data, rpc_call_of(stream));
     scratch->trace = stream->trace;
     bool ok = data_batch_items(batch, scratch, message, before + count > data->config.items_max) &&
               data_batch_place(batch, &scratch->encoded);
@@ -708,6 +707,7 @@ void data__batch_register(struct data *self) {
     };
     struct rpc_method method = {.path = "/lightcone.v1.Data/Batch",
                                 .kind = RPC_BIDI_STREAM,
+                                .may_be_recalled = true,
                                 .state_size = sizeof(struct data_stream),
                                 .handler = &handler,
                                 .ctx = self};

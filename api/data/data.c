@@ -113,6 +113,12 @@ struct data_scratch *data__scratch_take(struct data *self) {
     return scratch;
 }
 
+struct data_scratch *data__scratch_take_for(struct data *self, struct rpc_call *call) {
+    struct data_scratch *scratch = data__scratch_take(self);
+    access_view_open(&scratch->access, call);
+    return scratch;
+}
+
 static bool data_scratch_is_large(const struct data_scratch *scratch) {
     return scratch->full_keys.capacity > DATA_SCRATCH_KEPT_MAX ||
            scratch->encoded.capacity > DATA_SCRATCH_KEPT_MAX ||
@@ -122,6 +128,7 @@ static bool data_scratch_is_large(const struct data_scratch *scratch) {
 void data__scratch_give(struct data *self, struct data_scratch *scratch) {
     directory_unref(scratch->directory);
     scratch->directory = NULL;
+    access_view_close(&scratch->access);
     if (data_scratch_is_large(scratch)) {
         data_scratch_destroy(scratch);
         return;

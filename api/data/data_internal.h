@@ -7,6 +7,7 @@
 // See:        api/data/README.md
 #pragma once
 
+#include "api/access/access_view.h"
 #include "api/data/data.h"
 #include "api/data/slow.h"
 #include "txn/command/command_trace.h"
@@ -56,6 +57,7 @@ struct data_scratch {
     struct buf merges;         // operations of the commit at hand
     uint32_t operation_count;  // of data__decode_operations
     struct directory *directory;
+    struct access_view access;   // of the call, opened after the directory was taken
     struct command_trace trace;  // of the call; none unless the handler sets it
     uint64_t commit_size_max;
 };
@@ -175,6 +177,19 @@ NODISCARD enum status data__room_for_keys(struct data_scratch *scratch, size_t r
 enum status data__check_key(struct slice key, const char *field, struct data_refusal *refusal);
 enum status data__check_txn(struct slice id, struct txn_id *out, struct data_refusal *refusal);
 
+// permit.c: UNAUTHENTICATED or PERMISSION_DENIED, with the refusal filled. Keys are full ones.
+NODISCARD enum status data__permit_key(struct data_scratch *scratch, struct slice key,
+                                       enum access_use use, struct data_refusal *refusal);
+// The first `count` of scratch->keys.
+NODISCARD enum status data__permit_keys(struct data_scratch *scratch, uint32_t count,
+                                        enum access_use use, struct data_refusal *refusal);
+NODISCARD enum status data__permit_scan(struct data_scratch *scratch,
+                                        const struct command_scan *scan,
+                                        struct data_refusal *refusal);
+NODISCARD enum status data__permit_commit(struct data_scratch *scratch,
+                                          const struct command_commit *commit,
+                                          struct data_refusal *refusal);
+
 // encode.c: the answer to a prepared request, on the loop.
 struct data_answer {
     enum command_kind kind;
@@ -249,6 +264,8 @@ struct data {
 };
 
 struct data_scratch *data__scratch_take(struct data *self);
+// The same, with the grants of the call's user. Without them everything is allowed.
+struct data_scratch *data__scratch_take_for(struct data *self, struct rpc_call *call);
 void data__scratch_give(struct data *self, struct data_scratch *scratch);
 // Returns the trace that came in the call's metadata.
 struct command_trace data__trace(const struct rpc_call *call);

@@ -83,7 +83,7 @@ static enum status data_read_keys(struct data_scratch *scratch, uint32_t keyspac
         }
         scratch->keys[i] = data__full_key(scratch, keyspace, scratch->keys[i]);
     }
-    return STATUS_OK;
+    return data__permit_keys(scratch, count, ACCESS_READ, refusal);
 }
 
 enum status data__decode_read(struct data_scratch *scratch, struct slice request,
@@ -164,8 +164,11 @@ enum status data__decode_txn_status(struct data_scratch *scratch, struct slice r
     if (st == STATUS_OK) { st = data__check_txn(txn, &out->txn, refusal); }
     if (st == STATUS_OK) { st = data__check_key(key, "key", refusal); }
     if (st != STATUS_OK) { return st; }
+    key = data__full_key(scratch, keyspace, key);
+    st = data__permit_key(scratch, key, out->settle ? ACCESS_WRITE : ACCESS_READ, refusal);
+    if (st != STATUS_OK) { return st; }
     st =
         data_place_key(scratch, slice_make(out->txn.v, sizeof(out->txn.v)), &out->payload, refusal);
     if (st != STATUS_OK) { return st; }
-    return data_place_key(scratch, data__full_key(scratch, keyspace, key), &out->key, refusal);
+    return data_place_key(scratch, key, &out->key, refusal);
 }

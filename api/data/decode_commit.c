@@ -481,6 +481,8 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
         refusal->status = st;
         return st;
     }
+    st = data__permit_commit(scratch, &commit, refusal);
+    if (st != STATUS_OK) { return st; }
     out->hlc = fields.common.hlc;
     return data_commit_encode(scratch, &commit, out, refusal);
 }
@@ -509,5 +511,9 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     scratch->operation_count = mutations ? fields.mutation_count : fields.condition_count;
-    return STATUS_OK;
+    const struct command_commit part = {.condition_count = fields.condition_count,
+                                        .mutation_count = fields.mutation_count,
+                                        .conditions = scratch->conditions,
+                                        .mutations = scratch->mutations};
+    return data__permit_commit(scratch, &part, refusal);
 }

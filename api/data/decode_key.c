@@ -99,15 +99,14 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
         return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
                             "the node does not know the keyspaces yet");
     }
-    uint32_t found = id;
-    if (name.size > 0) {
-        found = directory_find(scratch->directory, name);
-    } else if (!directory_has(scratch->directory, id)) {
-        found = 0;
+    const char *field = name.size > 0 ? "keyspace" : "keyspace_id";
+    const uint32_t found = name.size > 0 ? directory_find(scratch->directory, name) : id;
+    struct err err;
+    if (access_need_keyspace(&scratch->access, found, &err) != STATUS_OK) {
+        return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
-    if (found == 0) {
-        return data__refuse(refusal, STATUS_NOT_FOUND, name.size > 0 ? "keyspace" : "keyspace_id",
-                            0, "there is no such keyspace");
+    if (found == 0 || (name.size == 0 && !directory_has(scratch->directory, id))) {
+        return data__refuse(refusal, STATUS_NOT_FOUND, field, 0, "there is no such keyspace");
     }
     *out_id = found;
     return STATUS_OK;

@@ -94,6 +94,7 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
     };
     if (fields.end.size > 0) { out->scan.end = data__full_key(scratch, keyspace, fields.end); }
     st = command_scan_check(&out->scan, &refusal->err);
-    if (st != STATUS_OK) { refusal->status = st; }
+    if (st == STATUS_OK) { return data__permit_scan(scratch, &out->scan, refusal); }
+    refusal->status = st;
     return st;
 }

@@ -57,8 +57,11 @@ static enum status data_transact_keys(struct data_scratch *scratch, uint32_t key
                                       .key_count = request->key_count,
                                       .keys = scratch->keys};
     const enum status st = command_read_check(&read, &refusal->err);
-    if (st != STATUS_OK) { refusal->status = st; }
-    return st;
+    refusal->status = st;
+    if (st != STATUS_OK) { return st; }
+    // A lock holds writers up, so it takes one.
+    return data__permit_keys(scratch, request->key_count,
+                             request->for_update ? ACCESS_WRITE : ACCESS_READ, refusal);
 }
 
 static enum status data_transact_get(struct data_scratch *scratch, uint32_t keyspace,
@@ -119,8 +122,8 @@ static enum status data_transact_bounds(struct data_scratch *scratch, uint32_t k
                                       .end = out->end,
                                       .row_limit = out->limit};
     const enum status st = command_scan_check(&scan, &refusal->err);
-    if (st != STATUS_OK) { refusal->status = st; }
-    return st;
+    refusal->status = st;
+    return st == STATUS_OK ? data__permit_scan(scratch, &scan, refusal) : st;
 }
 
 static enum status data_transact_scan(struct data_scratch *scratch, uint32_t keyspace,

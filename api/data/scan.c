@@ -97,6 +97,12 @@ static void data_scan_send(struct data_scan *state) {
     struct data *data = state->data;
     struct data_page page;
     struct proto_writer w;
+    struct err err;
+    if (access_need_again(call, &err) != STATUS_OK) {
+        data_scan_fail(state,
+                       &(struct rpc_error){err.status, .message = slice_from_string(err.message)});
+        return;
+    }
     buf_reset(&data->out);
     proto_writer_init(&w, &data->out);
     data__put_header(data, &w, &state->certificate);
@@ -226,7 +232,7 @@ static bool data_scan_keep(struct data_scan *state, struct slice *bound) {
 
 static enum status data_scan_decode(struct data_scan *state, struct slice request,
                                     struct data_refusal *refusal) {
-    struct data_scratch *scratch = data__scratch_take(state->data);
+    struct data_scratch *scratch = data__scratch_take_for(state->data, rpc_call_of(state));
     enum status st = data__room_for_keys(scratch, request.size);
     if (st != STATUS_OK) { (void)data__refuse(refusal, st, NULL, 0, "out of memory"); }
     if (st == STATUS_OK) { st = data__decode_scan(scratch, request, &state->request, refusal); }

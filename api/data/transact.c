@@ -61,8 +61,7 @@ static void data_transact_finish(struct data_transact *state) {
     } else if (state->ended[DATA_TRANSACT_CANCELLED]) {
         error.status = STATUS_CANCELLED;
     } else if (state->ended[DATA_TRANSACT_DRAIN]) {
-        error.status = STATUS_UNAVAILABLE;
-        error.message = SLICE_LITERAL("the node is stopping");
+        error = rpc_call_drain_error(call);
     }
     if (error.status == STATUS_OK) {
         rpc_finish(call);
@@ -463,9 +462,13 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     struct data_transact *state = rpc_call_state(call);
     data__timer_begin(&state->timer, loop_monotonic_ns());
     data__refusal_init(&state->refusal);
-    state->scratch = data__scratch_take(data);
-    const enum status st = data__decode_transact(state->scratch, state->keyspace, message,
-                                                 &state->request, &state->refusal);
+    state->scratch = data__scratch_take_for(data, call);
+    // What was read and written before must still be granted, above all at the commit.
+    enum status st = state->refusal.status = access_need_again(call, &state->refusal.err);
+    if (st == STATUS_OK) {
+        st = data__decode_transact(state->scratch, state->keyspace, message, &state->request,
+                                   &state->refusal);
+    }
     if (st == STATUS_OK && state->request.kind == DATA_TRANSACT_WRITE) {
         data_transact_write(state);
     }
@@ -533,6 +536,7 @@ void data__transact_register(struct data *self) {
     };
     struct rpc_method method = {.path = "/lightcone.v1.Data/Transact",
                                 .kind = RPC_BIDI_STREAM,
+                                .may_be_recalled = true,
                                 .state_size = sizeof(struct data_transact),
                                 .handler = &handler,
                                 .ctx = self};

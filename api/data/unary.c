@@ -176,7 +176,7 @@ static void data_unary_start(struct data *data, struct rpc_call *call, struct sl
     data__refusal_init(&refusal);
     state->data = data;
     state->task.run = data_unary_run;
-    struct data_scratch *scratch = data__scratch_take(data);
+    struct data_scratch *scratch = data__scratch_take_for(data, call);
     scratch->trace = data__trace(call);
     enum status st = data__room_for_keys(scratch, request.size);
     st = st == STATUS_OK

@@ -168,6 +168,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/loop",
         "//dataplane/obs",
+        "//dataplane/tls",
         "//dataplane/transport",
         "//storage/engine",
         "//storage/engine:rocksdb_engine",

@@ -10,6 +10,7 @@
 
 #include "api/node/config_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -281,8 +282,47 @@ static enum status with_parser(struct slice text, const struct config_walk *walk
     return st;
 }
 
-enum status node_config_parse(struct slice text, const char *name, struct node_config *out,
-                              struct err *err) {
+// --- The command line ---------------------------------------------------------------------------
+
+// A list has commas, and replaces that of the file.
+static enum status set_list(const struct config__setting *setting, const char *text,
+                            struct node_config *config, struct err *err) {
+    char *copy = mem_strdup(text);
+    enum status st = STATUS_OK;
+    config->join_count = 0;
+    for (char *rest = copy[0] != '\0' ? copy : NULL; rest != NULL && st == STATUS_OK;) {
+        const char *item = strsep(&rest, ",");
+        st = config__set(setting, &(struct config__scalar){item, strlen(item), true}, config, err);
+    }
+    mem_free(copy);
+    return st;
+}
+
+static enum status set_one(const char *pair, struct node_config *config, struct err *err) {
+    const char *sign = strchr(pair, '=');
+    if (sign == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--set: \"%.*s\" is not KEY=VALUE",
+                       KEY_SHOWN_SIZE_MAX, pair);
+    }
+    char name[KEY_SHOWN_SIZE_MAX];
+    (void)snprintf(name, sizeof(name), "%.*s", (int)(sign - pair), pair);
+    const struct config__setting *setting = find_setting(name);
+    if (setting == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--set: unknown key \"%s\"", name);
+    }
+    const struct config__scalar value = {sign + 1, strlen(sign + 1), true};
+    const enum status st = setting->type == CONFIG__JOIN
+                               ? set_list(setting, value.text, config, err)
+                               : config__set(setting, &value, config, err);
+    if (st != STATUS_OK) { err_wrap(err, "--set %s", name); }
+    return st;
+}
+
+// --- The whole ----------------------------------------------------------------------------------
+
+static enum status parse(struct slice text, const struct node_config_source *source,
+                         struct node_config *out, struct err *err) {
+    const char *name = source->path != NULL ? source->path : "--set";
     if (text.size > NODE_CONFIG_FILE_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s: larger than the %d bytes allowed",
                        NAME_SHOWN_SIZE_MAX, name, NODE_CONFIG_FILE_SIZE_MAX);
@@ -292,6 +332,9 @@ enum status node_config_parse(struct slice text, const char *name, struct node_c
     struct config_walk walk = {NULL, name, &config, err};
     enum status st = with_parser(text, &walk, look_ahead);
     if (st == STATUS_OK) { st = with_parser(text, &walk, load_document); }
+    for (size_t i = 0; st == STATUS_OK && source->sets != NULL && source->sets[i] != NULL; i++) {
+        st = set_one(source->sets[i], &config, err);
+    }
     if (st != STATUS_OK) { return st; }
     st = node_config_check(&config, err);
     if (st != STATUS_OK) {
@@ -300,6 +343,11 @@ enum status node_config_parse(struct slice text, const char *name, struct node_c
     }
     *out = config;
     return STATUS_OK;
+}
+
+enum status node_config_parse(struct slice text, const char *name, struct node_config *out,
+                              struct err *err) {
+    return parse(text, &(struct node_config_source){.path = name}, out, err);
 }
 
 static enum status read_all(int fd, const char *path, struct buf *out, struct err *err) {
@@ -320,6 +368,13 @@ static enum status read_all(int fd, const char *path, struct buf *out, struct er
 }
 
 enum status node_config_load(const char *path, struct node_config *out, struct err *err) {
+    return node_config_gather(&(struct node_config_source){.path = path}, out, err);
+}
+
+enum status node_config_gather(const struct node_config_source *source, struct node_config *out,
+                               struct err *err) {
+    const char *path = source->path;
+    if (path == NULL) { return parse(SLICE_EMPTY, source, out, err); }
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return err_set(err, errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO,
@@ -329,7 +384,7 @@ enum status node_config_load(const char *path, struct node_config *out, struct e
     struct buf text;
     buf_init(&text, NODE_CONFIG_FILE_SIZE_MAX);
     enum status st = read_all(fd, path, &text, err);
-    if (st == STATUS_OK) { st = node_config_parse(buf_slice(&text), path, out, err); }
+    if (st == STATUS_OK) { st = parse(buf_slice(&text), source, out, err); }
     buf_deinit(&text);
     (void)close(fd);
     return st;

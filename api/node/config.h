@@ -47,6 +47,12 @@ struct node_config {
     int32_t longitude_microdegrees;
     // insecure: plain text beyond the loopback interface, false.
     bool insecure;
+    // tls.dir: the folder with ca.crt, node.crt and node.key. Empty = plain text.
+    char tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
+    // tls.plain_peers: nodes without TLS are peers too, while a cluster changes over; false.
+    bool tls_plain_peers;
+    // audit.file: where audit lines go. Empty = into the log.
+    char audit_file[NODE_CONFIG_PATH_SIZE_MAX];
     // dev: allows what only development needs (cutting nodes off), false.
     bool dev;
     // limits.max_commit_bytes: of one commit, 16 MiB.
@@ -90,3 +96,11 @@ NODISCARD enum status node_config_parse(struct slice text, const char *name,
                                         struct node_config *out, struct err *err);
 // The same from a file. NOT_FOUND when missing, IO when it cannot be read.
 NODISCARD enum status node_config_load(const char *path, struct node_config *out, struct err *err);
+
+// Where the settings come from: a file, and the command line, which wins.
+struct node_config_source {
+    const char *path;         // NULL = no file
+    const char *const *sets;  // "section.key=value", ended by NULL; NULL = none
+};
+NODISCARD enum status node_config_gather(const struct node_config_source *source,
+                                         struct node_config *out, struct err *err);

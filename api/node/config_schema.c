@@ -38,6 +38,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {"latitude", CONFIG__DEGREES, FIELD(latitude_microdegrees), 0, 90},
     {"longitude", CONFIG__DEGREES, FIELD(longitude_microdegrees), 0, 180},
     {"insecure", CONFIG__FLAG, FIELD(insecure), 0, 1},
+    TEXT(CONFIG__PATH, "tls.dir", tls_dir),
+    {"tls.plain_peers", CONFIG__FLAG, FIELD(tls_plain_peers), 0, 1},
+    TEXT(CONFIG__PATH, "audit.file", audit_file),
     {"dev", CONFIG__FLAG, FIELD(dev), 0, 1},
     NUMBER("limits.max_commit_bytes", max_commit_bytes, KIB, 16 * MIB),
     NUMBER("limits.max_inflight_calls", max_inflight_calls, 1, 1000000),
@@ -334,6 +337,8 @@ static enum status config_check_setting(const struct config__setting *setting,
     const void *place = (const uint8_t *)self + setting->offset;
     switch (setting->type) {
     case CONFIG__PATH:
+        if (place != self->data_dir && *(const char *)place == '\0') { return STATUS_OK; }
+        return config_check_text(setting, place, err);
     case CONFIG__NAME:
         return config_check_text(setting, place, err);
     case CONFIG__LISTEN:
@@ -393,6 +398,9 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
     if (self->join_count > NODE_CONFIG_JOIN_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "join: more than the %d addresses allowed",
                        NODE_CONFIG_JOIN_MAX);
+    }
+    if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
     }
     enum status st = config_check_disk(self, err);
     if (st != STATUS_OK) { return st; }

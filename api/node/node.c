@@ -16,6 +16,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/tls/tls_keeper.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -256,6 +257,7 @@ static void on_catalog_changed(void *ctx) {
         enum status st = transport_set_peer(self->transport, node->id, node->peer_address);
         if (st == STATUS_OK) {
             st = transport_set_peer_incarnation(self->transport, node->id, node->incarnation);
+            transport_set_peer_certificate(self->transport, node->id, node->certificate);
         }
         if (st != STATUS_OK) {
             LOG_WARN("node.peer.address", LOG_U64("node", node->id.v), LOG_STATUS("status", st));
@@ -350,6 +352,8 @@ static void describe_self(struct node *self) {
               transport_address(self->transport));
     copy_text(self->self.region, sizeof(self->self.region), options->region);
     copy_text(self->self.zone, sizeof(self->self.zone), options->zone);
+    copy_text(self->self.certificate, sizeof(self->self.certificate),
+              options->tls != NULL ? tls_keeper_name(options->tls)->name : NULL);
     self->self.latitude_microdegrees = options->latitude_microdegrees;
     self->self.longitude_microdegrees = options->longitude_microdegrees;
     self->self.state = CATALOG_NODE_LIVE;
@@ -423,6 +427,9 @@ static enum status open_transport(struct node *self, struct err *err) {
         .listen_address = self->options.peer_listen,
         .advertise_address = self->options.peer_advertise,
         .insecure = self->options.insecure,
+        .tls = self->options.tls,
+        .plain_peers = self->options.plain_peers,
+        .wall_us = env_wall,
     };
     return transport_create(&config, &self->transport, err);
 }
@@ -447,6 +454,7 @@ enum status node_create(const struct node_options *options, struct node **out_no
     if (st == STATUS_OK) { st = open_stores(self, err); }
     if (st == STATUS_OK) { st = open_transport(self, err); }
     if (st != STATUS_OK) {
+        self->options.turn = NULL;  // its owner has no node
         node_stop(self);
         node_destroy(self);
         return st;

@@ -15,6 +15,8 @@
 
 enum { NODE_JOIN_MAX = 16, NODE_PATH_SIZE_MAX = 4096 };
 
+struct tls_keeper;
+
 struct node_options {
     const char *data_dir;
     const char *peer_listen;     // "host:port"
@@ -26,7 +28,9 @@ struct node_options {
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;
-    bool alone;  // a new data directory becomes a cluster of one without being asked
+    struct tls_keeper *tls;  // NULL: plain text; borrowed until destroy
+    bool plain_peers;        // with tls: nodes without it are peers too
+    bool alone;              // a new data directory becomes a cluster of one without being asked
     uint64_t cache_size;
     uint64_t write_buffer_size;
     uint64_t support_duration_ms;

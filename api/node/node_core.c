@@ -315,7 +315,9 @@ static void take_catalog(struct node_core *self) {
     const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
     self->gossip_due_ns = smaller(self->gossip_due_ns, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
-    self->registered = me != NULL && is_described_by(&self->config.self, me);
+    self->registered = me != NULL && is_described_by(&self->config.self, me) &&
+                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
+                        !catalog_node_takes_name(me, self->config.self.certificate));
     if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
 }
 

@@ -27,7 +27,7 @@
 struct node_core;
 
 struct node_core_config {
-    struct catalog_node self;  // id, incarnation, addresses, region ...
+    struct catalog_node self;  // id, incarnation, addresses, region, certificate ...
     uint32_t boot;             // of the data directory, from 1
     uint32_t member_count;     // the catalogue's group at the founding
     struct node_id members[SHARD_REPLICAS_MAX];
@@ -168,9 +168,13 @@ bool node_core_is_registered(const struct node_core *self);
 // 3 s without such word, since data must be served while the control plane has no majority. Stays
 // true.
 bool node_core_is_current(struct node_core *self);
+// Returns whether the catalogue's leader, or a majority of its replicas, has no newer version.
+bool node_core_is_confirmed_current(struct node_core *self);
 // True when this node and every other that spoke within the last second hold that version of the
 // catalogue, and serve by it.
 bool node_core_all_hold(const struct node_core *self, uint64_t version);
+// Tells whether a node is known to hold that version of the catalogue.
+bool node_core_holds(const struct node_core *self, struct node_id node, uint64_t version);
 
 // True while the node looks for what is left of erased keyspaces.
 bool node_core_is_erasing(const struct node_core *self);

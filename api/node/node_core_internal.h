@@ -196,8 +196,6 @@ enum router_wall node_core__wall_of(void *ctx, struct node_id node);
 void node_core__skew_turn(struct node_core *self, bool due);
 
 // node_gossip.c
-// Returns whether the catalogue's leader, or a majority of its replicas, has no newer version.
-bool node_core__is_confirmed_current(struct node_core *self);
 void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns);
 enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body);
 

@@ -87,6 +87,16 @@ bool node_core_all_hold(const struct node_core *self, uint64_t version) {
     return true;
 }
 
+bool node_core_holds(const struct node_core *self, struct node_id node, uint64_t version) {
+    if (node_id_equal(node, self->config.self.id)) {
+        return catalog_version(self->catalog) >= version;
+    }
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        if (node_id_equal(self->heard[i].node, node)) { return self->heard[i].version >= version; }
+    }
+    return false;
+}
+
 // A leader that may serve has applied everything that was committed before it.
 static bool leads_catalog(struct node_core *self) {
     struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
@@ -107,14 +117,14 @@ static bool members_agree(const struct node_core *self) {
     return told > node_core__group(self, voters) / 2;
 }
 
-bool node_core__is_confirmed_current(struct node_core *self) {
+bool node_core_is_confirmed_current(struct node_core *self) {
     return leads_catalog(self) || members_agree(self);
 }
 
 bool node_core_is_current(struct node_core *self) {
     if (self->current) { return true; }
     bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
-    self->current = waited || node_core__is_confirmed_current(self);
+    self->current = waited || node_core_is_confirmed_current(self);
     return self->current;
 }
 

@@ -25,7 +25,7 @@ static bool is_done(struct node_ready *self, struct node_core *core) {
     case NODE_READY_IDENTITY:
         return core != NULL;
     case NODE_READY_CATALOG:
-        return core->registered && node_core__is_confirmed_current(core);
+        return core->registered && node_core_is_confirmed_current(core);
     case NODE_READY_CLOCK:
         return node_core_may_coordinate(core, NULL);
     case NODE_READY_REPLICAS:

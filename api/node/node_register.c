@@ -23,6 +23,9 @@ void node_core__register_on_time(struct node_core *self, uint64_t now_ns) {
     if (self->registered || self->registering || now_ns < self->register_due_ns) { return; }
     struct catalog_register_node command = {.node = self->config.self};
     command.node.state = CATALOG_NODE_LIVE;
+    if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {
+        command.node.certificate[0] = '\0';
+    }
     buf_reset(&self->register_payload);
     struct codec_writer w;
     codec_writer_init(&w, &self->register_payload);

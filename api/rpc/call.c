@@ -36,6 +36,7 @@ static void rpc_release(struct rpc_call *call) {
     const struct rpc_method *method = &call->slot->method;
     if (method->handler->released != NULL) { method->handler->released(method->ctx, call); }
     if (method->kind != RPC_UNARY) { rpc__stream_remove(call); }
+    if (call->slot->gate != NULL) { call->slot->gate->released(call->slot->gate->ctx, call); }
     atomic_fetch_sub_explicit(&server->bytes_in_flight, call->bytes, memory_order_relaxed);
     rpc__recycle(call);
     // Last, and under the mutex: rpc_stop may free the server once it has seen zero.
@@ -128,18 +129,19 @@ static void rpc_batch_error(struct rpc_batch *batch, const struct rpc_call *call
     }
 }
 
-static void rpc_meter_call(const struct rpc_call *call) {
+static void rpc_note_end(struct rpc_call *call) {
     struct rpc_meter *meter = &call->slot->meter;
     rpc_meter_count(meter,
                     call->finish_status != STATUS_OK ? call->finish_status : call->counted_as);
-    if (call->slot->method.kind == RPC_UNARY) {
-        rpc_meter_time(meter, loop_monotonic_ns() - call->accepted_ns);
-    }
+    if (call->slot->method.kind != RPC_UNARY) { return; }
+    rpc_meter_time(meter, loop_monotonic_ns() - call->accepted_ns);
+    const struct rpc_gate *gate = call->slot->gate;
+    if (gate != NULL) { gate->ended(gate->ctx, call, call->finish_status); }
 }
 
 // The core copies text and detail while the batch starts; rpc_batch_clear drops ours after that.
 static void rpc_batch_status(struct rpc_batch *batch, struct rpc_call *call) {
-    rpc_meter_call(call);
+    rpc_note_end(call);
     batch->trailing_count = 0;
     grpc_op *op = rpc_batch_add(batch, GRPC_OP_SEND_STATUS_FROM_SERVER);
     op->data.send_status_from_server.status = (grpc_status_code)rpc_code(call->finish_status);
@@ -403,6 +405,14 @@ void rpc__on_write(struct rpc_call *call, bool ok) {
 
 void *rpc_call_state(struct rpc_call *call) {
     return call->state;
+}
+
+void *rpc_call_pass(struct rpc_call *call) {
+    return call->slot->gate != NULL ? call->state + call->slot->pass_at : NULL;
+}
+
+const char *rpc_call_method_name(const struct rpc_call *call) {
+    return call->slot->meter.name;
 }
 
 struct rpc_call *rpc_call_of(void *state) {

@@ -9,8 +9,6 @@
 // then all that a round trip carries.
 #include "api/rpc/rpc_internal.h"
 
-#include <grpc/grpc_security.h>
-
 enum {
     RPC_WINDOW_SIZE = 1 << 20,
     RPC_METADATA_SIZE_MAX = 16 << 10,
@@ -19,6 +17,7 @@ enum {
     RPC_PING_INTERVAL_MS_MIN = 500,  // clients behind load balancers ping as often as each second
     RPC_PING_STRIKES_MAX = 5,
     RPC_HANDSHAKE_TIMEOUT_MS = 10000,
+    RPC_CONNECTION_AGE_MS = 3600000,
 };
 
 static size_t rpc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {
@@ -49,15 +48,9 @@ size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_
     n = rpc_arg_int(args, n, GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, RPC_HANDSHAKE_TIMEOUT_MS);
     // Two servers on one port would share its connections in silence.
     n = rpc_arg_int(args, n, GRPC_ARG_ALLOW_REUSEPORT, 0);
+    // A connection outlives its certificate, and the CA that signed it, by this much at most.
+    if (config->tls != NULL) {
+        n = rpc_arg_int(args, n, GRPC_ARG_MAX_CONNECTION_AGE_MS, RPC_CONNECTION_AGE_MS);
+    }
     return n;
-}
-
-// LIMIT: certificates are read once; a new one needs a new server (the core has a fetcher for it).
-grpc_server_credentials *rpc__server_credentials(const struct rpc_tls *tls) {
-    if (tls == NULL) { return grpc_insecure_server_credentials_create(); }
-    grpc_ssl_pem_key_cert_pair pair = {tls->key_pem, tls->certificate_pem};
-    grpc_ssl_client_certificate_request_type request =
-        tls->client_ca_pem == NULL ? GRPC_SSL_DONT_REQUEST_CLIENT_CERTIFICATE
-                                   : GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY;
-    return grpc_ssl_server_credentials_create_ex(tls->client_ca_pem, &pair, 1, request, NULL);
 }

@@ -8,11 +8,21 @@
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 // The core logs what remote peers do wrong, at a rate that they choose. Errors of ours come back as
 // statuses; so the lines are dropped unless the operator asked for them in the core's own way.
+// Only these lines tell of a failed TLS handshake.
+static _Atomic uint64_t rpc_handshakes_failed;
+
 static void rpc_log_drop(gpr_log_func_args *args) {
-    (void)args;
+    if (strstr(args->message, "Handshake failed with fatal error") != NULL) {
+        rpc_handshakes_failed++;
+    }
+}
+
+uint64_t rpc_core_handshakes_failed(void) {
+    return rpc_handshakes_failed;
 }
 
 // Debian builds abseil with its lock-order checker on, which costs a global lock in every mutex of

@@ -6,6 +6,10 @@
 // See:        api/rpc/README.md
 #pragma once
 
+#include <stdint.h>
+
 // Before grpc_init: silences the core's log (unless GRPC_VERBOSITY is set) and switches off the
 // lock-order checker of Debian's abseil.
 void rpc_core_init(void);
+// Counts the TLS handshakes that have failed in this process, unless GRPC_VERBOSITY is set.
+uint64_t rpc_core_handshakes_failed(void);

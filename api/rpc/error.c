@@ -45,7 +45,10 @@ static grpc_status_code rpc_status_code(enum status st) {
     case STATUS_CANCELLED:
         return GRPC_STATUS_CANCELLED;
     case STATUS_WRONG_CLUSTER:
+    case STATUS_PERMISSION_DENIED:
         return GRPC_STATUS_PERMISSION_DENIED;
+    case STATUS_UNAUTHENTICATED:
+        return GRPC_STATUS_UNAUTHENTICATED;
     case STATUS_IO:
     case STATUS_COUNT:
         return GRPC_STATUS_INTERNAL;

@@ -82,6 +82,15 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
     self->server = server;
     self->method = *method;
     rpc_meter_init(&self->meter, method->path);
+    const size_t align = _Alignof(max_align_t);
+    self->gate = method->path[0] != '\0' ? server->config.gate : NULL;
+    self->pass_at = (method->state_size + align - 1) & ~(align - 1);
+    self->state_size = self->pass_at;
+    if (self->gate != NULL) {
+        self->state_size += self->gate->pass_size;
+        self->rule = self->gate->rule(method->path);
+        if (self->rule == NULL) { FATAL("the gate has no rule for %s", method->path); }
+    }
     self->accept_count = server->config.accept_count;
     self->call_count_max = self->accept_count + server->config.calls_max + RPC_REFUSALS_MAX;
     int error = pthread_mutex_init(&self->mu, NULL);
@@ -107,7 +116,7 @@ void rpc__slot_destroy(struct rpc_slot *self) {
 }
 
 static struct rpc_call *rpc_call_create(struct rpc_slot *slot) {
-    struct rpc_call *call = mem_alloc(sizeof(*call) + slot->method.state_size);
+    struct rpc_call *call = mem_alloc(sizeof(*call) + slot->state_size);
     call->server = slot->server;
     call->slot = slot;
     for (uint32_t op = 0; op < RPC_OP_COUNT; op++) {
@@ -194,7 +203,8 @@ static void rpc_clear(struct rpc_call *call) {
     atomic_store_explicit(&call->cancelled, false, memory_order_relaxed);
     atomic_store_explicit(&call->finishing, false, memory_order_relaxed);
     atomic_store_explicit(&call->drained, false, memory_order_relaxed);
-    memset(call->state, 0, call->slot->method.state_size);
+    atomic_store_explicit(&call->recall_status, STATUS_OK, memory_order_relaxed);
+    memset(call->state, 0, call->slot->state_size);
 }
 
 void rpc__recycle(struct rpc_call *call) {

@@ -23,7 +23,7 @@ enum {
 };
 
 // State of a reflection stream. The callbacks of a call follow one another, but for drain, which
-// only marks.
+// touches no message.
 struct rpc_question {
     atomic_bool draining;  // relaxed: seen with the next question, or by the cancellation
     atomic_bool finished;  // whoever sets it first ends the call
@@ -154,6 +154,11 @@ static void rpc_reflection_drain(void *ctx, struct rpc_call *call) {
     struct rpc_question *question = rpc_call_state(call);
     (void)ctx;
     atomic_store(&question->draining, true);
+    if (atomic_load(&call->recall_status) == STATUS_OK) { return; }
+    // An answer may be gathering on another thread, so the core ends a recalled stream.
+    const struct rpc_error error = rpc_call_drain_error(call);
+    (void)grpc_call_cancel_with_status(call->call, (grpc_status_code)rpc_code(error.status),
+                                       (const char *)error.message.data, NULL);
 }
 
 static const struct rpc_handler rpc_reflection_handler = {
@@ -173,6 +178,7 @@ void rpc__reflection_register(struct rpc_server *server) {
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         struct rpc_method method = {.path = paths[i],
                                     .kind = RPC_BIDI_STREAM,
+                                    .may_be_recalled = true,
                                     .state_size = sizeof(struct rpc_question),
                                     .handler = &rpc_reflection_handler,
                                     .ctx = server};

@@ -22,6 +22,8 @@
 struct metric;
 struct rpc_server;
 struct rpc_call;
+struct rpc_gate;
+struct tls_keeper;
 struct ProtobufCAllocator;
 
 enum {
@@ -87,8 +89,9 @@ struct rpc_handler {
     // The client is gone, or time is up; at most once. Finish the call soon; what is sent is
     // dropped. It may run while another thread is finishing the call.
     void (*cancelled)(void *ctx, struct rpc_call *call);
-    // Streams: the server stops. End the call when convenient; later it is cancelled. At most once,
-    // after start; it runs on the thread of rpc_stop, perhaps beside the poller's.
+    // Streams: the server stops, or recalls the stream. End the call soon, with
+    // rpc_call_drain_error; a server that stops cancels it later. At most once, after start; it may
+    // run beside the call's poller.
     void (*drain)(void *ctx, struct rpc_call *call);
     // The last reference is gone: free what the state holds.
     void (*released)(void *ctx, struct rpc_call *call);
@@ -100,6 +103,8 @@ struct rpc_method {
     // Unary: whether a client that goes away is noticed before the reply (costs about 1 us a call);
     // otherwise cancelled is never called. Streams notice always.
     bool watch_cancel;
+    // Streams: drain is also told when the stream is too old, or the gate keeps it no longer.
+    bool may_be_recalled;
     size_t state_size;  // bytes of state that each call has for the handler
     const struct rpc_handler *handler;
     void *ctx;
@@ -107,23 +112,18 @@ struct rpc_method {
 
 // --- The server ---
 
-struct rpc_tls {
-    const char *certificate_pem;  // chain of this server
-    const char *key_pem;
-    const char
-        *client_ca_pem;  // clients must show a certificate that it signed; NULL = they need none
-};
-
 struct rpc_config {
-    const char *address;        // "127.0.0.1:7301", "[::1]:0"
-    uint32_t poller_count;      // 1 to RPC_POLLERS_MAX; 0 = 1
-    uint32_t accept_count;      // accepts kept posted per method; 0 = 16
-    uint32_t calls_max;         // in flight; 0 = 16384
-    uint64_t bytes_max;         // of requests in flight; 0 = 256 MiB
-    size_t stream_bytes_max;    // gathered per stream; 0 = 32 MiB
-    uint32_t streams_max;       // concurrent calls per connection; 0 = 4096
-    uint32_t retry_after_ms;    // sent with a refusal; 0 = 50
-    const struct rpc_tls *tls;  // NULL = plain text; borrowed for the call of rpc_create
+    const char *address;          // "127.0.0.1:7301", "[::1]:0"
+    uint32_t poller_count;        // 1 to RPC_POLLERS_MAX; 0 = 1
+    uint32_t accept_count;        // accepts kept posted per method; 0 = 16
+    uint32_t calls_max;           // in flight; 0 = 16384
+    uint64_t bytes_max;           // of requests in flight; 0 = 256 MiB
+    size_t stream_bytes_max;      // gathered per stream; 0 = 32 MiB
+    uint32_t streams_max;         // concurrent calls per connection; 0 = 4096
+    uint32_t retry_after_ms;      // sent with a refusal; 0 = 50
+    struct tls_keeper *tls;       // NULL = plain text; borrowed until destroy
+    uint32_t stream_age_ms;       // after which a stream is recalled; 0 = never
+    const struct rpc_gate *gate;  // NULL = all calls pass; borrowed until destroy
     struct slice descriptors;  // serialized FileDescriptorSet for reflection; empty = no reflection
 };
 
@@ -190,6 +190,9 @@ void rpc_replies_flush(struct rpc_server *self);
 void rpc_fail(struct rpc_call *call, const struct rpc_error *error);
 // Streams: the good end, after what was gathered. Consumes the handler's reference.
 void rpc_finish(struct rpc_call *call);
+
+// Streams: the error that a drained call ends with. Its message is a literal.
+struct rpc_error rpc_call_drain_error(const struct rpc_call *call);
 
 // Streams: meters the call under this status, since its last message carries an error.
 void rpc_count_as(struct rpc_call *call, enum status st);

@@ -7,7 +7,7 @@
 // See:        api/rpc/README.md
 #pragma once
 
-#include "api/rpc/rpc.h"
+#include "api/rpc/gate.h"
 
 #include <grpc/grpc.h>
 #include <protobuf-c/protobuf-c.h>
@@ -59,6 +59,9 @@ struct rpc_call {
     struct rpc_call *previous;  // of the live streams
     bool listed;                // in the live streams; guarded by their mutex
     atomic_bool drained;        // relaxed: only its own order matters
+    // Of a recalled stream: the text is written first, and the status publishes it. OK = none.
+    _Atomic enum status recall_status;
+    struct slice recall_text;
     struct rpc_tag tags[RPC_OP_COUNT];
     struct rpc_poller *poller;
     grpc_call *call;
@@ -91,7 +94,7 @@ struct rpc_call {
     enum status counted_as;        // instead of STATUS_OK
     uint64_t accepted_ns;
 
-    _Alignas(max_align_t) uint8_t state[];
+    _Alignas(max_align_t) uint8_t state[];  // the handler's, then the gate's
 };
 
 // One registered method with its pool.
@@ -99,7 +102,11 @@ struct rpc_slot {
     struct rpc_server *server;
     struct rpc_method method;
     struct rpc_meter meter;
-    void *handle;  // of the core; NULL = every method that is not registered
+    const struct rpc_gate *gate;  // NULL = none, as for the methods that do not exist
+    const void *rule;
+    size_t pass_at;     // in the state of a call
+    size_t state_size;  // with the pass
+    void *handle;       // of the core; NULL = every method that is not registered
     uint32_t accept_count;
     pthread_mutex_t mu;
     struct rpc_call *free_calls;  // guarded by mu
@@ -139,7 +146,8 @@ struct rpc_health {
 };
 
 struct rpc_server {
-    struct rpc_config config;  // address and tls are not kept
+    struct rpc_config config;     // address is not kept
+    _Atomic uint64_t tls_number;  // of the set that the core has
     char address[256];
     grpc_server *server;
     void (*burst_end)(void *ctx);  // NULL = no callback
@@ -161,6 +169,7 @@ struct rpc_server {
     atomic_uint_fast64_t refused;
     atomic_uint_fast64_t unknown;
     atomic_uint_fast64_t cancelled;
+    uint64_t recalled_ns;      // when the streams were last looked at; the first poller's
     pthread_mutex_t mu;        // before call->mu
     pthread_cond_t changed;    // shut_down, in_flight == 0 or posted == 0
     struct rpc_call *streams;  // live ones; guarded by mu
@@ -171,7 +180,9 @@ struct rpc_server {
 // core.c: the settings of the transport.
 enum { RPC_ARGS_MAX = 24 };
 size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_MAX]);
-grpc_server_credentials *rpc__server_credentials(const struct rpc_tls *tls);
+
+// tls.c
+grpc_server_credentials *rpc__server_credentials(struct rpc_server *server);
 
 // pool.c: calls and their memory.
 struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method);
@@ -227,7 +238,7 @@ void rpc__stream_remove(struct rpc_call *call);
 // Tells the handler that the server stops; once.
 void rpc__stream_drain(struct rpc_call *call);
 void rpc__streams_drain(struct rpc_server *server);
-// Cancels streams whose deadline passed or whose reader stopped reading.
+// Cancels streams whose deadline passed or whose reader stopped reading, and recalls others.
 void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns);
 
 // health.c, reflection.c: the services every server has.

@@ -98,6 +98,8 @@ static void rpc_open(struct rpc_call *call, uint64_t in_flight) {
         rpc_refuse_payload(call, st);
         return;
     }
+    const struct rpc_gate *gate = call->slot->gate;
+    if (gate != NULL && !gate->admit(gate->ctx, call, call->slot->rule, request)) { return; }
     if (method->kind == RPC_UNARY) {
         method->handler->start(method->ctx, call, request);
     } else {
@@ -150,7 +152,6 @@ static const struct rpc_handler rpc_unknown_handler = {.start = rpc_unknown_star
 // --- Making and stopping ---
 
 static void rpc_defaults(struct rpc_config *config) {
-    config->tls = NULL;
     config->address = NULL;
     if (config->poller_count == 0) { config->poller_count = 1; }
     if (config->accept_count == 0) { config->accept_count = RPC_ACCEPT_COUNT; }
@@ -171,7 +172,7 @@ static void rpc_init_waiting(struct rpc_server *self) {
     (void)pthread_condattr_destroy(&attributes);
 }
 
-static enum status rpc_bind(struct rpc_server *self, const struct rpc_tls *tls, struct err *err) {
+static enum status rpc_bind(struct rpc_server *self, struct err *err) {
     grpc_arg args[RPC_ARGS_MAX];
     grpc_channel_args channel_args = {rpc__server_args(&self->config, args), args};
     self->server = grpc_server_create(&channel_args, NULL);
@@ -181,7 +182,7 @@ static enum status rpc_bind(struct rpc_server *self, const struct rpc_tls *tls, 
         rpc__poller_init(poller, self, i);
         grpc_server_register_completion_queue(self->server, poller->cq, NULL);
     }
-    grpc_server_credentials *credentials = rpc__server_credentials(tls);
+    grpc_server_credentials *credentials = rpc__server_credentials(self);
     if (credentials == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "the TLS key or certificates are not usable");
     }
@@ -207,7 +208,7 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     self->descriptors = bytes_copy(config->descriptors);
     rpc_init_waiting(self);
     rpc__health_init(self);
-    enum status st = rpc_bind(self, config->tls, err);
+    enum status st = rpc_bind(self, err);
     if (st != STATUS_OK) {
         rpc_destroy(self);
         return st;
@@ -222,6 +223,7 @@ void rpc_register(struct rpc_server *self, const struct rpc_method *method) {
     ASSERT(!self->started);
     ASSERT(self->slot_count < RPC_METHODS_MAX);
     ASSERT(method->handler->start != NULL);
+    ASSERT(!method->may_be_recalled || method->handler->drain != NULL);
     ASSERT((method->kind == RPC_BIDI_STREAM) == (method->handler->message != NULL));
     struct rpc_slot *slot = rpc__slot_create(self, method);
     slot->handle = grpc_server_register_method(self->server, method->path, NULL,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The live streams of a server, for two things that no call can do for itself: asking all to end
-// when the server stops, and ending those whose client neither reads nor goes away. The core's own
-// deadline timer is off (core.c), so a stream past its deadline is ended here too, a second late.
+// The live streams of a server, for what no call can do for itself: asking all to end when the
+// server stops, recalling those that are too old or no longer allowed, and ending those whose
+// client neither reads nor goes away. The core's own deadline timer is off (core.c), so a stream
+// past its deadline is ended here too, a second late.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -9,6 +10,7 @@
 
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
 static const uint64_t RPC_DEADLINE_GRACE_NS = UINT64_C(1000000000);
+static const uint64_t RPC_RECALL_PAUSE_NS = UINT64_C(250000000);
 
 void rpc__stream_add(struct rpc_call *call) {
     struct rpc_server *server = call->server;
@@ -53,19 +55,34 @@ static bool rpc_try_ref(struct rpc_call *call) {
     return false;
 }
 
-void rpc__stream_drain(struct rpc_call *call) {
+// reason is NULL when the server stops.
+static void rpc_drain(struct rpc_call *call, const struct rpc_error *reason) {
     const struct rpc_method *method = &call->slot->method;
     if (method->handler->drain == NULL ||
         atomic_load_explicit(&call->finishing, memory_order_relaxed) ||
         atomic_exchange_explicit(&call->drained, true, memory_order_relaxed)) {
         return;
     }
+    if (reason != NULL) {
+        call->recall_text = reason->message;
+        atomic_store(&call->recall_status, reason->status);
+    }
     method->handler->drain(method->ctx, call);
+}
+
+void rpc__stream_drain(struct rpc_call *call) {
+    rpc_drain(call, NULL);
+}
+
+struct rpc_error rpc_call_drain_error(const struct rpc_call *call) {
+    const enum status st = atomic_load(&call->recall_status);
+    if (st != STATUS_OK) { return (struct rpc_error){st, .message = call->recall_text}; }
+    return (struct rpc_error){STATUS_UNAVAILABLE, .message = SLICE_LITERAL("the node is stopping")};
 }
 
 // Handlers may finish their calls at once, which takes the list's mutex: so they are told from a
 // copy of the list.
-void rpc__streams_drain(struct rpc_server *server) {
+static void rpc_visit_streams(struct rpc_server *server, void (*visit)(struct rpc_call *call)) {
     size_t count = 0;
     (void)pthread_mutex_lock(&server->mu);
     for (struct rpc_call *call = server->streams; call != NULL; call = call->next) {
@@ -78,10 +95,29 @@ void rpc__streams_drain(struct rpc_server *server) {
     }
     (void)pthread_mutex_unlock(&server->mu);
     for (size_t i = 0; i < held; i++) {
-        rpc__stream_drain(calls[i]);
+        visit(calls[i]);
         rpc_call_unref(calls[i]);
     }
     mem_free(calls);
+}
+
+void rpc__streams_drain(struct rpc_server *server) {
+    rpc_visit_streams(server, rpc__stream_drain);
+}
+
+static void rpc_recall_if_due(struct rpc_call *call) {
+    const struct rpc_gate *gate = call->slot->gate;
+    const uint64_t age_ns = call->server->config.stream_age_ms * UINT64_C(1000000);
+    struct rpc_error reason = {STATUS_UNAVAILABLE,
+                               .message = SLICE_LITERAL("the stream is old: open a new one")};
+    if (!call->slot->method.may_be_recalled ||
+        atomic_load_explicit(&call->finishing, memory_order_relaxed)) {
+        return;
+    }
+    if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
+        (age_ns != 0 && call->server->recalled_ns > call->accepted_ns + age_ns)) {
+        rpc_drain(call, &reason);
+    }
 }
 
 static bool rpc_is_overdue(struct rpc_call *call, uint64_t now_ns) {
@@ -107,4 +143,7 @@ void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns) {
         }
     }
     (void)pthread_mutex_unlock(&server->mu);
+    if (now_ns < server->recalled_ns + RPC_RECALL_PAUSE_NS) { return; }
+    server->recalled_ns = now_ns;
+    rpc_visit_streams(server, rpc_recall_if_due);
 }

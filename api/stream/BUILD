@@ -16,6 +16,7 @@ lightcone_cc_library(
     ],
     visibility = ["//visibility:public"],
     deps = [
+        "//api/access",
         "//api/node",
         "//api/node:node_core",
         "//api/proto:wire",

@@ -52,7 +52,8 @@ static void flush(void *ctx) {
     struct proto_writer w;
     struct err err;
     if (self->writing) { return; }
-    if (self->kind->check != NULL && self->kind->check(self, &err) != STATUS_OK) {
+    if (access_need_again(rpc_call_of(self), &err) != STATUS_OK ||
+        (self->kind->check != NULL && self->kind->check(self, &err) != STATUS_OK)) {
         stream__end(self, err.status, err.message);
         return;
     }
@@ -111,9 +112,25 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     const struct catalog *catalog = node_core_catalog(self->core);
     *out = name.size > 0 ? catalog_keyspace_by_name(catalog, name)
                          : catalog_keyspace_shown(catalog, id);
+    if (name.size > 0) { id = *out != NULL ? (*out)->id : 0; }
+    struct access_view view;
+    access_view_open(&view, rpc_call_of(self));
+    const enum status st = access_need_keyspace(&view, id, err);
+    access_view_close(&view);
+    if (st != STATUS_OK) { return st; }
     if (*out == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
-    self->keyspace = (*out)->id;
+    self->keyspace = id;
     return STATUS_OK;
+}
+
+enum status stream__permit(struct stream *self, struct slice start, struct slice end,
+                           enum access_use use, struct err *err) {
+    const struct access_span range = {.keyspace = self->keyspace, .start = start, .end = end};
+    struct access_view view;
+    access_view_open(&view, rpc_call_of(self));
+    const enum status st = access_need(&view, &range, use, err);
+    access_view_close(&view);
+    return st;
 }
 
 enum status stream__garbage(struct err *err) {
@@ -143,7 +160,8 @@ static enum status admit(struct stream *self, struct err *err) {
 
 static void take_request(struct stream *self) {
     struct err err;
-    enum status st = self->core == NULL ? admit(self, &err) : STATUS_OK;
+    enum status st =
+        self->core == NULL ? admit(self, &err) : access_need_again(rpc_call_of(self), &err);
     if (st == STATUS_OK) { st = self->kind->take(self, self->request, &err); }
     if (st != STATUS_OK) {
         stream__end(self, st, err.message);
@@ -157,7 +175,10 @@ static void run(struct loop_task *task) {
     const unsigned events = atomic_exchange(&self->events, 0);
     if ((events & REQUEST) != 0 && !self->ended) { take_request(self); }
     if ((events & HALF_CLOSED) != 0 && !self->ended) { self->kind->leave(self); }
-    if ((events & END) != 0) { stream__end(self, STATUS_UNAVAILABLE, "the node is stopping"); }
+    if ((events & END) != 0) {
+        const struct rpc_error error = rpc_call_drain_error(rpc_call_of(self));
+        stream__end(self, error.status, (const char *)error.message.data);
+    }
     if ((events & WRITABLE) != 0) {
         self->writing = false;
         stream__wake(self);

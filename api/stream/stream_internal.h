@@ -7,6 +7,7 @@
 // See:        api/stream/README.md
 #pragma once
 
+#include "api/access/access_view.h"
 #include "api/node/node_core.h"
 #include "api/stream/stream.h"
 
@@ -55,9 +56,12 @@ struct buf *stream__out(struct stream *self);
 void stream__wake(void *stream);
 // Ends the call; `text` is for a status other than OK.
 void stream__end(struct stream *self, enum status st, const char *text);
-// Finds a keyspace by name, or without one by id. NOT_FOUND.
+// Finds a keyspace by name, or without one by id. NOT_FOUND, or a refusal of the caller.
 NODISCARD enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                                        const struct catalog_keyspace **out, struct err *err);
+// Needs a grant for as long as the stream lasts. The range is of user keys of its keyspace.
+NODISCARD enum status stream__permit(struct stream *self, struct slice start, struct slice end,
+                                     enum access_use use, struct err *err);
 NODISCARD enum status stream__garbage(struct err *err);
 
 // The handlers that all methods share.

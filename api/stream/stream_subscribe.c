@@ -48,7 +48,11 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
         return err_set(err, STATUS_INVALID_ARGUMENT, "room is at most %d, and room_bytes %d",
                        COMMAND_TAKE_ROOM_MAX, ROOM_SIZE_MAX);
     }
-    const enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
+    enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
+    // A consumer gets the effects of any key, and its answers remove them.
+    if (st == STATUS_OK) {
+        st = stream__permit(&self->stream, SLICE_EMPTY, SLICE_EMPTY, ACCESS_WRITE, err);
+    }
     if (st != STATUS_OK) { return st; }
     *config = (struct subscription_config){keyspace->id,
                                            catalog_topic(keyspace, topic),
@@ -132,7 +136,7 @@ static void start(void *ctx, struct rpc_call *call, struct slice request) {
 struct rpc_method stream__subscribe_method(struct streams *streams) {
     static const struct rpc_handler handler = {start, stream__on_message, stream__on_half_closed,
                                                STREAM_HANDLERS};
-    return (struct rpc_method){"/lightcone.v1.Outbox/Subscribe", RPC_BIDI_STREAM,
-                               .state_size = sizeof(struct subscriber), .handler = &handler,
-                               .ctx = streams};
+    return (struct rpc_method){
+        "/lightcone.v1.Outbox/Subscribe",        RPC_BIDI_STREAM,     .may_be_recalled = true,
+        .state_size = sizeof(struct subscriber), .handler = &handler, .ctx = streams};
 }

@@ -67,6 +67,9 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     if (st == STATUS_OK) {
         st = stream__keyspace(stream, request.name, request.keyspace, &keyspace, err);
     }
+    if (st == STATUS_OK) {
+        st = stream__permit(stream, config->start, config->end, ACCESS_READ, err);
+    }
     if (st != STATUS_OK) { return st; }
     const struct hlc_clock *hlc = node_core_hlc(stream->core);
     if (hlc_before(hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max),
@@ -135,6 +138,6 @@ static void start(void *ctx, struct rpc_call *call, struct slice request) {
 struct rpc_method stream__watch_method(struct streams *streams) {
     static const struct rpc_handler handler = {start, STREAM_HANDLERS};
     return (struct rpc_method){"/lightcone.v1.Data/Watch", RPC_SERVER_STREAM,
-                               .state_size = sizeof(struct watcher), .handler = &handler,
-                               .ctx = streams};
+                               .may_be_recalled = true,    .state_size = sizeof(struct watcher),
+                               .handler = &handler,        .ctx = streams};
 }

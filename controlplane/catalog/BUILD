@@ -5,6 +5,8 @@ lightcone_cc_library(
     name = "catalog",
     srcs = [
         "catalog.c",
+        "catalog_access.c",
+        "catalog_access_change.c",
         "catalog_apply.c",
         "catalog_command.c",
         "catalog_delta.c",
@@ -23,6 +25,8 @@ lightcone_cc_library(
     ],
     hdrs = [
         "catalog.h",
+        "catalog_access.h",
+        "catalog_access_change.h",
         "catalog_orders.h",
         "catalog_range.h",
         "catalog_recover.h",
@@ -36,6 +40,7 @@ lightcone_cc_library(
         "//dataplane/codec",
         "//dataplane/port",
         "//dataplane/shard",
+        "//dataplane/tls:name",
         "//storage/engine",
         "//storage/snapshot",
         "//txn/command",

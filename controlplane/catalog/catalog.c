@@ -34,6 +34,7 @@ static void catalog_free_contents(struct catalog *self) {
     mem_free(self->by_name);
     mem_free(self->nodes);
     mem_free(self->removals.shards);
+    catalog__access_deinit(&self->access);
 }
 
 void catalog_destroy(struct catalog *self) {
@@ -124,6 +125,11 @@ const struct catalog_node *catalog_node_at(const struct catalog *self, uint32_t 
 
 uint32_t catalog_node_count(const struct catalog *self) {
     return self->node_count;
+}
+
+bool catalog_node_takes_name(const struct catalog_node *self, const char *certificate) {
+    const bool is_open = self->certificate[0] == '\0' || strcmp(self->certificate, "*") == 0;
+    return is_open && certificate[0] != '\0' && strcmp(self->certificate, certificate) != 0;
 }
 
 enum status catalog__put_node(struct catalog *self, const struct catalog_node *node) {
@@ -353,6 +359,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     if (self->cluster_version > CLUSTER_VERSION_1) { codec_put_u32(&w, self->cluster_version); }
     if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
     if (self->removals.version > 0) { catalog__removals_encode(&w, &self->removals); }
+    if (self->access.version > 0) { catalog__access_encode(&w, &self->access); }
     uint64_t digest = hash64(buf_slice(&buf), 0);
     for (uint32_t i = 0; i < self->node_count; i++) {
         buf_reset(&buf);

@@ -44,7 +44,7 @@ enum catalog_node_state {
     CATALOG_NODE_STATE_COUNT
 };
 
-enum { CATALOG_BY_SIZE = 64, CATALOG_REGIONS_SIZE = 256 };
+enum { CATALOG_BY_SIZE = 64, CATALOG_REGIONS_SIZE = 256, CATALOG_CERTIFICATE_SIZE = 64 };
 
 // Where the state of a node comes from; all zero for a node that is live.
 struct catalog_intent {
@@ -84,7 +84,12 @@ struct catalog_node {
     uint64_t version;  // of its last change
     struct catalog_intent intent;
     bool fenced;  // decommissioned by a recovery: no node listens to it any more
+    // The node's name in its certificate, from cluster version 9 on; empty without TLS. The first
+    // name that it registers stays, but "*" gives way to a name.
+    char certificate[CATALOG_CERTIFICATE_SIZE];
 };
+// Tells whether registering with this name would change the record's.
+bool catalog_node_takes_name(const struct catalog_node *self, const char *certificate);
 
 // What hides a keyspace until it is restored or erased.
 struct catalog_deletion {
@@ -179,12 +184,13 @@ enum catalog_command_kind {
     CATALOG_ALTER_KEYSPACE,
     CATALOG_RETIRE_KEYSPACE,  // from version 7 on; catalog_removal.h
     CATALOG_RECOVER_SHARD,    // likewise; catalog_recover.h
+    CATALOG_CHANGE_ACCESS,    // from version 9 on; catalog_access_change.h
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
 };
 
-// state and version of the node are not part of the command.
+// state and version of the node are not part of the command. A certificate needs version 9.
 struct catalog_register_node {
     struct catalog_node node;  // id 0 = give one; otherwise it must match the incarnation on record
 };
@@ -283,7 +289,7 @@ NODISCARD enum status catalog_apply(struct catalog *self, struct slice command,
                                     struct buf *out_result);
 
 // Result of a command: encoded { varint id (node, keyspace or shard; for settings the new version),
-// slice detail }; the detail is empty for OK and a sentence for people otherwise.
+// slice detail }; the detail is a sentence for people, and for OK empty or a catalog_receipt.
 struct catalog_result {
     uint64_t id;
     struct slice detail;

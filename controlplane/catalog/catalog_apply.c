@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-enum { PREFIX_SPACE = 1 << 16, PREFIX_SPACE_SIZE = 2 };
+enum { PREFIX_SPACE = 1 << 16, PREFIX_SPACE_SIZE = 2, RECEIPT_SIZE_MAX = 64 };
 
 // --- REGISTER_NODE ------------------------------------------------------------------------------
 
@@ -58,13 +58,17 @@ static bool catalog_node_same(const struct catalog_node *a, const struct catalog
     return strcmp(a->peer_address, b->peer_address) == 0 &&
            strcmp(a->rpc_address, b->rpc_address) == 0 && strcmp(a->region, b->region) == 0 &&
            strcmp(a->zone, b->zone) == 0 && a->latitude_microdegrees == b->latitude_microdegrees &&
-           a->longitude_microdegrees == b->longitude_microdegrees && a->state == b->state;
+           a->longitude_microdegrees == b->longitude_microdegrees && a->state == b->state &&
+           strcmp(a->certificate, b->certificate) == 0;
 }
 
 static enum status catalog_apply_register(struct catalog *self,
                                           const struct catalog_register_node *command,
                                           uint64_t *out_id, struct err *err) {
     enum status st = catalog_register_node_check(command, err);
+    if (st == STATUS_OK && command->node.certificate[0] != '\0') {
+        st = catalog__check_version(self, CLUSTER_VERSION_9, err);
+    }
     if (st != STATUS_OK) { return st; }
     const struct catalog_node *known = catalog_node_by_incarnation(self, command->node.incarnation);
     st = catalog_check_claim(self, &command->node, known, err);
@@ -76,6 +80,9 @@ static enum status catalog_apply_register(struct catalog *self,
             return catalog_refuse_former(known->id, err);
         }
         node.id = known->id;
+        if (!catalog_node_takes_name(known, node.certificate)) {
+            memcpy(node.certificate, known->certificate, sizeof(node.certificate));
+        }
         if (known->state == CATALOG_NODE_DRAINED || known->state == CATALOG_NODE_LEAVING) {
             node.state = known->state;
             node.intent = known->intent;
@@ -316,9 +323,29 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     return catalog__apply_alter_keyspace(self, &command->alter_keyspace, err);
 }
 
+// The detail is the receipt when there is one.
+static void catalog_put_result(struct buf *out, struct catalog_result result,
+                               const struct catalog_receipt *receipt) {
+    struct buf encoded;
+    struct codec_writer w;
+    buf_init(&encoded, RECEIPT_SIZE_MAX);
+    if (receipt->version != 0) {
+        codec_writer_init(&w, &encoded);
+        catalog__receipt_encode(&w, receipt);
+        result = (struct catalog_result){receipt->version, buf_slice(&encoded)};
+    }
+    buf_reset(out);
+    codec_writer_init(&w, out);
+    codec_put_varint(&w, result.id);
+    codec_put_slice(&w, result.detail);
+    ASSERT(w.status == STATUS_OK);
+    buf_deinit(&encoded);
+}
+
 enum status catalog_apply(struct catalog *self, struct slice command, struct buf *out_result) {
     struct err err = {STATUS_OK, ""};
     uint64_t id = 0;
+    struct catalog_receipt receipt = {0};
     struct catalog__command decoded;
     enum status st = catalog__command_decode(command, &decoded, &err);
     if (st == STATUS_OK) {
@@ -369,16 +396,15 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;
+        case CATALOG_CHANGE_ACCESS:
+            st = catalog__apply_access(self, &decoded.access, &receipt, &err);
+            break;
         case CATALOG_COMMAND_KIND_COUNT:
             assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
         }
     }
     catalog__command_deinit(&decoded);
-    buf_reset(out_result);
-    struct codec_writer w;
-    codec_writer_init(&w, out_result);
-    codec_put_varint(&w, id);
-    codec_put_slice(&w, st == STATUS_OK ? SLICE_EMPTY : slice_from_string(err.message));
-    ASSERT(w.status == STATUS_OK);
+    const struct slice detail = st == STATUS_OK ? SLICE_EMPTY : slice_from_string(err.message);
+    catalog_put_result(out_result, (struct catalog_result){id, detail}, &receipt);
     return st;
 }

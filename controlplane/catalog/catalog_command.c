@@ -24,6 +24,15 @@ void catalog_register_node_encode(struct codec_writer *w,
                                   const struct catalog_register_node *self) {
     codec_put_u8(w, CATALOG_REGISTER_NODE);
     catalog__put_node_self(w, &self->node);
+    if (self->node.certificate[0] == '\0') { return; }
+    catalog__put_text(w, self->node.certificate, sizeof(self->node.certificate));
+}
+
+static void catalog_register_node_decode(struct codec_reader *r, struct catalog_node *out) {
+    catalog__get_node_self(r, out);
+    if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
+    catalog__get_text(r, out->certificate, sizeof(out->certificate));
+    if (out->certificate[0] == '\0') { codec_fail(r); }
 }
 
 void catalog_create_keyspace_encode(struct codec_writer *w,
@@ -82,7 +91,7 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     uint8_t kind = codec_get_u8(&r);
     if (kind == CATALOG_REGISTER_NODE) {
         out->kind = CATALOG_REGISTER_NODE;
-        catalog__get_node_self(&r, &out->register_node.node);
+        catalog_register_node_decode(&r, &out->register_node.node);
     } else if (kind == CATALOG_CREATE_KEYSPACE) {
         out->kind = CATALOG_CREATE_KEYSPACE;
         catalog_create_keyspace_decode(&r, out);
@@ -127,6 +136,9 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_RECOVER_SHARD) {
         out->kind = CATALOG_RECOVER_SHARD;
         catalog__recover_decode(&r, &out->recover);
+    } else if (kind == CATALOG_CHANGE_ACCESS) {
+        out->kind = CATALOG_CHANGE_ACCESS;
+        catalog__access_change_decode(&r, &out->access);
     } else {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);
@@ -215,6 +227,8 @@ enum status catalog_register_node_check(const struct catalog_register_node *self
     st = catalog_check_text("region", node->region, sizeof(node->region), err);
     if (st != STATUS_OK) { return st; }
     st = catalog_check_text("zone", node->zone, sizeof(node->zone), err);
+    if (st != STATUS_OK) { return st; }
+    st = catalog_check_text("certificate", node->certificate, sizeof(node->certificate), err);
     if (st != STATUS_OK) { return st; }
     st = catalog_check_degrees("latitude", node->latitude_microdegrees, LATITUDE_MICRODEGREES_MAX,
                                err);

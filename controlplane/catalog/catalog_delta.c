@@ -8,7 +8,8 @@
 // the reader costs nothing, while an undo would have to be written and tested.
 //
 // When something was removed after `since`, a flag in the format announces the removals and the ids
-// of the nodes and keyspaces that stay, in front of the objects.
+// of the nodes and keyspaces that stay, in front of the objects. Another flag announces the grants
+// and tokens, which come whole behind those.
 //
 // LIMIT: a delta is one message: a full one of 16384 shards is about 2 MB with short keys.
 #include "controlplane/catalog/catalog_internal.h"
@@ -18,7 +19,7 @@
 #include "dataplane/base/mutant.h"
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
-enum { DELTA_REMOVES = 0x80 };  // added to the format
+enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40 };  // added to the format
 
 static void put_removals(const struct catalog *self, struct codec_writer *w) {
     catalog__removals_encode(w, &self->removals);
@@ -37,7 +38,9 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     const bool settings = self->settings.version > since;
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
     const bool removes = self->removals.version > since && !MUTANT(DELETION_MISSED);
-    codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0));
+    const bool access = self->access.version > since;
+    codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |
+                        (access ? DELTA_ACCESS : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
@@ -46,6 +49,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     if (versioned) { codec_put_u32(w, self->cluster_version); }
     if (settings) { catalog__settings_encode(w, &self->settings); }
     if (removes) { put_removals(self, w); }
+    if (access) { catalog__access_encode(w, &self->access); }
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
         count += self->nodes[i].version > since ? 1 : 0;
@@ -83,6 +87,7 @@ struct catalog_delta_head {
     uint32_t cluster_version;
     struct catalog__settings settings;
     struct catalog__removals removals;  // owned
+    struct catalog__access access;      // owned
     struct slice nodes;                 // with removals: the ids that stay, as u32
     struct slice keyspaces;
     struct shard_descriptor *group;  // takes the catalogue's own shard; may be NULL
@@ -101,7 +106,7 @@ static bool has_id(struct slice ids, uint32_t id) {
 
 static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const uint8_t first = codec_get_u8(r);
-    const uint8_t format = first % DELTA_REMOVES;
+    const uint8_t format = first % DELTA_ACCESS;
     if (format < DELTA_FORMAT || format > DELTA_FORMAT_SETTINGS) { codec_fail(r); }
     struct catalog_delta_head head = {.since = codec_get_varint(r)};
     head.version = codec_get_varint(r);
@@ -116,6 +121,12 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
         head.nodes = get_ids(r);
         head.keyspaces = get_ids(r);
         if (head.cluster_version < CLUSTER_VERSION_7) { codec_fail(r); }
+    }
+    if ((first & DELTA_ACCESS) != 0) {
+        catalog__access_decode(r, &head.access);
+        if (head.cluster_version < CLUSTER_VERSION_9 || head.access.version > head.version) {
+            codec_fail(r);
+        }
     }
     if (head.settings.version > head.version || head.removals.version > head.version) {
         codec_fail(r);
@@ -240,6 +251,7 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
         self->cluster_version = head->cluster_version;
     }
     if (head->settings.version > self->settings.version) { self->settings = head->settings; }
+    if (head->access.version > self->access.version) { catalog__take_access(self, &head->access); }
     if (follows) {
         self->version = head->version;
         shard_map_note_version(self->map, head->version);
@@ -259,6 +271,7 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
         st = take(self, &head, &again);
     }
     mem_free(head.removals.shards);
+    catalog__access_deinit(&head.access);
     return st;
 }
 
@@ -271,5 +284,6 @@ bool catalog_delta_group(struct slice delta, struct shard_descriptor *out) {
     head.group = out;
     if (catalog_delta_walk(NULL, &empty, &head, &r) != STATUS_OK) { shard_descriptor_deinit(out); }
     mem_free(head.removals.shards);
+    catalog__access_deinit(&head.access);
     return out->id.v != 0;
 }

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_access_change.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -26,8 +27,21 @@ struct catalog__removals {
     struct shard_id *shards;  // owned; those erased last
 };
 
-// The largest encoding of one object: that of the removals.
-enum { CATALOG__OBJECT_SIZE_MAX = 16 * CATALOG_ERASED_SHARDS_MAX };
+struct catalog__access {
+    uint64_t version;     // of its last change; 0 = there was none, and nothing is encoded
+    uint64_t last_grant;  // the ids given last
+    uint64_t last_token;
+    uint64_t forgotten;  // the version of the latest receipt that was dropped
+    uint32_t grant_count;
+    uint32_t token_count;
+    uint32_t receipt_count;
+    struct catalog_grant *grants;      // owned, as are the next two; by id
+    struct catalog_token *tokens;      // by id
+    struct catalog_receipt *receipts;  // by version
+};
+
+// Above the largest encoding of one object: 650 KB of grants and tokens.
+enum { CATALOG__OBJECT_SIZE_MAX = 1 << 20 };
 
 struct catalog {
     uint64_t version;
@@ -47,6 +61,7 @@ struct catalog {
     uint32_t shard_capacity;
     struct catalog__settings settings;
     struct catalog__removals removals;
+    struct catalog__access access;
     struct shard_map *map;    // derived from shards, plus hints
     uint64_t shards_version;  // of the newest shard
     bool machine_fed;         // the log is the only source of changes
@@ -104,6 +119,7 @@ struct catalog__command {
     struct catalog_alter_keyspace alter_keyspace;
     struct catalog_retire retire;
     struct catalog_recover recover;
+    struct catalog_access_change access;
     struct catalog_steer *steer;  // owned
     struct slice *splits;         // owned; views into the input
 };
@@ -165,6 +181,27 @@ void catalog__deletion_decode(struct codec_reader *r, struct catalog_deletion *o
 void catalog__retire_decode(struct codec_reader *r, struct catalog_retire *out);
 NODISCARD enum status catalog__apply_retire(struct catalog *self,
                                             const struct catalog_retire *command, struct err *err);
+
+// --- Grants and tokens (catalog_access.c, catalog_access_change.c) ------------------------------
+void catalog__grant_encode(struct codec_writer *w, const struct catalog_grant *self);
+void catalog__grant_decode(struct codec_reader *r, struct catalog_grant *out);
+void catalog__token_encode(struct codec_writer *w, const struct catalog_token *self);
+void catalog__token_decode(struct codec_reader *r, struct catalog_token *out);
+void catalog__receipt_encode(struct codec_writer *w, const struct catalog_receipt *self);
+void catalog__access_encode(struct codec_writer *w, const struct catalog__access *self);
+// Replaces *out, whose deinit is due in every case.
+void catalog__access_decode(struct codec_reader *r, struct catalog__access *out);
+void catalog__access_deinit(struct catalog__access *self);
+// Moves *access into the catalogue.
+void catalog__take_access(struct catalog *self, struct catalog__access *access);
+NODISCARD enum status catalog__user_check(const char *user, struct err *err);
+NODISCARD enum status catalog__grant_check(const struct catalog_grant *self, struct err *err);
+// Gives the grants of a keyspace to another, as a part of the present version; `to` 0 ends them.
+void catalog__move_grants(struct catalog *self, uint32_t from, uint32_t to);
+void catalog__access_change_decode(struct codec_reader *r, struct catalog_access_change *out);
+NODISCARD enum status catalog__apply_access(struct catalog *self,
+                                            const struct catalog_access_change *command,
+                                            struct catalog_receipt *out, struct err *err);
 
 // --- Recovery (catalog_recover.c) ---------------------------------------------------------------
 void catalog__recover_decode(struct codec_reader *r, struct catalog_recover *out);

@@ -7,7 +7,7 @@
 // Keys in ENGINE_LOCAL: 0xC0 (the counters), 0xC1 + node id, 0xC2 + keyspace id, 0xC3 + shard id,
 // ids big-endian. Values are sealed envelopes whose kind is the key's first byte. 0xC0 0x01 stands
 // while a snapshot is being taken in, 0xC0 0x02 is the base of the latest one. The removals
-// stand where shard 0 would.
+// stand where shard 0 would, grants and tokens where keyspace 0 would.
 //
 // A snapshot is the stored records as they are. They are decoded into a catalogue of their own
 // while they come, and only when that is whole and has the digest that the sender stored does it
@@ -129,7 +129,7 @@ static bool is_held(const struct catalog *catalog, struct slice key) {
         return catalog_node(catalog, (struct node_id){(uint32_t)id}) != NULL;
     }
     if (key.data[0] == KEY_KEYSPACE) {
-        return catalog_keyspace_by_id(catalog, (uint32_t)id) != NULL;
+        return id == 0 || catalog_keyspace_by_id(catalog, (uint32_t)id) != NULL;
     }
     return id == 0 || catalog_shard(catalog, (struct shard_id){id}) != NULL;
 }
@@ -155,6 +155,11 @@ static void machine_put_removals(struct catalog_machine *self) {
 static void machine_put_objects(struct catalog_machine *self) {
     const struct catalog *catalog = self->config.catalog;
     if (catalog->removals.version > self->version_stored) { machine_put_removals(self); }
+    if (catalog->access.version > self->version_stored) {
+        struct codec_writer w = machine_writer(self);
+        catalog__access_encode(&w, &catalog->access);
+        machine_put(self, &w, KEY_KEYSPACE, 0);
+    }
     for (uint32_t i = 0; i < catalog->node_count; i++) {
         const struct catalog_node *node = &catalog->nodes[i];
         if (node->version <= self->version_stored) { continue; }
@@ -244,6 +249,9 @@ static enum status load_object(struct catalog_load *self, struct slice key,
         st = catalog__node_decode(r, &node);
         if (st == STATUS_OK) { st = catalog__put_node(catalog, &node); }
         id = st == STATUS_OK ? node.id.v : 0;
+    } else if (key.data[0] == KEY_KEYSPACE && machine_key_id(key) == 0) {
+        catalog__access_decode(r, &catalog->access);
+        st = r->status;
     } else if (key.data[0] == KEY_KEYSPACE) {
         struct catalog_keyspace keyspace;
         st = catalog__keyspace_decode(r, &keyspace);
@@ -493,6 +501,7 @@ static void machine_replace(struct catalog *to, struct catalog *from) {
     }
     ASSERT(st == STATUS_OK);  // it fitted once
     catalog__take_removals(to, &from->removals);
+    catalog__take_access(to, &from->access);
     ASSERT(catalog_digest(to) == digest);
 }
 

@@ -45,16 +45,18 @@ void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out) {
     out->longitude_microdegrees = (int32_t)codec_get_u32(r);
 }
 
-enum { HAS_INTENT = 0x80, IS_FENCED = 0x40 };
+enum { HAS_INTENT = 0x80, IS_FENCED = 0x40, HAS_CERTIFICATE = 0x20 };
 
-// A node without an intent is encoded as version 1 has it.
+// A node without an intent and a certificate is encoded as version 1 has it.
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node) {
     catalog__put_node_self(w, node);
     const struct catalog_intent *intent = &node->intent;
     const bool has_intent = intent->since.v != 0 || intent->boot != 0 || intent->by[0] != '\0';
-    codec_put_u8(
-        w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0) | (node->fenced ? IS_FENCED : 0)));
+    const bool named = node->certificate[0] != '\0';
+    codec_put_u8(w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0) |
+                              (node->fenced ? IS_FENCED : 0) | (named ? HAS_CERTIFICATE : 0)));
     codec_put_varint(w, node->version);
+    if (named) { catalog__put_text(w, node->certificate, sizeof(node->certificate)); }
     if (!has_intent) { return; }
     codec_put_u64(w, intent->since.v);
     codec_put_u32(w, intent->boot);
@@ -67,7 +69,11 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
     uint8_t state = codec_get_u8(r);
     node.version = codec_get_varint(r);
     node.fenced = (state & IS_FENCED) != 0;
-    state &= (uint8_t)~IS_FENCED;
+    if ((state & HAS_CERTIFICATE) != 0) {
+        catalog__get_text(r, node.certificate, sizeof(node.certificate));
+        if (node.certificate[0] == '\0') { codec_fail(r); }
+    }
+    state &= (uint8_t) ~(IS_FENCED | HAS_CERTIFICATE);
     if ((state & HAS_INTENT) != 0) {
         state -= HAS_INTENT;
         node.intent.since.v = codec_get_u64(r);

@@ -162,6 +162,8 @@ static void free_name(struct catalog *self, const struct catalog_alter_keyspace 
     deleted.version = deleted.deletion.version = self->version;
     const enum status st = catalog__put_keyspace(self, &deleted);
     ASSERT(st == STATUS_OK);
+    // Applications go on with what takes the keyspace's place, after a restore above all.
+    catalog__move_grants(self, deleted.id, command->keyspace);
 }
 
 // The same policy again is a change too: it ends the rest of shards that were placed by hand.

@@ -186,6 +186,7 @@ static void erase(struct catalog *self, uint32_t keyspace) {
     self->removals.shards = NULL;
     self->removals.version = removals.version = self->version;
     catalog__drop_keyspace(self, keyspace);
+    catalog__move_grants(self, keyspace, 0);
     removals.shards = mem_realloc(removals.shards,
                                   (removals.count + self->shard_count) * sizeof(*removals.shards));
     for (uint32_t i = 0; i < self->shard_count; i++) {

@@ -45,6 +45,8 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
     [CATALOG_KEY_KEYSPACES_KEEP_MS] = {"keyspaces.keep_ms", false, 86400000, 0,
                                        UINT64_C(52) * WEEK_MS,
                                        "time a deleted keyspace can be restored"},
+    [CATALOG_KEY_AUTH] = {"auth", true, 1, 0, 1,
+                          "what no grant allows is refused; `log` lets it pass"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
@@ -66,10 +68,15 @@ uint64_t catalog_setting(const struct catalog *self, enum catalog_key key) {
 
 // --- Text ---------------------------------------------------------------------------------------
 
+static const char *word_for_zero(const struct catalog_key_info *info) {
+    return info == &KEYS[CATALOG_KEY_AUTH] ? "log" : "off";
+}
+
 const char *catalog_key_format(enum catalog_key key, uint64_t value,
                                char out[CATALOG_VALUE_TEXT_SIZE]) {
     if (catalog_key_info(key)->is_switch) {
-        (void)snprintf(out, CATALOG_VALUE_TEXT_SIZE, "%s", value != 0 ? "on" : "off");
+        (void)snprintf(out, CATALOG_VALUE_TEXT_SIZE, "%s",
+                       value != 0 ? "on" : word_for_zero(&KEYS[key]));
     } else {
         (void)snprintf(out, CATALOG_VALUE_TEXT_SIZE, "%" PRIu64, value);
     }
@@ -87,9 +94,9 @@ static enum status parse_value(const struct catalog_key_info *info, const char *
     if (strcmp(text, "default") == 0) { return STATUS_OK; }
     if (info->is_switch) {
         *out = strcmp(text, "on") == 0;
-        if (*out != 0 || strcmp(text, "off") == 0) { return STATUS_OK; }
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: \"%.40s\" is neither on nor off",
-                       info->name, text);
+        if (*out != 0 || strcmp(text, word_for_zero(info)) == 0) { return STATUS_OK; }
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: \"%.40s\" is neither on nor %s",
+                       info->name, text, word_for_zero(info));
     }
     if (size > 0 && size <= DIGITS_MAX && strspn(text, "0123456789") == size) {
         *out = strtoull(text, NULL, 10);
@@ -174,6 +181,9 @@ enum status catalog_set_check(const struct catalog *catalog, const struct catalo
     if (catalog->cluster_version < CLUSTER_VERSION_6) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "settings need version 6 of the cluster: run `lightcone cluster upgrade`");
+    }
+    if (item_of(self, CATALOG_KEY_AUTH) != NULL && catalog->cluster_version < CLUSTER_VERSION_9) {
+        return catalog__check_version(catalog, CLUSTER_VERSION_9, err);
     }
     if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL &&
         catalog->cluster_version < CLUSTER_VERSION_7) {

@@ -28,12 +28,13 @@ enum catalog_key {
     CATALOG_KEY_PLACEMENT_REST_MS,
     CATALOG_KEY_PLACEMENT_SETTLE_MS,
     CATALOG_KEY_KEYSPACES_KEEP_MS,  // from cluster version 7 on
+    CATALOG_KEY_AUTH,               // from cluster version 9 on
     CATALOG_KEY_COUNT
 };
 
 struct catalog_key_info {
     const char *name;
-    bool is_switch;  // 0 = off, 1 = on
+    bool is_switch;  // 0 = off (of `auth`: log), 1 = on
     uint64_t fallback;
     uint64_t min;
     uint64_t max;
@@ -57,8 +58,8 @@ struct catalog_set {
         uint64_t value;
     } items[CATALOG_KEY_COUNT];
 };
-// Adds a setting as an operator types it: a number, `on`, `off` or `default`. INVALID_ARGUMENT says
-// what is allowed.
+// Adds a setting as an operator types it: a number, `on`, `off`, `log` or `default`.
+// INVALID_ARGUMENT says what is allowed.
 NODISCARD enum status catalog_set_add(struct catalog_set *self, const char *name, const char *value,
                                       struct err *err);
 void catalog_set_encode(struct codec_writer *w, const struct catalog_set *self);

@@ -33,7 +33,9 @@
     X(IO, "input or output failed", false)                                              \
     X(CANCELLED, "cancelled", false)                                                    \
     X(WRONG_CLUSTER, "the peer belongs to another cluster", false)                      \
-    X(NO_SPACE, "no space is left", true)
+    X(NO_SPACE, "no space is left", true)                                               \
+    X(UNAUTHENTICATED, "the caller has no valid certificate or token", false)           \
+    X(PERMISSION_DENIED, "no grant of the caller allows this", false)
 
 enum status {
 #define STATUS_ENUM(name, text, retry) STATUS_##name,

@@ -339,7 +339,9 @@ static uint64_t steady_us(void) {
 void log_write(enum log_level level, const char *event, const struct log_field *fields) {
     ASSERT((unsigned)level < LOG_LEVEL_COUNT);
     ASSERT(name_is_sound(event));
-    if (!log_is_enabled(level)) { return; }
+    // The audit must be whole, and bounds its floods by itself.
+    const bool is_audit = strncmp(event, "audit.", strlen("audit.")) == 0;
+    if (!is_audit && !log_is_enabled(level)) { return; }
     atomic_fetch_add_explicit(&log_lines[level], 1, memory_order_relaxed);
     const int errno_before = errno;  // logging must not disturb the error being logged
     // The clock is asked outside the mutex: reading it may log.
@@ -351,7 +353,9 @@ void log_write(enum log_level level, const char *event, const struct log_field *
     } else {
         const uint64_t now = steady_us();
         log_limit_expire(&log_limit, now, tell_suppressed);
-        if (log_limit_admit(&log_limit, now, level, event)) { write_line(level, event, fields); }
+        if (is_audit || log_limit_admit(&log_limit, now, level, event)) {
+            write_line(level, event, fields);
+        }
     }
     (void)pthread_mutex_unlock(&log_mu);
     ask_hlc();

@@ -115,7 +115,8 @@ uint64_t log_error_count(void);
 uint64_t log_lost_count(void);
 void log_reset_counts(void);
 
-// Behind the macros: fields end with LOG_FIELD_END.
+// Behind the macros: fields end with LOG_FIELD_END. Here, neither the level nor the limit holds
+// back an event that begins with "audit.".
 void log_write(enum log_level level, const char *event, const struct log_field *fields);
 
 extern _Atomic(enum log_level) log__level;

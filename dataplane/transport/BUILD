@@ -15,7 +15,9 @@ lightcone_cc_library(
         "transport_queue.c",
         "transport_receive.c",
         "transport_resolver.c",
+        "transport_secure.c",
         "transport_timer.c",
+        "transport_tls.c",
     ],
     hdrs = [
         "transport.h",
@@ -25,6 +27,7 @@ lightcone_cc_library(
         "transport_input.h",
         "transport_queue.h",
         "transport_resolver.h",
+        "transport_tls.h",
     ],
     visibility = ["//visibility:public"],
     deps = [
@@ -34,6 +37,9 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
+        "//dataplane/tls",
+        "//deploy/bazel/sys:openssl",
+        "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:uv",
     ],
 )

@@ -5,6 +5,7 @@
 //   transport_receive.c     bytes to messages                    transport_queue.c    what waits
 //   transport_handshake.c   admits a peer                        transport_input.c    what came in
 //   transport_peer.c        dialling, back-off, known boots      transport_timer.c    deadlines
+//   transport_secure.c      what TLS asks of connections         transport_tls.c      TLS itself
 //
 // A stranger is a connection without an identity: one that has not shaken hands, or a join.
 // Strangers are few by a maximum of their own, the oldest without a handshake making room for the
@@ -183,11 +184,12 @@ static enum status listen_on(struct transport *self, const char *text, struct er
     struct transport_places places = {0};
     enum status st = resolve_now(self, text, &places, err);
     if (st != STATUS_OK) { return st; }
-    for (uint32_t i = 0; i < places.count && !self->config.insecure; i++) {
+    const bool is_sealed = self->config.tls != NULL && !self->config.plain_peers;
+    for (uint32_t i = 0; i < places.count && !is_sealed && !self->config.insecure; i++) {
         if (transport_address_is_loopback((const struct sockaddr *)&places.items[i])) { continue; }
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "peer traffic is not encrypted: listening on %s, beyond the loopback, "
-                       "needs insecure=true",
+                       "needs insecure=true, or tls.dir without tls.plain_peers",
                        text);
     }
     return listen_at_all(self, text, &places, err);
@@ -218,6 +220,7 @@ static void free_self(struct transport *self) {
         transport_queue_deinit(&self->peers[i]->queue);
         mem_free(self->peers[i]);
     }
+    transport__secure_deinit(self);
     transport_resolver_destroy(self->resolver);
     transport_pool_deinit(&self->pool);
     heap_deinit(&self->timers);
@@ -252,6 +255,7 @@ enum status transport_create(const struct transport_config *config, struct trans
     set_hello(self, &config->identity);
     transport_pool_init(&self->pool);
     transport__timer_init(self);
+    transport__secure_init(self);
     self->handles = 1;
     self->resolver = transport_resolver_create(config->loop, config->resolve, config->resolve_ctx);
     enum status st = STATUS_OK;

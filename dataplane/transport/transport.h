@@ -26,6 +26,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct tls_keeper;
 struct transport;
 
 // A connection that a join needs before there is an identity. Never reused; 0 is none.
@@ -80,8 +81,11 @@ struct transport_config {
     size_t offline_bytes_max;       // the same while not connected; 0: 4 MiB
     uint32_t handshake_ms_max;      // connect and handshake; 0: 5000
     uint32_t stranger_idle_ms_max;  // no frame either way without an identity; 0: 30000
-    // Puts a filter (encryption) between socket and frames; NULL: plain.
-    // LIMIT: no filter exists but the tests'; so listening beyond the loopback needs `insecure`.
+    struct tls_keeper *tls;         // NULL: plain text; borrowed until destroy
+    bool plain_peers;               // with tls: nodes without it are peers too
+    // The time at which certificates are judged, of handlers.ctx; NULL: the machine's.
+    uint64_t (*wall_us)(void *ctx);
+    // Puts another filter than TLS between socket and frames; NULL: none.
     struct transport_filter *(*filter_create)(void *ctx, bool dialled);
     void *filter_ctx;
     transport_resolve_fn resolve;  // on any thread; NULL: the system's resolver
@@ -160,6 +164,9 @@ bool transport_is_whole(const struct transport *self);
 // this call the first one seen counts. STATUS_RESOURCE_EXHAUSTED over TRANSPORT_PEERS_MAX.
 NODISCARD enum status transport_set_peer_incarnation(struct transport *self, struct node_id node,
                                                      uint64_t incarnation);
+
+// The name that a known peer's certificate has to have; empty or "*" = any node's.
+void transport_set_peer_certificate(struct transport *self, struct node_id node, const char *name);
 
 // The cluster's version (cluster_version.h) that other nodes have to speak from now on: those that
 // do not are cut off and refused. It only grows.

@@ -106,7 +106,11 @@ static void learn_remote(struct transport_connection *conn) {
 void transport__connection_accepted(struct transport_connection *conn) {
     set_options(conn);
     learn_remote(conn);
-    transport__receive_start(conn);
+    if (conn->transport->secure.tls != NULL) {
+        transport__secure_accepted(conn);
+    } else {
+        transport__receive_start(conn);
+    }
 }
 
 static void on_connect(uv_connect_t *request, int rc) {
@@ -118,6 +122,7 @@ static void on_connect(uv_connect_t *request, int rc) {
     }
     conn->state = TRANSPORT_GREETING;
     set_options(conn);
+    if (conn->transport->secure.tls != NULL) { transport__secure_connected(conn); }
     transport__handshake_begin(conn);
     transport__receive_start(conn);
 }

@@ -49,7 +49,16 @@ enum {
     X(WRONG_NODE, "another node answered at that address")                                    \
     X(TOO_MANY, "no room for another peer")                                                   \
     X(TOO_OLD, "that program does not speak the cluster's version: it needs a newer release") \
-    X(OLD_COPY, "that data directory is an old copy of the node's")
+    X(OLD_COPY, "that data directory is an old copy of the node's")                           \
+    X(PLAIN, "this node speaks TLS only: the other needs tls.dir")                            \
+    X(CERTIFICATE, "that node id is on record with another name in its certificate")          \
+    X(NO_CERTIFICATE, "the other side showed no certificate")                                 \
+    X(EXPIRED, "the other side's certificate has expired")                                    \
+    X(NOT_YET_VALID, "the other side's certificate is not valid yet")                         \
+    X(UNKNOWN_CA, "no CA in ca.crt has signed the other side's certificate")                  \
+    X(OTHER_CLUSTER, "the other side's certificate names another cluster")                    \
+    X(NOT_A_NODE, "the other side's certificate is not a node's")                             \
+    X(TLS, "TLS failed")
 
 enum transport_refusal {
 #define TRANSPORT_REFUSAL_ENUM(name, text) TRANSPORT_REFUSAL_##name,

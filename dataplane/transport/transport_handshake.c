@@ -8,7 +8,7 @@
 //   accepted: GREETING --HELLO that suits, answer HELLO--> OPEN
 //                 \--unsuited HELLO, answer REFUSAL--> ENDING --> CLOSED
 //
-// LIMIT: without a filter that authenticates, a hello proves nothing to an attacker on the network;
+// Without TLS a hello proves nothing to an attacker on the network;
 // it guards against mistakes: wrong cluster, cloned directories, processes that should be dead.
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
@@ -94,6 +94,8 @@ static enum transport_refusal judge(struct transport_connection *conn,
     struct transport *self = conn->transport;
     struct transport_known known = {.version_min = self->version_min};
     const struct transport_peer *peer = transport__peer_find(self, theirs->node);
+    const enum transport_refusal refusal = transport__secure_judge(conn, peer);
+    if (refusal != TRANSPORT_REFUSAL_NONE) { return refusal; }
     if (peer != NULL) {
         known = (struct transport_known){.boot = peer->boot,
                                          .instance = peer->instance,
@@ -180,7 +182,8 @@ static void hear_refusal(struct transport_connection *conn, struct slice body) {
         return;
     }
     // One's own address may be among the seeds.
-    bool is_own_seed = conn->role == TRANSPORT_TO_SEED && refusal == TRANSPORT_REFUSAL_SELF;
+    bool is_own_seed = refusal == TRANSPORT_REFUSAL_SELF &&
+                       (conn->role == TRANSPORT_TO_SEED || conn->transport->hello.node.v == 0);
     if (!is_own_seed && transport__may_log_dialled(conn)) {
         LOG_WARN("transport.refused_by_peer", LOG_STR("remote", conn->remote),
                  LOG_U64("peer", conn->peer == NULL ? 0 : conn->peer->node.v),

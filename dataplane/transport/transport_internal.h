@@ -16,6 +16,7 @@
 #include "dataplane/transport/transport_input.h"
 #include "dataplane/transport/transport_queue.h"
 #include "dataplane/transport/transport_resolver.h"
+#include "dataplane/transport/transport_tls.h"
 
 #include <uv.h>
 
@@ -28,6 +29,7 @@ enum {
     TRANSPORT_BACKOFF_MS_MIN = 20,
     TRANSPORT_BACKOFF_MS_MAX = 1000,
     TRANSPORT_LOG_LINES_PER_S = 20,  // about strangers
+    TRANSPORT_PLAIN_MAX = 64,        // addresses at which the next attempt is plain
     TRANSPORT_LISTENERS_MAX = TRANSPORT_PLACES_MAX,
 };
 
@@ -72,6 +74,7 @@ struct transport_peer {
     uint64_t condemned;    // instance that is refused, 0 = none
     uint64_t incarnation;  // the one that counts, 0 = none yet
     uint32_t version;      // the newest of the cluster's that its program speaks, 0 = not heard yet
+    char certificate[TLS_WORD_SIZE];  // its name on record, empty = none
     uint32_t backoff_ms;
     bool failure_is_logged;  // one line for a series of failed attempts
     struct transport_queue queue;
@@ -97,7 +100,8 @@ struct transport_connection {
     bool is_writing;  // libuv holds `write`
     bool tcp_is_closed;
     bool is_dirty;
-    bool is_named;  // the user knows the id and hears of the end
+    bool awaits_turn;  // accepted, and not read from yet
+    bool is_named;     // the user knows the id and hears of the end
     struct transport_connection *dirty_next;
 
     struct transport_input input;
@@ -110,6 +114,16 @@ struct transport_connection {
     struct buf plain;                 // what the filter opened
     struct buf wire;                  // being written
     struct buf wire_next;             // sealed, to be written next
+};
+
+struct transport_secure {
+    struct transport_tls *tls;  // NULL = plain text
+    struct transport_timer turn;
+    struct transport_timer look;
+    bool turn_is_set;
+    uint64_t paid_ns;  // the handshakes so far have used up the time until then
+    char plain[TRANSPORT_PLAIN_MAX][TRANSPORT_ADDRESS_SIZE_MAX];
+    uint32_t plain_next;
 };
 
 struct transport {
@@ -136,6 +150,7 @@ struct transport {
     uint64_t connection_ids;
     struct transport_connection *dirty;
     struct transport_pool pool;
+    struct transport_secure secure;
     struct transport_stats stats;
     uint64_t log_second;
     uint32_t log_lines;
@@ -196,3 +211,17 @@ void transport__handshake_frame(struct transport_connection *conn, struct slice 
 
 // transport_receive.c
 void transport__receive_start(struct transport_connection *conn);
+
+// transport_secure.c
+void transport__secure_init(struct transport *self);
+void transport__secure_deinit(struct transport *self);
+// With TLS: reads from an accepted connection in its turn; gives a dialled one its filter.
+void transport__secure_accepted(struct transport_connection *conn);
+void transport__secure_connected(struct transport_connection *conn);
+// The other side has closed the connection. Returns a likely cause, or NULL.
+const char *transport__secure_broken(struct transport_connection *conn);
+// The filter has refused the bytes.
+void transport__secure_failed(struct transport_connection *conn);
+// Judges a connection whose hello names this peer, which may be NULL.
+enum transport_refusal transport__secure_judge(const struct transport_connection *conn,
+                                               const struct transport_peer *peer);

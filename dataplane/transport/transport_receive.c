@@ -98,6 +98,10 @@ static void handle_plain(struct transport_connection *conn, struct slice plain) 
 static void handle_wire(struct transport_connection *conn, struct slice wire) {
     buf_reset(&conn->plain);
     enum status st = conn->filter->ops->open(conn->filter, wire, &conn->plain, &conn->wire_next);
+    if (st != STATUS_OK && conn->transport->secure.tls != NULL) {
+        transport__secure_failed(conn);
+        return;
+    }
     if (st != STATUS_OK) {
         transport__connection_corrupt(conn, "the filter refused the bytes");
         return;
@@ -119,9 +123,9 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *from) {
     struct transport_connection *conn = stream->data;
     if (size == 0) { return; }  // nothing there after all
     if (size < 0) {
-        transport__connection_close(conn, STATUS_UNAVAILABLE,
-                                    size == UV_EOF ? "closed by the other side"
-                                                   : uv_strerror((int)size));
+        const char *cause = transport__secure_broken(conn);
+        const char *text = size == UV_EOF ? "closed by the other side" : uv_strerror((int)size);
+        transport__connection_close(conn, STATUS_UNAVAILABLE, cause != NULL ? cause : text);
         return;
     }
     TRANSPORT_TALLY(conn->transport, bytes_received, (uint64_t)size);

@@ -73,6 +73,13 @@ groups:
         annotations:
           summary: "The disk under {{ $labels.store }} of {{ $labels.instance }} is nearly full"
           runbook: docs/OPERATIONS.md#diskfills
+      - alert: CertificateExpires
+        expr: lightcone_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends within 14 days"
+          runbook: docs/OPERATIONS.md#certificateexpires
       - alert: ReplicasDiffer
         expr: increase(lightcone_digest_mismatches_total[1h]) > 0
         for: 0m

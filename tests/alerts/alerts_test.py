@@ -16,6 +16,7 @@ from cluster import LIGHTCONE, ROOT, Cluster, cli, put, wait
 from disk_test import SLOW_SYNC
 from prometheus import MONITORING, PROGRAMS, scraping
 from scrape import page, series
+from secure import SecureCluster, install, reload, tls_dir
 from stubs import pb
 
 RULES = (MONITORING / "alerts.yml").read_text()
@@ -45,9 +46,10 @@ class RulesTest(unittest.TestCase):
 
 
 class IncidentTest(unittest.TestCase):
-    def begin(self, extra="", environment=None):
+    def begin(self, extra="", environment=None, secure=False):
         """Starts three nodes with the keyspace `bench` in shards 16 and 17, and a Prometheus."""
-        self.cluster = Cluster(3, extra, http=True)
+        self.cluster = (SecureCluster if secure else Cluster)(3, extra=extra, http=True)
+        self.variables = {"LIGHTCONE_CERTS": str(self.cluster.root)} if secure else {}
         for node in self.cluster.nodes:
             node.environment = environment or {}
         self.enterContext(self.cluster).found().create("bench", shards=2, splits=[b"m"])
@@ -64,7 +66,7 @@ class IncidentTest(unittest.TestCase):
 
     def shows(self, alert, *patterns):
         """Runs the section's commands as they are printed."""
-        environment = {"PATH": f"{os.path.dirname(LIGHTCONE)}:{os.environ['PATH']}", "LIGHTCONE_ADDRESS": self.nodes[0].rpc}
+        environment = {"PATH": f"{os.path.dirname(LIGHTCONE)}:{os.environ['PATH']}", "LIGHTCONE_ADDRESS": self.nodes[0].rpc, **self.variables}
         done = subprocess.run(["bash", "-ec", commands_of(alert)], env=environment, capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         if os.environ.get("LIGHTCONE_SHOW"):
@@ -156,9 +158,22 @@ class IncidentTest(unittest.TestCase):
         self.fires("DiskFills", node)
         self.shows("DiskFills", r"^replicas +3")
 
+    def test_a_certificate_expires(self):
+        self.begin(secure=True)
+        node, pki = self.nodes[2], self.cluster.pki
+        self.variables["NODE"] = node.rpc
+        for days in (1, 365):
+            install(pki.node("n3", days=(-1, days)), tls_dir(node))
+            reload(node)
+            self.shows("CertificateExpires", rf"^node +n3 .* ({days - 1}|{days}) +valid")
+            if days == 1:
+                self.fires("CertificateExpires", node)
+                self.assertEqual(self.prometheus.firing()["CertificateExpires"], {node.http})
+        self.ends("CertificateExpires")
+
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
-        self.begin()
-        cli("bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
+        self.begin(secure=True)  # only then a node has the metric of its certificates
+        cli("--certs", str(self.cluster.root), "bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
         text = page(self.nodes[0], "/metrics")[1]
         promtool("check", "metrics", text=text)
         scraped = set(re.findall(r"^# TYPE (\w+)", text, re.M))

@@ -91,6 +91,15 @@ tests:
     promql_expr_test:
       - {expr: &DiskFills 'count by (instance) (ALERTS{alertname="DiskFills",alertstate="firing"})', eval_time: 9m, exp_samples: []}
       - {expr: *DiskFills, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: CertificateExpires  # the clock begins at 0, and 14 days are 1209600 s
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="a",certificate="node"}', values: '1209599x130'}
+      - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="b",certificate="node"}', values: '1209660x130'}
+      - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="c",certificate="ca"}', values: '1209599x130'}
+    promql_expr_test:
+      - {expr: &CertificateExpires 'count by (instance) (ALERTS{alertname="CertificateExpires",alertstate="firing"})', eval_time: 59m, exp_samples: []}
+      - {expr: *CertificateExpires, eval_time: 1h, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}
   - name: ReplicasDiffer
     interval: 30s
     input_series:

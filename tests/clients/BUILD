@@ -13,3 +13,13 @@ lightcone_cc_binary(
         "//deploy/bazel/sys:pthread",
     ],
 )
+
+# What tls_client_test.py runs.
+lightcone_cc_binary(
+    name = "visit",
+    srcs = ["visit.c"],
+    deps = [
+        "//api/client",
+        "//dataplane/base",
+    ],
+)

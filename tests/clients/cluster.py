@@ -45,10 +45,13 @@ def free_ports(count):
     return ports
 
 
-def channel(address):
+def channel(address, credentials=None):
     """A channel that reconnects within a moment. Python's library looks after a broken connection only while a call
     waits on it, and calls that fail at once do not wait: the subscription keeps a thread at it."""
-    made = grpc.insecure_channel(address, options=RECONNECT)
+    if credentials is None:
+        made = grpc.insecure_channel(address, options=RECONNECT)
+    else:
+        made = grpc.secure_channel(address, credentials, options=[*RECONNECT, ("grpc.ssl_target_name_override", "node.lightcone")])
     made.subscribe(lambda state: None, try_to_connect=True)
     return made
 
@@ -97,13 +100,14 @@ class Node:
         self.environment = {}  # of the process, besides this one's
         self.command = []      # what starts it, in front of lightconed (tests/chaos)
         self.program = LIGHTCONED  # or another release of it (tests/upgrade)
+        self.credentials = None  # of this process's calls, where the node speaks TLS (secure.py)
         self.process = None
         self._channel = None
 
     @property
     def channel(self):
         if self._channel is None:
-            self._channel = channel(self.rpc)
+            self._channel = channel(self.rpc, self.credentials)
         return self._channel
 
     @property

@@ -42,7 +42,7 @@ class Load:
         self.longest_gap = 0.0
         self.keys = [[Key(b"%c-load-%d" % (first, number)) for first in FIRST_BYTES] for number in range(writers)]
         # Connections of its own: a paused node must not hold up the calls of the test itself.
-        self.channels = [channel(node.rpc) for node in cluster.nodes]
+        self.channels = [channel(node.rpc, node.credentials) for node in cluster.nodes]
         self.data = [rpc.DataStub(item) for item in self.channels]
         self.threads = [threading.Thread(target=self._guard, args=(self._write, number)) for number in range(writers)]
         self.threads += [threading.Thread(target=self._guard, args=(self._read, node)) for node in range(len(self.data))]

@@ -3,6 +3,7 @@
 // the catalogue, chunks of a snapshot. Input is a row of pieces, each with its size in front, so
 // that one may build on another.
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_access_change.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
@@ -239,6 +240,13 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
         &w, &(struct catalog_raise_version){
                 CLUSTER_VERSION_MAX, 8, {{1}, {2}, {3}, {4}, {5}, {6}, {7}, {8}}});
     put_command(&buf, &command);
+    for (uint32_t step = 0; step < CATALOG_ACCESS_STEP_COUNT; step++) {
+        const struct catalog_access_change change = {(enum catalog_access_step)step, step,
+                                                     .grant = {.user = "a", CATALOG_ROLE_READER, 1},
+                                                     .token = {1, .user = "b"}};
+        catalog_access_change_encode(&w, &change);
+        put_command(&buf, &command);
+    }
     catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
     put_command(&buf, &command);
     catalog_alter_topic_encode(&w,

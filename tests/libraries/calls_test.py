@@ -27,7 +27,7 @@ class UrlTest(unittest.TestCase):
             self.assertNotIn("secret", str(caught.exception))
 
     def test_the_port_has_a_default(self):
-        self.assertEqual(parse("lightcone://localhost,[::1]:8,[::1]/a-b"), (["localhost:7401", "[::1]:8", "[::1]:7401"], "a-b"))
+        self.assertEqual(parse("lightcone://localhost,[::1]:8,[::1]/a-b"), (["localhost:7401", "[::1]:8", "[::1]:7401"], "a-b", ""))
 
 
 class CallsTest(LibraryCase):

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The programs that the tests of failures run with the JavaScript package. library_jobs.py describes them.
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as lightcone from 'lightcone-db';
 
@@ -9,6 +10,11 @@ const traceparent = process.env.TRACEPARENT;
 const say = (fields) => console.log(JSON.stringify(fields));
 const below = (bound) => Math.floor(Math.random() * bound);
 const atEndOfInput = (act) => process.stdin.on('end', act).resume().unref();
+
+function tell(error) {
+  if (!(error instanceof lightcone.LightconeError)) throw error;
+  say({ error: error.name, message: error.message, txn_id: error.txnId.toString('hex'), key: String(error.key) });
+}
 
 const jobs = {
   async add(db, txnId) {
@@ -90,12 +96,15 @@ const jobs = {
     }
     await Promise.all([work(), work(), work()]);
   },
+
+  async steps(db) {
+    for await (const line of createInterface({ input: process.stdin })) await jobs[line](db).catch(tell);
+  },
 };
 
 const [url, timeout, job, ...words] = process.argv.slice(2);
 try {
-  await jobs[job](await lightcone.connect(url, { timeoutMs: timeout * 1000 }), ...words);
+  await jobs[job](await lightcone.connect(url, { timeoutMs: timeout * 1000, ...JSON.parse(process.env.OPTIONS ?? '{}') }), ...words);
 } catch (error) {
-  if (!(error instanceof lightcone.LightconeError)) throw error;
-  say({ error: error.name, message: error.message, txn_id: error.txnId.toString('hex'), key: String(error.key) });
+  tell(error);
 }

@@ -4,6 +4,7 @@
 usage: library_jobs.py URL TIMEOUT JOB [ARGUMENT...]
 
 A job prints lines of JSON; an error is the last one. A job without an end of its own stops when its input ends.
+$OPTIONS has more arguments of `connect`, as JSON.
 """
 import concurrent.futures
 import json
@@ -113,9 +114,22 @@ def bank(db: Database, name: str) -> None:
         worker.result()
 
 
+def tell(failure: lightcone.LightconeError) -> None:
+    say(error=type(failure).__name__, message=str(failure), txn_id=failure.txn_id.hex(), key=failure.key.decode())
+
+
+def steps(db: Database) -> None:
+    """Runs the job that each line of the input names, also after an error."""
+    for line in sys.stdin:
+        try:
+            globals()[line.strip()](db)
+        except lightcone.LightconeError as failure:
+            tell(failure)
+
+
 if __name__ == "__main__":
     url, timeout, job, *arguments = sys.argv[1:]
     try:
-        globals()[job](lightcone.connect(url, timeout=float(timeout)), *arguments)
+        globals()[job](lightcone.connect(url, timeout=float(timeout), **json.loads(os.environ.get("OPTIONS", "{}"))), *arguments)
     except lightcone.LightconeError as failure:
-        say(error=type(failure).__name__, message=str(failure), txn_id=failure.txn_id.hex(), key=failure.key.decode())
+        tell(failure)

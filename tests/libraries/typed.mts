@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Uses that tsc must take, and some that it must refuse. It is never run.
-import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, UnknownOutcome, type Transaction } from 'lightcone-db';
+import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, PermissionDenied, UnknownOutcome, type Transaction } from 'lightcone-db';
 
-const db = await connect(undefined, { timeoutMs: 1000 });
+const db = await connect(undefined, { timeoutMs: 1000, certs: 'certs/app', token: process.env.TOKEN });
 const buy = async (txn: Transaction): Promise<'taken' | 'yours'> => (await txn.get('seat') ? 'taken' : 'yours');
 const said: 'taken' | 'yours' = await db.transact(buy, { traceparent: process.env.TRACEPARENT });
 try {
@@ -11,6 +11,7 @@ try {
 } catch (error) {
   if (error instanceof UnknownOutcome) await db.settle(error.txnId, error.key);
   else if (error instanceof ConditionFailed) error.key.toString('hex');
+  else if (error instanceof PermissionDenied) error.message.trim();
 }
 for await (const effect of db.consume('mails', { room: 4 })) await db.commit([consume(effect)]).then(() => effect.done());
 for await (const { key, value } of db.watch('a')) value?.equals(key);

@@ -41,7 +41,8 @@ DATAPLANE = {
     "raft": _VALUES | {"support"},
     "replica": _VALUES | {"support", "raft"},
     "loop": _VALUES,
-    "transport": _VALUES | {"loop"},
+    "tls": _VALUES,
+    "transport": _VALUES | {"loop", "tls"},
 }
 
 # Deterministic state machines: no thread, clock, socket or file in there.
@@ -58,8 +59,8 @@ THIRD_PARTY = [
     ("rocksdb/", ["storage/engine", "tests/unit/storage/engine"]),
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("jemalloc/", ["dataplane/base"]),
-    ("openssl/", ["dataplane/transport", "api", "tests"]),
-    ("microhttpd.h", ["api/http"]),
+    ("openssl/", ["dataplane/tls", "dataplane/transport", "api", "tests"]),
+    ("microhttpd.h", ["api/http", "api/console"]),
     ("curl/", ["api", "tests"]),
     ("librdkafka/", ["api", "tests"]),
     ("histedit.h", ["api/cli"]),

@@ -416,6 +416,10 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->dispatch.backoff_ns = 50000000;
     if (self->position % 3 != 0) { config->changes = (struct changes_limits){8000, 7}; }
     sim_node_describe(self, &config->self);
+    if (plan->seed >= SIM_SEED_GRANTS) {
+        (void)snprintf(config->self.certificate, sizeof(config->self.certificate), "n%" PRIu32,
+                       self->position + 1);
+    }
     config->boot = self->boot;
     config->member_count = plan->member_count;
     for (uint32_t i = 0; i < plan->member_count; i++) {

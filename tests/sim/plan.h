@@ -170,19 +170,22 @@ struct sim_plan {
 // Seeds below SIM_SEED_SPLITS run programs of version 5, so that the seeds which are known to catch
 // a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well,
 // in version 6. From SIM_SEED_LOSSES on majorities are lost, and the keyspace is erased in the end.
-// From SIM_SEED_RETENTION on old versions are collected, in version 8.
+// From SIM_SEED_RETENTION on old versions are collected, in version 8. From SIM_SEED_GRANTS on
+// grants and tokens change, in version 9.
 enum {
     SIM_SEED_SPLITS = 40000000,
     SIM_SEED_OPERATIONS = 50000000,
     SIM_SEED_LOSSES = 60000000,
-    SIM_SEED_RETENTION = 70000000
+    SIM_SEED_RETENTION = 70000000,
+    SIM_SEED_GRANTS = 80000000
 };
 
 // Returns the version that the newest program of the world speaks.
 static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
     if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
     if (self->seed < SIM_SEED_LOSSES) { return CLUSTER_VERSION_6; }
-    return self->seed < SIM_SEED_RETENTION ? CLUSTER_VERSION_7 : CLUSTER_VERSION_MAX;
+    if (self->seed < SIM_SEED_RETENTION) { return CLUSTER_VERSION_7; }
+    return self->seed < SIM_SEED_GRANTS ? CLUSTER_VERSION_8 : CLUSTER_VERSION_MAX;
 }
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

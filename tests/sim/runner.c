@@ -102,6 +102,7 @@ void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report
     self->splits += result->splits;
     self->recoveries += result->recoveries;
     self->collected += result->collected;
+    self->revoked += result->revoked;
     self->events += result->events;
     self->faults += result->faults;
     self->virtual_ns += result->virtual_ns;
@@ -121,6 +122,7 @@ void sim_totals_print(const struct sim_totals *self, double cpu_seconds) {
     if (self->splits > 0) { (void)printf("splits %" PRIu64 "\n", self->splits); }
     if (self->recoveries > 0) { (void)printf("recoveries %" PRIu64 "\n", self->recoveries); }
     if (self->collected > 0) { (void)printf("collected %" PRIu64 "\n", self->collected); }
+    if (self->revoked > 0) { (void)printf("revoked %" PRIu64 "\n", self->revoked); }
     const struct sim_txn_stats *txns = &self->txns;
     (void)printf("transactions: ok %" PRIu64 " (%" PRIu64 " over several shards), aborted %" PRIu64
                  ", unknown %" PRIu64 "; reads %" PRIu64 " (%" PRIu64

@@ -43,6 +43,7 @@ struct sim_totals {
     uint64_t splits;
     uint64_t recoveries;
     uint64_t collected;
+    uint64_t revoked;
     uint64_t events;
     uint64_t faults;
     uint64_t virtual_ns;

@@ -190,6 +190,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_deliveries_init(self);
     sim_counts_init(&self->counts, self);
     sim_past_init(&self->past, self);
+    sim_grants_init(&self->grants, self);
     sim_archive_init(&self->archive, self);
 }
 
@@ -211,6 +212,7 @@ static void world_deinit(struct sim_world *self) {
     sim_watches_deinit(self);
     sim_actor_deinit(&self->counts.actor);
     sim_past_deinit(&self->past);
+    sim_actor_deinit(&self->grants.actor);
     sim_archive_deinit(&self->archive);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -406,6 +408,7 @@ static void load(struct sim_world *self) {
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
+    if (self->plan.seed >= SIM_SEED_GRANTS) { sim_actor_start(&self->grants.actor); }
     sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
     if (self->plan.sleeper) { sleep_an_hour(self); }
@@ -504,6 +507,11 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (self->plan.seed >= SIM_SEED_GRANTS &&
+        (!within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
+         !within(self, 20, is_at_rest, "all replicas equal"))) {
+        return;
+    }
     if (self->plan.streams) { sim_deliveries_finish(self); }
     if (self->plan.retention_ms != 0 && !self->failed) {
         sim_archive_finish(&self->archive);
@@ -599,6 +607,7 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->restarts = self->restarts;
     out->recoveries = self->losses.recoveries;
     out->collected = self->archive.dropped;
+    out->revoked = self->grants.removed;
     out->upgrades = self->upgrade.raised;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {
         out->splits += self->checks.shards[i].split_off;

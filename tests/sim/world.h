@@ -13,6 +13,7 @@
 #include "tests/sim/clients_counts.h"
 #include "tests/sim/clients_deliveries.h"
 #include "tests/sim/clients_effects.h"
+#include "tests/sim/clients_grants.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_past.h"
 #include "tests/sim/clients_txn.h"
@@ -61,6 +62,7 @@ struct sim_world {
     struct sim_watches watches;
     struct sim_counts counts;
     struct sim_past past;
+    struct sim_grants grants;
     struct sim_archive archive;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones
@@ -92,6 +94,7 @@ struct sim_result {
     uint64_t splits;
     uint64_t recoveries;
     uint64_t collected;  // records that compactions have dropped
+    uint64_t revoked;    // grants and tokens that were removed
     uint64_t upgrades;   // of the cluster's version
     uint64_t applied;
     uint64_t digests;

@@ -326,6 +326,35 @@ class UpgradeTest(unittest.TestCase):
             wait(lambda: "retention" in read_then().stderr, 60)
             self.assertEqual(get(first, "old", b"key"), b"second")
 
+    def test_a_catalogue_of_version_8_takes_grants_after_the_upgrade(self):
+        old = str(FORMER[8] / "lightconed")
+        with begin([old, NEW, old, NEW]) as cluster:
+            cluster.found().create("some", 1)
+            first, new = cluster.nodes[:2]
+            put(first, "some", b"key", b"old")
+            cluster.create("gone", 1)
+            for line in ("cluster settings balance=off", "keyspace delete gone", "keyspace erase gone", "keyspace alter some --retention 1h"):
+                cli(*line.split(), address=new.rpc)
+            changes = ("grant add app writer some", "token create app", "cluster settings auth=log")
+            for line in (*changes, "grant remove app", "token revoke 1"):
+                self.assertIn("cluster upgrade", cli(*line.split(), address=new.rpc, check=False).stderr)
+
+            def listed(node, noun):
+                return json.loads(cli(noun, "list", "--format", "json", address=node.rpc).stdout)[noun + "s"]
+            self.assertEqual(listed(new, "grant"), [])
+            before = listed(new, "keyspace")
+            for program in (old, NEW):  # each program reads the stores and the deltas of the other
+                for node in cluster.nodes:
+                    restart(cluster, node, program)
+                    wait(lambda: listed(node, "keyspace") == before)
+            cli("cluster", "upgrade", address=first.rpc)
+            for line in changes:
+                cli(*line.split(), address=first.rpc)
+            for node in cluster.nodes:
+                restart(cluster, node, NEW)
+                wait(lambda: [item["user"] for item in listed(node, "grant") + listed(node, "token")] == ["app", "app"])
+            self.assertEqual(get(first, "some", b"key"), b"old")
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
             with begin(programs) as cluster:

@@ -34,8 +34,16 @@ export interface EmitOptions {
   notBefore?: Date;
 }
 
-/** Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`, or of $LIGHTCONE_URL. The first call dials. */
-export function connect(url?: string, options?: { timeoutMs?: number }): Promise<Database>;
+export interface ConnectOptions {
+  timeoutMs?: number;
+  /** `DIR` or `prefer:DIR`, a folder of certificates for TLS. It goes before the URL's `tls`, and that before $LIGHTCONE_CERTS. */
+  certs?: string;
+  /** Names the user if the folder has only ca.crt. It goes before $LIGHTCONE_TOKEN. */
+  token?: string;
+}
+
+/** Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`, or of $LIGHTCONE_URL. The first call dials. */
+export function connect(url?: string, options?: ConnectOptions): Promise<Database>;
 
 /** A keyspace of a cluster. Writes return the timestamp of their commit. */
 export interface Database {
@@ -164,6 +172,10 @@ export class LightconeError extends Error {
 export class InvalidArgument extends LightconeError {}
 /** The keyspace or the topic does not exist. */
 export class NotFound extends LightconeError {}
+/** The certificate or token is missing or refused, or no node has one that the client trusts. */
+export class Unauthenticated extends LightconeError {}
+/** The user has no grant for the call. */
+export class PermissionDenied extends LightconeError {}
 /** A condition does not hold, a counter would leave its bounds, or an effect is consumed already. */
 export class ConditionFailed extends LightconeError {}
 /** Other transactions were in the way until the timeout. */

@@ -11,12 +11,12 @@ const { connect } = require('./lib/database.js');
 const { put, remove, add, emit, consume, exists, absent, equals } = require('./lib/mutations.js');
 const {
   LightconeError, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
-  NoSpace, NotFound, NotSupported, Overloaded, ResourceExhausted, Unavailable, UnknownOutcome,
+  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./lib/errors.js');
 
 // Node finds the names for `import` in this literal.
 module.exports = {
   connect, put, delete: remove, add, emit, consume, exists, absent, equals,
   LightconeError, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
-  NoSpace, NotFound, NotSupported, Overloaded, ResourceExhausted, Unavailable, UnknownOutcome,
+  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
 };

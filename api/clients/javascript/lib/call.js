@@ -4,7 +4,7 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 const wire = require('./wire.js');
 const {
-  AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, NoSpace, Overloaded, Unavailable, UnknownOutcome,
+  AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, NoSpace, Overloaded, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./errors.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
@@ -114,9 +114,13 @@ class Call {
   }
 
   // Prepares the next try, or throws when there shall be none.
-  async recover(error) {
-    if (!mayRepeat(error)) throw error;
-    if (wantsNextNode(error)) this.leaveNode();
+  async recover(failure) {
+    if (!mayRepeat(failure)) throw failure;
+    const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
+    if (wantsNextNode(failure)) this.leaveNode();
+    const error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
+    // The fault may be this node's alone, so it is final only when all have it.
+    if (cause && this.nodes.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;
     if (isAny(error, DeadlineExceeded, UnknownOutcome)) this.#patienceMs = Math.min(2 * this.#patienceMs, PATIENCE_MAX_MS);
     this.#failures += 1;
     const pauseMs = error.retryAfterMs + Math.random() * Math.min(PAUSE_MAX_MS, 2 * 2 ** this.#failures);
@@ -126,7 +130,8 @@ class Call {
       this.#reasons.set(error.address, error);
     }
     if (isLast) {
-      const others = [...this.#reasons.values()].sort((a, b) => a.fromNode - b.fromNode); // A node's word says most.
+      const weight = (reason) => 2 * reason.fromNode + (reason instanceof Unauthenticated); // A node's word says most, then a failed handshake.
+      const others = [...this.#reasons.values()].sort((a, b) => weight(a) - weight(b));
       const last = others.pop();
       const message = [last.message, `gave up after ${this.#timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');
       throw Object.assign(new last.constructor(message), last);

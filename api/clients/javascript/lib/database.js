@@ -2,6 +2,7 @@
 // The calls on a keyspace.
 'use strict';
 const { randomBytes } = require('node:crypto');
+const credentials = require('./credentials.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const transaction = require('./transaction.js');
@@ -89,9 +90,9 @@ class Database {
   }
 }
 
-async function connect(url = process.env.LIGHTCONE_URL, { timeoutMs = 30000 } = {}) {
-  const { addresses, keyspace } = parse(url);
-  return new Database(new Nodes(addresses), keyspace, checkTimeout(timeoutMs));
+async function connect(url = process.env.LIGHTCONE_URL, { timeoutMs = 30000, certs, token } = {}) {
+  const { addresses, keyspace, tls } = parse(url);
+  return new Database(new Nodes(addresses, credentials.choose(certs || tls, token)), keyspace, checkTimeout(timeoutMs));
 }
 
 module.exports = { connect };

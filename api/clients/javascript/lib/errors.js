@@ -20,6 +20,8 @@ class LightconeError extends Error {
 
 class InvalidArgument extends LightconeError { static status = 'INVALID_ARGUMENT'; }
 class NotFound extends LightconeError { static status = 'NOT_FOUND'; }
+class Unauthenticated extends LightconeError { static status = 'UNAUTHENTICATED'; }
+class PermissionDenied extends LightconeError { static status = 'PERMISSION_DENIED'; }
 class ConditionFailed extends LightconeError { static status = 'CONDITION_FAILED'; }
 class AbortedRetry extends LightconeError { static status = 'ABORTED_RETRY'; }
 class Unavailable extends LightconeError { static status = 'UNAVAILABLE'; }
@@ -35,7 +37,7 @@ class UnknownOutcome extends LightconeError { static status = 'UNKNOWN_OUTCOME';
 
 const CLASSES = {
   InvalidArgument, NotFound, ConditionFailed, AbortedRetry, Unavailable, DeadlineExceeded, Overloaded, ResourceExhausted, NoSpace, ClockAhead,
-  FailedPrecondition, NotSupported, Cancelled, UnknownOutcome,
+  FailedPrecondition, NotSupported, Cancelled, UnknownOutcome, Unauthenticated, PermissionDenied,
 };
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 

@@ -2,6 +2,8 @@
 // The addresses of a cluster, and the connection that calls use at present.
 'use strict';
 const grpc = require('@grpc/grpc-js');
+const probe = require('./probe.js');
+const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
 
 const OPTIONS = {
@@ -11,17 +13,25 @@ const OPTIONS = {
   'grpc.enable_http_proxy': 0,
 };
 
+// Returns a connection to one node; without files a plain one.
+function makeLink(address, files, token) {
+  const shown = files ? grpc.credentials.createFromSecureContext(files.context, { rejectUnauthorized: true }) : grpc.credentials.createInsecure();
+  const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
+  return { address, files, token: files && !files.hasPair ? token : '', client, calls: new Set(), hasAnswered: false };
+}
+
 // All calls share one link. A link that was left is closed when its last call has ended.
 class Nodes {
   isClosed = false;
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
-  #addresses;
+  #credentials;
   #turn = 0;
   #present;
   #links = new Set();
 
-  constructor(addresses) {
-    this.#addresses = addresses;
+  constructor(addresses, credentials) {
+    this.addresses = addresses;
+    this.#credentials = credentials;
   }
 
   observe(timestamp) {
@@ -31,13 +41,28 @@ class Nodes {
   // Returns the present link. Its user keeps each gRPC call in `calls` until `release`.
   link() {
     if (this.isClosed) throw new Cancelled('the database is closed');
-    if (!this.#present) {
-      const address = this.#addresses[this.#turn % this.#addresses.length];
-      const client = new grpc.Client(`dns:///${address}`, grpc.credentials.createInsecure(), OPTIONS);
-      this.#present = { address, client, calls: new Set(), hasAnswered: false };
-      this.#links.add(this.#present);
-    }
+    const link = this.#present;
+    const files = this.#credentials?.files(!link);
+    if (!link || (link.files && link.files !== files)) this.#dial(files); // A channel keeps its certificates, also when it dials again.
     return this.#present;
+  }
+
+  // Replaces the present link, at the present address.
+  #dial(files) {
+    const old = this.#present;
+    this.#present = makeLink(this.addresses[this.#turn % this.addresses.length], files, this.#credentials?.token);
+    this.#links.add(this.#present);
+    if (old) this.release(old);
+  }
+
+  // Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed.
+  async examine(link, timeoutMs) {
+    if (link.hasAnswered || (this.#credentials && !link.files)) return undefined;
+    link.finding ??= probe.examine(link.address, this.#credentials?.files(true), timeoutMs);
+    const { cause, isPlain } = await link.finding;
+    if (!(isPlain && this.#credentials.allowsPlain)) return cause;
+    if (link === this.#present) this.#dial(undefined);
+    return undefined;
   }
 
   release(link, call) {

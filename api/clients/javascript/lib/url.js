@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`.
+// Reads `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`.
 'use strict';
-const { InvalidArgument, NotSupported } = require('./errors.js');
+const { unescape } = require('node:querystring');
+const { InvalidArgument } = require('./errors.js');
 
 const PORT = 7401;
 
-const wrong = (reason) => new InvalidArgument(`${reason}; the form is lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`);
+const wrong = (reason) => new InvalidArgument(`${reason}; the form is lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`);
 
 function address(text) {
   const [, host, port = PORT] = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$/.exec(text) ?? [];
@@ -13,19 +14,21 @@ function address(text) {
   return `${host}:${Number(port)}`;
 }
 
-// Returns the addresses and the keyspace. Errors never quote the whole URL, which may hold a secret.
+// Returns the addresses, the keyspace and the value of `tls`. Errors never quote the whole URL, which may hold a secret.
 function parse(url) {
   if (!url) throw wrong('no URL was given, and LIGHTCONE_URL is not set');
   const parts = /^lightcone:\/\/([^/?]*)\/?([^?]*)\??(.*)$/s.exec(url);
   if (!parts) throw wrong('the URL does not begin with lightcone://');
-  const [whole, hosts, keyspace, query] = parts;
-  const options = query.split('&').filter(Boolean).map((option) => option.split('=')[0]);
-  if (options.includes('tls')) throw new NotSupported('the URL asks for tls, and nodes have no TLS: without the option the connection is plain');
-  if (whole.includes('@')) throw wrong('the URL names a user, and nodes have none');
-  if (options.length > 0) throw wrong(`the URL has the unknown option "${options[0]}"`);
+  const [, hosts, keyspace, query] = parts;
+  const options = query.split('&').filter(Boolean);
+  const unknown = options.map((option) => option.split('=')[0]).filter((name) => name !== 'tls');
+  if ((hosts + keyspace + (unknown.length > 0 ? query : '')).includes('@')) throw wrong('the URL names a user, which only a certificate or a token does');
+  if (unknown.length > 0) throw wrong(`the URL has the unknown option "${unknown[0]}"`);
+  const tls = unescape(options[0]?.slice('tls='.length) ?? '');
+  if (options.length > 0 && (options.length > 1 || !tls || tls.includes('\0'))) throw wrong('tls in the URL must name one folder');
   if (!keyspace) throw wrong('the URL names no keyspace');
   if (!/^[a-z0-9_-]{1,63}$/.test(keyspace)) throw wrong(`"${keyspace}" in the URL is no keyspace: 1 to 63 of a-z, 0-9, _ and -`);
-  return { addresses: hosts.split(',').map(address), keyspace };
+  return { addresses: hosts.split(',').map(address), keyspace, tls };
 }
 
 module.exports = { parse };

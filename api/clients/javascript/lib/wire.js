@@ -32,14 +32,18 @@ function translate(nodes, link, error) {
 }
 
 // Returns the last arguments of a gRPC call.
-const settings = ({ timeoutMs, headers = {} }) => [grpc.Metadata.fromHttp2Headers(headers), { deadline: Math.ceil(Date.now() + timeoutMs) }];
+function settings(link, { timeoutMs, headers = {} }) {
+  const metadata = grpc.Metadata.fromHttp2Headers(headers);
+  if (link.token) metadata.set('authorization', `Bearer ${link.token}`);
+  return [metadata, { deadline: Math.ceil(Date.now() + timeoutMs) }];
+}
 
 async function unary(nodes, link, method, request, options) {
   const { path: name, responseDeserialize } = METHODS[method];
   let call;
   try {
     const answer = await new Promise((resolve, reject) => {
-      call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(options), (error, value) => (error ? reject(error) : resolve(value)));
+      call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(link, options), (error, value) => (error ? reject(error) : resolve(value)));
       link.calls.add(call);
     });
     link.hasAnswered = true;
@@ -65,8 +69,8 @@ class Stream {
     this.#nodes = nodes;
     this.#method = method;
     this.#call = request
-      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(options))
-      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(options));
+      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(link, options))
+      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(link, options));
     // grpc-js emits an error without destroying the stream, so it would miss an iterator that has not begun.
     this.#call.on('error', (error) => this.#call.destroy(error));
     this.#messages = this.#call[Symbol.asyncIterator]();

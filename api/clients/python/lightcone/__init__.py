@@ -3,7 +3,7 @@
 from .database import Database, connect
 from .effects import Effect
 from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,
-                     NoSpace, NotFound, NotSupported, Overloaded, ResourceExhausted, Unavailable, UnknownOutcome)
+                     NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome)
 from .lightcone_pb2 import Condition, Mutation
 from .mutations import absent, add, consume, delete, emit, equals, exists, put
 from .transaction import Transaction
@@ -13,5 +13,5 @@ __all__ = [
     "connect", "Database", "Transaction", "Effect", "Change", "Watch",
     "Mutation", "put", "delete", "add", "emit", "consume", "Condition", "exists", "absent", "equals",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
-    "NoSpace", "NotFound", "NotSupported", "Overloaded", "ResourceExhausted", "Unavailable", "UnknownOutcome",
+    "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "Unauthenticated", "Unavailable", "UnknownOutcome",
 ]

@@ -6,8 +6,8 @@ import time
 from typing import Any
 
 from . import wire
-from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unavailable,
-                     UnknownOutcome)
+from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unauthenticated,
+                     Unavailable, UnknownOutcome)
 from .nodes import Link, Nodes
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
@@ -108,8 +108,15 @@ class Call:
         """Prepares the next try, or raises an error when there shall be none."""
         if not may_repeat(error):
             raise error
+        cause = ""
+        if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
+            cause = self.nodes.examine(self._link, self.patience())
         if _wants_next_node(error):
             self.leave_node()
+        if cause:  # The fault may be this node's alone, so it is final only when all have it.
+            error = Unauthenticated(cause, address=error.address)
+            if all(it == error.address or isinstance(self._reasons.get(it), Unauthenticated) for it in self.nodes.addresses):
+                raise error from None
         if isinstance(error, (DeadlineExceeded, UnknownOutcome)):
             self._patience = min(2 * self._patience, _PATIENCE_MAX)
         self._failures += 1
@@ -119,7 +126,8 @@ class Call:
             self._reasons.pop(error.address, None)
             self._reasons[error.address] = error
         if is_last:
-            *others, last = sorted(self._reasons.values(), key=lambda reason: reason.from_node)  # A node's word says most.
+            # A node's word says most, then a failed handshake.
+            *others, last = sorted(self._reasons.values(), key=lambda reason: (reason.from_node, isinstance(reason, Unauthenticated)))
             last.message += f"; gave up after {self._timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
             raise last from None
         self.nodes.closed.wait(pause)

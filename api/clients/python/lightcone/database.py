@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator
 
-from . import effects, mutations, outcome, scan, transaction
+from . import credentials, effects, mutations, outcome, scan, transaction
 from . import lightcone_pb2 as pb
 from .call import Call, check_timeout
 from .effects import Effect
@@ -15,13 +15,16 @@ from .values import Data, range_of, to_bytes, to_keys
 from .watch import Watch
 
 
-def connect(url: str | None = None, *, timeout: float = 30) -> "Database":
-    """Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`, or of $LIGHTCONE_URL. The first call dials.
+def connect(url: str | None = None, *, timeout: float = 30, certs: str | os.PathLike[str] | None = None,
+            token: str | None = None) -> "Database":
+    """Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`, or of $LIGHTCONE_URL. The first call dials.
 
     `timeout` is how many seconds a call keeps trying; `math.inf` is for ever.
+    `certs` is `DIR` or `prefer:DIR`, a folder of certificates for TLS. It goes before the URL's `tls`, and that before $LIGHTCONE_CERTS.
+    `token`, or else $LIGHTCONE_TOKEN, names the user if the folder has only ca.crt.
     """
-    addresses, keyspace = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else url)
-    return Database(Nodes(addresses), keyspace, check_timeout(timeout))
+    addresses, keyspace, tls = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else url)
+    return Database(Nodes(addresses, credentials.choose(os.fspath(certs or tls), token)), keyspace, check_timeout(timeout))
 
 
 class Database:

@@ -33,6 +33,16 @@ class NotFound(LightconeError):
     status = "NOT_FOUND"
 
 
+class Unauthenticated(LightconeError):
+    """The certificate or token is missing or refused, or no node has one that the client trusts."""
+    status = "UNAUTHENTICATED"
+
+
+class PermissionDenied(LightconeError):
+    """The user has no grant for the call."""
+    status = "PERMISSION_DENIED"
+
+
 class ConditionFailed(LightconeError):
     """A condition does not hold, a counter would leave its bounds, or an effect is consumed already."""
     status = "CONDITION_FAILED"

@@ -74,6 +74,11 @@ REPLICA_HEALTH_WHOLE: ReplicaHealth
 REPLICA_ROLE_LEARNER: ReplicaRole
 REPLICA_ROLE_LEAVING: ReplicaRole
 REPLICA_ROLE_VOTER: ReplicaRole
+ROLE_ADMIN: Role
+ROLE_OPERATOR: Role
+ROLE_READER: Role
+ROLE_UNSPECIFIED: Role
+ROLE_WRITER: Role
 SKEW_STATE_DEGRADED: SkewState
 SKEW_STATE_QUARANTINED: SkewState
 SKEW_STATE_SYNCED: SkewState
@@ -484,6 +489,88 @@ class ErrorDetail(_message.Message):
     status: str
     txn_id: bytes
     def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ...) -> None: ...
+
+class Grant(_message.Message):
+    __slots__ = ["at", "by", "id", "keyspace", "keyspace_deleted", "keyspace_id", "prefix", "role", "user"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_DELETED_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    by: str
+    id: int
+    keyspace: str
+    keyspace_deleted: bool
+    keyspace_id: int
+    prefix: bytes
+    role: Role
+    user: str
+    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ..., at: _Optional[int] = ..., keyspace_deleted: bool = ...) -> None: ...
+
+class GrantAddRequest(_message.Message):
+    __slots__ = ["by", "keyspace", "prefix", "role", "user"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    keyspace: str
+    prefix: bytes
+    role: Role
+    user: str
+    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ...) -> None: ...
+
+class GrantAddResponse(_message.Message):
+    __slots__ = ["auth_version", "existed", "grant", "nodes_behind"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    EXISTED_FIELD_NUMBER: _ClassVar[int]
+    GRANT_FIELD_NUMBER: _ClassVar[int]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    existed: bool
+    grant: Grant
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, grant: _Optional[_Union[Grant, _Mapping]] = ..., existed: bool = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class GrantListRequest(_message.Message):
+    __slots__ = ["user"]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    def __init__(self, user: _Optional[str] = ...) -> None: ...
+
+class GrantListResponse(_message.Message):
+    __slots__ = ["auth_version", "grants"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GRANTS_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    grants: _containers.RepeatedCompositeFieldContainer[Grant]
+    def __init__(self, grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth_version: _Optional[int] = ...) -> None: ...
+
+class GrantRemoveRequest(_message.Message):
+    __slots__ = ["id", "user"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    user: str
+    def __init__(self, user: _Optional[str] = ..., id: _Optional[int] = ...) -> None: ...
+
+class GrantRemoveResponse(_message.Message):
+    __slots__ = ["auth_version", "grants_removed", "nodes_behind", "tokens_removed"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GRANTS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    grants_removed: int
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
+    tokens_removed: int
+    def __init__(self, grants_removed: _Optional[int] = ..., tokens_removed: _Optional[int] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class HeatSample(_message.Message):
     __slots__ = ["key", "key_count", "key_is_cut", "keyspace_id", "per_second", "shard", "writes"]
@@ -1587,6 +1674,78 @@ class SubscribeResponse(_message.Message):
     visibility_ms: int
     def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., visibility_ms: _Optional[int] = ...) -> None: ...
 
+class Token(_message.Message):
+    __slots__ = ["at", "by", "expired", "expires", "id", "user"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    by: str
+    expired: bool
+    expires: int
+    id: int
+    user: str
+    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., expires: _Optional[int] = ..., expired: bool = ..., by: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
+
+class TokenCreateRequest(_message.Message):
+    __slots__ = ["by", "never_expires", "ttl_ms", "user"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    NEVER_EXPIRES_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    never_expires: bool
+    ttl_ms: int
+    user: str
+    def __init__(self, user: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., never_expires: bool = ..., by: _Optional[str] = ...) -> None: ...
+
+class TokenCreateResponse(_message.Message):
+    __slots__ = ["auth_version", "nodes_behind", "secret", "token", "user_grants"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    USER_GRANTS_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
+    secret: str
+    token: Token
+    user_grants: int
+    def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., secret: _Optional[str] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ..., user_grants: _Optional[int] = ...) -> None: ...
+
+class TokenListRequest(_message.Message):
+    __slots__ = ["user"]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    def __init__(self, user: _Optional[str] = ...) -> None: ...
+
+class TokenListResponse(_message.Message):
+    __slots__ = ["auth_version", "tokens"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    tokens: _containers.RepeatedCompositeFieldContainer[Token]
+    def __init__(self, tokens: _Optional[_Iterable[_Union[Token, _Mapping]]] = ..., auth_version: _Optional[int] = ...) -> None: ...
+
+class TokenRevokeRequest(_message.Message):
+    __slots__ = ["id"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    def __init__(self, id: _Optional[int] = ...) -> None: ...
+
+class TokenRevokeResponse(_message.Message):
+    __slots__ = ["auth_version", "nodes_behind", "token"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
+    token: Token
+    def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
+
 class Topic(_message.Message):
     __slots__ = ["bytes_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
     BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
@@ -2095,6 +2254,28 @@ class WatchResponse(_message.Message):
     resolved: int
     def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ...) -> None: ...
 
+class WhoAmIRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class WhoAmIResponse(_message.Message):
+    __slots__ = ["auth", "auth_version", "grants", "proof", "role", "token", "user"]
+    AUTH_FIELD_NUMBER: _ClassVar[int]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GRANTS_FIELD_NUMBER: _ClassVar[int]
+    PROOF_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    auth: str
+    auth_version: int
+    grants: _containers.RepeatedCompositeFieldContainer[Grant]
+    proof: str
+    role: Role
+    token: Token
+    user: str
+    def __init__(self, user: _Optional[str] = ..., proof: _Optional[str] = ..., token: _Optional[_Union[Token, _Mapping]] = ..., role: _Optional[_Union[Role, str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth: _Optional[str] = ..., auth_version: _Optional[int] = ...) -> None: ...
+
 class CertificateMethod(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
@@ -2147,4 +2328,7 @@ class ClosedHold(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ReplicaHealth(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Role(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

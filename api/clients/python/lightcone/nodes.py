@@ -4,6 +4,8 @@ import threading
 
 import grpc
 
+from . import probe
+from .credentials import HOST, Credentials, Files
 from .errors import Cancelled
 
 _OPTIONS = [
@@ -15,21 +17,29 @@ _OPTIONS = [
 
 
 class Link:
-    """A connection to one node."""
+    """A connection to one node; without files a plain one."""
 
-    def __init__(self, address: str) -> None:
-        self.address = address
-        self.channel = grpc.insecure_channel(f"dns:///{address}", options=_OPTIONS)
+    def __init__(self, address: str, files: Files | None = None, token: str = "") -> None:
+        self.address, self.files = address, files
+        self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
+        if files is None:
+            self.channel = grpc.insecure_channel(f"dns:///{address}", options=_OPTIONS)
+        else:
+            shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
+            self.channel = grpc.secure_channel(f"dns:///{address}", shown, options=[*_OPTIONS, ("grpc.ssl_target_name_override", HOST)])
         self.has_answered = False
+        self.finding: probe.Finding | None = None  # of the one probe after its failure
+        self.probing = threading.Lock()
 
 
 class Nodes:
     """All calls share one link. A link that was left is closed when its last call has ended."""
 
-    def __init__(self, addresses: list[str]) -> None:
+    def __init__(self, addresses: list[str], credentials: Credentials | None) -> None:
         self.closed = threading.Event()
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
-        self._addresses = addresses
+        self.addresses = addresses
+        self._credentials = credentials
         self._turn = 0
         self._present: Link | None = None
         self._users: dict[Link, int] = {}
@@ -43,11 +53,40 @@ class Nodes:
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
-            if self._present is None:
-                self._present = Link(self._addresses[self._turn % len(self._addresses)])
-                self._users[self._present] = 1  # Being the present link counts as a use.
-            self._users[self._present] += 1
-            return self._present
+            link = self._present
+            files = self._credentials.files(at_once=link is None) if self._credentials else None
+            if link is None or link.files not in (None, files):  # A channel keeps its certificates, also when it dials again.
+                link = self._dial(files)
+            self._users[link] += 1
+            return link
+
+    def _dial(self, files: Files | None) -> Link:
+        """Replaces the present link, at the present address."""
+        link = Link(self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
+        self._users[link] = 1  # Being the present link counts as a use.
+        old, self._present = self._present, link
+        if old is not None:
+            self.give_back(old)
+        return link
+
+    def examine(self, link: Link, timeout: float) -> str:
+        """Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed."""
+        credentials = self._credentials
+        if link.has_answered or (credentials and link.files is None) or not link.probing.acquire(timeout=timeout):
+            return ""
+        try:
+            if link.finding is None:
+                with self._lock:
+                    files = credentials.files(at_once=True) if credentials else None
+                link.finding = probe.examine(link.address, files, timeout)
+        finally:
+            link.probing.release()
+        if not (link.finding.is_plain and credentials and credentials.allows_plain):
+            return link.finding.cause
+        with self._lock:
+            if link is self._present:
+                self._dial(None)
+        return ""
 
     def give_back(self, link: Link) -> None:
         with self._lock:

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE`."""
+"""Reads `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`."""
 import re
+import urllib.parse
 
-from .errors import InvalidArgument, NotSupported
+from .errors import InvalidArgument
 
 _PORT = 7401
 
 
 def _wrong(reason: str) -> InvalidArgument:
-    return InvalidArgument(f"{reason}; the form is lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE")
+    return InvalidArgument(f"{reason}; the form is lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]")
 
 
 def _address(text: str) -> str:
@@ -18,23 +19,25 @@ def _address(text: str) -> str:
     return f"{parts[1]}:{int(parts[2] or _PORT)}"
 
 
-def parse(url: str) -> tuple[list[str], str]:
-    """Returns the addresses and the keyspace. Errors never quote the whole URL, which may hold a secret."""
+def parse(url: str) -> tuple[list[str], str, str]:
+    """Returns the addresses, the keyspace and the value of `tls`. Errors never quote the whole URL, which may hold a secret."""
     if not url:
         raise _wrong("no URL was given, and LIGHTCONE_URL is not set")
     if not url.startswith("lightcone://"):
         raise _wrong("the URL does not begin with lightcone://")
     place, _, query = url.removeprefix("lightcone://").partition("?")
-    options = [option.partition("=")[0] for option in query.split("&") if option]
-    if "tls" in options:
-        raise NotSupported("the URL asks for tls, and nodes have no TLS: without the option the connection is plain")
-    if "@" in url:
-        raise _wrong("the URL names a user, and nodes have none")
-    if options:
-        raise _wrong(f'the URL has the unknown option "{options[0]}"')
+    options = [option.partition("=") for option in query.split("&") if option]
+    unknown = [name for name, _, _ in options if name != "tls"]
+    if "@" in place or (unknown and "@" in query):
+        raise _wrong("the URL names a user, which only a certificate or a token does")
+    if unknown:
+        raise _wrong(f'the URL has the unknown option "{unknown[0]}"')
+    certs = urllib.parse.unquote(options[0][2]) if options else ""
+    if options and (len(options) > 1 or not certs or "\0" in certs):
+        raise _wrong("tls in the URL must name one folder")
     hosts, _, keyspace = place.partition("/")
     if not keyspace:
         raise _wrong("the URL names no keyspace")
     if not re.fullmatch(r"[a-z0-9_-]{1,63}", keyspace):
         raise _wrong(f'"{keyspace}" in the URL is no keyspace: 1 to 63 of a-z, 0-9, _ and -')
-    return [_address(host) for host in hosts.split(",")], keyspace
+    return [_address(host) for host in hosts.split(",")], keyspace, certs

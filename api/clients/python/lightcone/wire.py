@@ -69,7 +69,8 @@ def greet(nodes: Nodes, link: Link, timeout: float) -> None:
 def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata) -> Any:
     path, kind = _METHODS[method]
     with _translated(nodes, link):
-        answer = link.channel.unary_unary(path, response_deserializer=kind.FromString)(request, timeout=timeout, metadata=metadata)
+        call = link.channel.unary_unary(path, response_deserializer=kind.FromString)
+        answer = call(request, timeout=timeout, metadata=metadata + link.metadata)
     link.has_answered = True
     return answer
 
@@ -87,7 +88,7 @@ class Stream:
             with _translated(nodes, link):
                 shape = link.channel.stream_stream if request is None else link.channel.unary_stream
                 requests = iter(self._requests.get, None) if request is None else encode(request)
-                self._call = shape(path, response_deserializer=kind.FromString)(requests, timeout=timeout, metadata=metadata)
+                self._call = shape(path, response_deserializer=kind.FromString)(requests, timeout=timeout, metadata=metadata + link.metadata)
         except BaseException:
             nodes.give_back(link)
             raise

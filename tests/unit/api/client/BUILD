@@ -60,6 +60,13 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "client_refusal_test",
+    srcs = ["client_refusal_test.c"],
+    tags = ["net"],
+    deps = [":world"],
+)
+
 PUBLIC = [
     "//api/client/public:include/lightcone.h",
     "//api/client/public:liblightcone.so.0",

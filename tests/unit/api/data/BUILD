@@ -62,3 +62,15 @@ lightcone_cc_test(
         "//tests/unit/api/rpc:test_client",
     ],
 )
+
+lightcone_cc_test(
+    name = "age_test",
+    srcs = ["age_test.c"],
+    tags = ["net"],
+    deps = [
+        ":fake_node",
+        "//api/client",
+        "//dataplane/loop",
+        "//dataplane/obs",
+    ],
+)

@@ -609,9 +609,9 @@ static void fake_on_turn(void *ctx) {
     data_turn(self->data);
 }
 
-static void fake_serve(struct fake_node *self, uint32_t items_max, size_t stream_bytes_max) {
+static void fake_serve(struct fake_node *self, uint32_t items_max, struct rpc_config config) {
     static const struct rpc_handler map_get = {.start = fake_map_get};
-    struct rpc_config config = {.address = "127.0.0.1:0", .stream_bytes_max = stream_bytes_max};
+    config.address = "127.0.0.1:0";
     struct err err = {0};
     if (rpc_create(&config, &self->server, &err) != STATUS_OK) { FATAL("%s", err.message); }
     struct data_config data = {.server = self->server,
@@ -630,7 +630,7 @@ static void fake_serve(struct fake_node *self, uint32_t items_max, size_t stream
     rpc_register(self->server, &method);
 }
 
-struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max) {
+static struct fake_node *fake_create(uint32_t items_max, struct rpc_config config) {
     struct fake_node *self = mem_alloc(sizeof(*self));
     struct err err = {0};
     int error = pthread_mutex_init(&self->mu, NULL);
@@ -644,12 +644,20 @@ struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max) 
     buf_init(&self->gateway.out, 32 << 20);
     struct loop_config loop = {.name = "fake", .hooks = {.ctx = self, .on_turn = fake_on_turn}};
     if (loop_create(&loop, &self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
-    fake_serve(self, items_max, stream_bytes_max);
+    fake_serve(self, items_max, config);
     if (loop_start(self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     rpc_start(self->server);
     (void)snprintf(self->address, sizeof(self->address), "127.0.0.1:%u", rpc_port(self->server));
     memcpy(self->leader_address, self->address, sizeof(self->address));
     return self;
+}
+
+struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max) {
+    return fake_create(items_max, (struct rpc_config){.stream_bytes_max = stream_bytes_max});
+}
+
+struct fake_node *fake_node_create_aging(uint32_t stream_age_ms) {
+    return fake_create(0, (struct rpc_config){.stream_age_ms = stream_age_ms});
 }
 
 void fake_node_destroy(struct fake_node *self) {

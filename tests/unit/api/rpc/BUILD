@@ -40,3 +40,14 @@ lightcone_cc_test(
         "//deploy/bazel/sys:pthread",
     ],
 )
+
+lightcone_cc_test(
+    name = "gate_test",
+    srcs = ["gate_test.c"],
+    tags = ["net"],
+    deps = [
+        ":test_client",
+        "//api/rpc",
+        "//dataplane/base",
+    ],
+)

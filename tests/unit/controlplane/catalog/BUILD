@@ -23,6 +23,7 @@ lightcone_cc_library(
         "//dataplane/shard",
     ],
 ) for name in [
+    "catalog_access_test",
     "catalog_command_test",
     "catalog_delta_test",
     "catalog_range_test",
@@ -53,5 +54,15 @@ lightcone_cc_test(
     srcs = ["catalog_topic_test.c"],
     deps = [
         ":catalog_kit",
+    ],
+)
+
+lightcone_cc_test(
+    name = "catalog_access_store_test",
+    srcs = ["catalog_access_store_test.c"],
+    deps = [
+        ":catalog_kit",
+        "//controlplane/catalog",
+        "//tests/sim/disk",
     ],
 )

@@ -58,7 +58,9 @@ static void test_status_numbers_are_stable(void **state) {
                                  "IO",
                                  "CANCELLED",
                                  "WRONG_CLUSTER",
-                                 "NO_SPACE"};
+                                 "NO_SPACE",
+                                 "UNAUTHENTICATED",
+                                 "PERMISSION_DENIED"};
     assert_true(STATUS_COUNT >= sizeof(names) / sizeof(names[0]));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         assert_string_equal(status_name((enum status)i), names[i]);

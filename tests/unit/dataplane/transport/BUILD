@@ -49,3 +49,14 @@ lightcone_cc_library(
     "transport_resolver_test",
     "transport_test",
 ]]
+
+lightcone_cc_test(
+    name = "transport_tls_test",
+    srcs = ["transport_tls_test.c"],
+    tags = ["net"],
+    deps = [
+        ":mesh",
+        "//api/cert",
+        "//dataplane/transport",
+    ],
+)

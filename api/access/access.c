@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// The way of a call through the gate: find its caller, unpack a request that may change something,
+// compare with the level. Keys are the handlers' to check (access_view.h).
+#include "api/access/access_internal.h"
+#include "api/rpc/peer.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/loop/clock.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { WRONG_TOKEN_RETRY_MS = 1000 };
+#define SECOND_NS UINT64_C(1000000000)
+#define WARN_NS   (60 * SECOND_NS)
+
+static const struct access_fault PLAIN_TOKEN = {
+    STATUS_UNAUTHENTICATED, "token_in_plain", "unauthenticated",
+    "this node has no TLS, and takes no token: revoke one that was sent over a network"};
+static const struct access_fault FLOOD = {STATUS_OVERLOADED, "wrong_token", "tokens",
+                                          "too many wrong tokens, and this one is wrong, too"};
+
+struct access_table *access__table(struct access *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    struct access_table *table = self->table != NULL ? access_table_ref(self->table) : NULL;
+    (void)pthread_mutex_unlock(&self->mu);
+    return table;
+}
+
+void access__sign(const struct access_pass *pass, struct access_signature *out) {
+    static_assert(sizeof(out->remote) >= RPC_REMOTE_SIZE, "room for an address");
+    const bool is_node = pass->caller.proof == ACCESS_NODE_CERTIFICATE;
+    (void)snprintf(out->user, sizeof(out->user), "%s%s", is_node ? "node/" : "", pass->caller.name);
+    out->call =
+        (struct audit_call){out->user, pass->caller.token, rpc_call_remote(pass->call, out->remote),
+                            rpc_call_method_name(pass->call)};
+}
+
+// --- The gate ---
+
+static const void *rule_of(const char *path) {
+    return access_method_find(path);
+}
+
+static bool is_flood(struct access *self) {
+    const uint64_t now_ns = loop_monotonic_ns();
+    (void)pthread_mutex_lock(&self->mu);
+    if (now_ns >= self->wrong_since_ns + SECOND_NS) {
+        self->wrong_since_ns = now_ns;
+        self->wrong_tokens = 0;
+    }
+    const bool floods = ++self->wrong_tokens > ACCESS_WRONG_TOKENS_MAX;
+    (void)pthread_mutex_unlock(&self->mu);
+    return floods;
+}
+
+// Returns the level that this request needs, and notes the target of one that changes something.
+// A request that does not unpack needs the method's level, and its handler refuses it.
+static enum access_level weigh(struct access_pass *pass, struct slice request) {
+    const struct access_method *method = pass->method;
+    if (method->change == NULL) { return method->level; }
+    const ProtobufCMessage *message = protobuf_c_message_unpack(
+        method->change, rpc_call_allocator(pass->call), request.size, request.data);
+    if (message != NULL && method->only_looks != NULL && method->only_looks(message)) {
+        return ACCESS_OPERATOR;
+    }
+    pass->target = mem_alloc(AUDIT_TARGET_SIZE);
+    if (message != NULL) { audit_target(message, pass->target); }
+    return method->level;
+}
+
+// Returns NULL when the call passes. A stranger's request is unpacked only when that is so.
+static const struct access_fault *judge(struct access_pass *pass, struct slice request) {
+    struct access_view view;
+    access_view_open(&view, pass->call);
+    const struct access_fault *fault = view.fault;
+    if (fault == &ACCESS__WRONG_TOKEN && is_flood(pass->access)) { fault = &FLOOD; }
+    if (fault == NULL || !access__refuses(&view, fault, NULL)) {
+        fault = access__level_fault(&view, weigh(pass, request));
+        if (fault != NULL && !access__refuses(&view, fault, NULL)) { fault = NULL; }
+    }
+    access_view_close(&view);
+    return fault;
+}
+
+static struct rpc_error error_of(const struct access_fault *fault) {
+    return (struct rpc_error){.status = fault->status,
+                              .retry_after_ms = fault == &FLOOD ? WRONG_TOKEN_RETRY_MS : 0,
+                              .message = slice_from_string(fault->text)};
+}
+
+static void refuse(struct access_pass *pass, const struct access_fault *fault) {
+    struct rpc_error error = error_of(fault);
+    struct err err;
+    (void)access__explain(pass, fault, &err);
+    error.message = slice_from_string(err.message);
+    mem_free(pass->target);
+    pass->target = NULL;
+    rpc_fail(pass->call, &error);
+}
+
+static bool admit(void *ctx, struct rpc_call *call, const void *rule, struct slice request) {
+    struct access *self = ctx;
+    struct access_pass *pass = rpc_call_pass(call);
+    const struct access_fault *fault = NULL;
+    pass->call = call;
+    pass->method = rule;
+    if (pass->method->level == ACCESS_PUBLIC) { return true; }
+    const bool has_tls = access__identify(pass, self);
+    if (!has_tls && access__has_token(call)) {
+        pass->access = self;
+        fault = &PLAIN_TOKEN;
+        (void)access__refuses(&(struct access_view){.pass = pass}, fault, NULL);
+    } else if (!has_tls || access_caller_is_root(&pass->caller)) {
+        (void)weigh(pass, request);
+    } else {
+        pass->access = self;
+        if (pass->method->holds_keys) { pass->held = access_held_create(); }
+        fault = judge(pass, request);
+    }
+    if (fault != NULL) { refuse(pass, fault); }
+    return fault == NULL;
+}
+
+static bool keeps(void *ctx, struct rpc_call *call, struct rpc_error *out) {
+    (void)ctx;
+    const struct access_fault *fault = access__stream_fault(call);
+    if (fault == NULL) { return true; }
+    *out = error_of(fault);
+    if (fault->status == STATUS_PERMISSION_DENIED) {
+        out->message = SLICE_LITERAL("the user no longer has the grant that this stream needs");
+    }
+    return false;
+}
+
+static void ended(void *ctx, struct rpc_call *call, enum status st) {
+    const struct access *self = ctx;
+    const struct access_pass *pass = rpc_call_pass(call);
+    if (pass->target == NULL) { return; }
+    struct access_signature signature;
+    access__sign(pass, &signature);
+    audit_change(self->audit, &signature.call, pass->target, st);
+}
+
+static void released(void *ctx, struct rpc_call *call) {
+    struct access_pass *pass = rpc_call_pass(call);
+    (void)ctx;
+    access_held_destroy(pass->held);
+    if (pass->target != NULL) { mem_free(pass->target); }
+}
+
+// --- The catalogue ---
+
+static struct access_table *compile(const struct catalog *catalog) {
+    const uint32_t keyspace_count = catalog_keyspace_count(catalog);
+    struct access_source source = {
+        .grants = mem_alloc_array(catalog_grant_count(catalog) + 1, sizeof(void *)),
+        .tokens = mem_alloc_array(catalog_token_count(catalog) + 1, sizeof(void *)),
+        .keyspaces = mem_alloc_array(keyspace_count + 1, sizeof(void *)),
+        .only_logs = catalog_auth_only_logs(catalog),
+    };
+    for (; source.grant_count < catalog_grant_count(catalog); source.grant_count++) {
+        source.grants[source.grant_count] = catalog_grant_at(catalog, source.grant_count);
+    }
+    for (; source.token_count < catalog_token_count(catalog); source.token_count++) {
+        source.tokens[source.token_count] = catalog_token_at(catalog, source.token_count);
+    }
+    for (uint32_t i = 0; i < keyspace_count; i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (catalog_keyspace_is_deleted(keyspace)) { continue; }
+        source.keyspaces[source.keyspace_count++] = keyspace;
+    }
+    struct access_table *table = access_table_create(&source);
+    mem_free(source.grants);
+    mem_free(source.tokens);
+    mem_free(source.keyspaces);
+    return table;
+}
+
+// Most changes of the catalogue are of shards, and leave the table as it is.
+void access_set_catalog(struct access *self, const struct catalog *catalog) {
+    const uint32_t keyspace_count = catalog_keyspace_count(catalog);
+    uint64_t version = catalog_auth_version(catalog);
+    for (uint32_t i = 0; i < keyspace_count; i++) {
+        version += catalog_keyspace_at(catalog, i)->version;
+    }
+    // Only this thread writes the pointer.
+    struct access_table *before = self->table;
+    if (before != NULL && version == self->version && keyspace_count == self->keyspace_count) {
+        return;
+    }
+    struct access_table *table = compile(catalog);
+    self->version = version;
+    self->keyspace_count = keyspace_count;
+    self->only_logs = access_table_only_logs(table);
+    (void)pthread_mutex_lock(&self->mu);
+    self->table = table;
+    (void)pthread_mutex_unlock(&self->mu);
+    access_table_unref(before);
+}
+
+void access_turn(struct access *self, uint64_t now_ns) {
+    if (self->only_logs && now_ns >= self->warn_ns) {
+        LOG_WARN("access.not_enforced", LOG_STR("auth", "log"),
+                 LOG_STR("hint", "lightcone cluster settings auth=on"));
+        self->warn_ns = now_ns + WARN_NS;
+    }
+    if (now_ns < self->tick_ns) { return; }
+    self->tick_ns = now_ns + SECOND_NS;
+    audit_tick(self->audit, now_ns);
+}
+
+// --- Making ---
+
+enum status access_create(const char *audit_file, struct access **out, struct err *err) {
+    static const char *const reasons[] = {"unauthenticated", "denied", "tokens", "logged"};
+    struct audit *audit = NULL;
+    const enum status st = audit_create(audit_file, &audit, err);
+    if (st != STATUS_OK) { return st; }
+    struct access *self = mem_alloc(sizeof(*self));
+    const int error = pthread_mutex_init(&self->mu, NULL);
+    ASSERT(error == 0);
+    self->audit = audit;
+    self->gate = (struct rpc_gate){.pass_size = sizeof(struct access_pass),
+                                   .rule = rule_of,
+                                   .admit = admit,
+                                   .keeps = keeps,
+                                   .ended = ended,
+                                   .released = released,
+                                   .ctx = self};
+    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+        (void)metric_of(METRIC_rpc_refused_total, reasons[i], NULL);
+    }
+    *out = self;
+    return STATUS_OK;
+}
+
+void access_destroy(struct access *self) {
+    if (self == NULL) { return; }
+    audit_destroy(self->audit);
+    access_table_unref(self->table);
+    (void)pthread_mutex_destroy(&self->mu);
+    mem_free(self);
+}
+
+const struct rpc_gate *access_gate(const struct access *self) {
+    return &self->gate;
+}
+
+void access_reopen_audit(struct access *self) {
+    audit_reopen(self->audit);
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// access.h - the gate of the client port: finds the caller of each call, and lets only pass what
+//            its method's level allows.
+// Invariants: with TLS, what is not granted is refused, unless auth=log; without it each caller is
+//             an admin; until the first catalogue only root and nodes pass.
+// Ownership:  the server borrows the gate until it is destroyed.
+// Thread:     as marked; create and destroy: the owner.
+// See:        api/access/README.md; docs/USERS.md
+#pragma once
+
+#include "api/rpc/gate.h"
+
+struct access;
+struct catalog;
+
+// audit_file: NULL or "" for the log. IO when it cannot be opened.
+NODISCARD enum status access_create(const char *audit_file, struct access **out, struct err *err);
+// After rpc_stop. NULL is allowed.
+void access_destroy(struct access *self);
+// For rpc_config.
+const struct rpc_gate *access_gate(const struct access *self);
+// Loop, once the catalogue is confirmed as current, and after each change: calls go by it.
+void access_set_catalog(struct access *self, const struct catalog *catalog);
+// Loop, in each turn: writes the sums of the audit, and warns of auth=log.
+void access_turn(struct access *self, uint64_t now_ns);
+// Any thread.
+void access_reopen_audit(struct access *self);

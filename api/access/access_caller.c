@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// A certificate counts before a token. A wrong id and a wrong secret are told in the same words,
+// and only the right secret learns that its token has expired.
+#include "api/access/access_internal.h"
+#include "api/rpc/metadata.h"
+#include "api/rpc/peer.h"
+#include "dataplane/loop/clock.h"
+
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
+
+#include <string.h>
+#include <strings.h>
+
+enum { ID_DIGITS_MAX = 19 };
+static const char SCHEME[] = "Bearer ";
+static const char TOKEN_START[] = "lc_";
+
+#define UNKNOWN(reason, text) \
+    { STATUS_UNAUTHENTICATED, reason, "unauthenticated", text }
+static const struct access_fault ANONYMOUS =
+    UNKNOWN("anonymous", "the call has neither a client certificate nor a token");
+static const struct access_fault FOREIGN =
+    UNKNOWN("foreign_certificate", "the client certificate names no user or node of this cluster");
+static const struct access_fault EXPIRED = UNKNOWN("token_expired", "the token has expired");
+static const struct access_fault REVOKED = UNKNOWN("token_revoked", "the token was revoked");
+const struct access_fault ACCESS__WRONG_TOKEN =
+    UNKNOWN("wrong_token", "the token is wrong, or was revoked");
+const struct access_fault ACCESS__TOO_EARLY = {STATUS_UNAVAILABLE,
+                                               .text = "the node does not know the grants yet"};
+
+static struct slice skip(struct slice text, size_t size) {
+    return slice_make(text.data + size, text.size - size);
+}
+
+static struct slice header_of(const struct rpc_call *call) {
+    return rpc_call_metadata(call, SLICE_LITERAL("authorization"));
+}
+
+// Returns what follows "Bearer lc_"; empty for any other header.
+static struct slice token_in(struct slice header) {
+    const size_t size = strlen(SCHEME);
+    if (header.size < size || strncasecmp((const char *)header.data, SCHEME, size) != 0 ||
+        !slice_has_prefix(skip(header, size), SLICE_LITERAL(TOKEN_START))) {
+        return SLICE_EMPTY;
+    }
+    return skip(header, size + strlen(TOKEN_START));
+}
+
+bool access__has_token(const struct rpc_call *call) {
+    return token_in(header_of(call)).size > 0;
+}
+
+// Takes "<id>_<secret>". Returns NULL unless the table has the id with this secret.
+static const struct catalog_token *verify(const struct access_table *table, struct slice text) {
+    uint64_t id = 0;
+    size_t at = 0;
+    for (; at < text.size && at < ID_DIGITS_MAX && text.data[at] >= '0' && text.data[at] <= '9';
+         at++) {
+        id = 10 * id + (uint64_t)(text.data[at] - '0');
+    }
+    if (text.size != at + 1 + CATALOG_SECRET_DIGITS || text.data[at] != '_') { return NULL; }
+    uint8_t digest[CATALOG_SHA256_SIZE];
+    (void)SHA256(text.data + at + 1, CATALOG_SECRET_DIGITS, digest);
+    const struct catalog_token *token = access_table_token(table, id);
+    return token != NULL && CRYPTO_memcmp(digest, token->sha256, sizeof(digest)) == 0 ? token
+                                                                                      : NULL;
+}
+
+// Ids are never given twice, so the secret needs no second look.
+const struct access_fault *access__token_fault(const struct access_pass *pass,
+                                               const struct access_table *table) {
+    const struct catalog_token *token = access_table_token(table, pass->caller.token);
+    if (token == NULL) { return &REVOKED; }
+    return token->expires.v != 0 && hlc_wall_us(token->expires) <= loop_wall_us() ? &EXPIRED : NULL;
+}
+
+static void identify_token(struct access_pass *pass, struct access *access) {
+    const struct slice header = header_of(pass->call);
+    struct access_table *table = header.size > 0 ? access__table(access) : NULL;
+    const struct catalog_token *token = table != NULL ? verify(table, token_in(header)) : NULL;
+    if (token != NULL) {
+        pass->caller.proof = ACCESS_TOKEN;
+        pass->caller.token = token->id;
+        memcpy(pass->caller.name, token->user, sizeof(pass->caller.name));
+    } else if (header.size > 0 && table == NULL) {
+        pass->fault = &ACCESS__TOO_EARLY;
+    } else {
+        pass->fault = header.size > 0 ? &ACCESS__WRONG_TOKEN : &ANONYMOUS;
+    }
+    access_table_unref(table);
+}
+
+bool access__identify(struct access_pass *pass, struct access *access) {
+    struct tls_name name;
+    const enum rpc_proof proof = rpc_call_peer(pass->call, &name);
+    if (proof == RPC_PLAIN) { return false; }
+    pass->caller.proof = ACCESS_NONE;
+    if (proof == RPC_NAMED) {
+        pass->caller.proof =
+            name.kind == TLS_NODE ? ACCESS_NODE_CERTIFICATE : ACCESS_USER_CERTIFICATE;
+        memcpy(pass->caller.name, name.name, sizeof(pass->caller.name));
+    } else if (proof == RPC_ANONYMOUS) {
+        identify_token(pass, access);
+    } else {
+        pass->fault = &FOREIGN;
+    }
+    return true;
+}
+
+const struct access_caller *access_caller_of(struct rpc_call *call) {
+    static const struct access_caller plain = {.proof = ACCESS_PLAIN};
+    const struct access_pass *pass = rpc_call_pass(call);
+    return pass != NULL ? &pass->caller : &plain;
+}
+
+bool access_caller_is_root(const struct access_caller *self) {
+    return self->proof == ACCESS_USER_CERTIFICATE && strcmp(self->name, CATALOG_ROOT) == 0;
+}
+
+const char *access_by(struct rpc_call *call, const char *claimed) {
+    const struct access_caller *caller = access_caller_of(call);
+    return caller->proof == ACCESS_PLAIN ? claimed : caller->name;
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// access_internal.h - the state of the gate and of a call, for the files that share it.
+// Invariants: a pass is complete before the call's handler starts; only its atomics and what it
+//             holds change later.
+// Ownership:  the call owns its pass.
+// Thread:     as marked.
+// See:        api/access/README.md
+#pragma once
+
+#include "api/access/access.h"
+#include "api/access/access_caller.h"
+#include "api/access/access_held.h"
+#include "api/access/access_method.h"
+#include "api/access/access_view.h"
+#include "api/access/audit.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { ACCESS_WRONG_TOKENS_MAX = 100 };  // a second
+
+// One way to be refused.
+struct access_fault {
+    enum status status;
+    const char *reason;  // in the audit
+    const char *metric;  // the reason of rpc_refused_total
+    const char *text;    // for the caller
+};
+
+struct access {
+    struct rpc_gate gate;
+    struct audit *audit;
+    pthread_mutex_t mu;
+    struct access_table *table;  // guarded by mu; NULL = the catalogue is not current yet
+    uint64_t wrong_since_ns;     // guarded by mu
+    uint32_t wrong_tokens;       // guarded by mu
+    // The loop's.
+    uint64_t version;  // the sum of the versions that the table was compiled from
+    uint32_t keyspace_count;
+    bool only_logs;
+    uint64_t tick_ns;
+    uint64_t warn_ns;
+};
+
+struct access_pass {
+    struct access *access;  // NULL = a free pass: nothing is checked
+    struct rpc_call *call;
+    const struct access_method *method;
+    struct access_caller caller;
+    const struct access_fault *fault;  // of its identity at the start
+    struct access_held *held;          // of a stream
+    char *target;                      // of a call that changes something
+    // Refusals of the whole call: one has ended it; when one was last let pass, by auth=log.
+    atomic_bool is_refused;
+    _Atomic uint64_t passed_ns;
+};
+
+// access.c: returns a new reference, or NULL.
+struct access_table *access__table(struct access *self);
+
+// access_caller.c: fills the caller and the fault of a call that came by TLS, or returns false.
+bool access__identify(struct access_pass *pass, struct access *access);
+// Returns NULL while the token of the pass is valid.
+const struct access_fault *access__token_fault(const struct access_pass *pass,
+                                               const struct access_table *table);
+bool access__has_token(const struct rpc_call *call);
+extern const struct access_fault ACCESS__WRONG_TOKEN;
+extern const struct access_fault ACCESS__TOO_EARLY;
+
+// access_view.c: returns NULL when the caller has the level.
+const struct access_fault *access__level_fault(const struct access_view *view,
+                                               enum access_level level);
+// Returns NULL when a stream may go on.
+const struct access_fault *access__stream_fault(struct rpc_call *call);
+// Audits and counts a refusal. Returns false when it passes, by auth=log. span may be NULL.
+bool access__refuses(const struct access_view *view, const struct access_fault *fault,
+                     const struct access_span *span);
+// Writes the sentence of a fault, after the caller's name where that is known.
+enum status access__explain(const struct access_pass *pass, const struct access_fault *fault,
+                            struct err *err);
+
+// access.c: the texts of a call's lines in the audit.
+struct access_signature {
+    struct audit_call call;
+    char user[TLS_WORD_SIZE + sizeof("node/")];
+    char remote[TLS_WORD_SIZE];
+};
+void access__sign(const struct access_pass *pass, struct access_signature *out);

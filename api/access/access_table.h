@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// access_table.h - an immutable snapshot of grants and tokens, for threads beside the loop.
+// Invariants: a table never changes; a span is covered when each of its keys is, by whichever
+//             grants; NULL rights are those of a user without grants.
+// Ownership:  counted; rights, tokens and names live as long as their table.
+// Thread:     any.
+// See:        api/access/README.md; tests/unit/api/access/access_table_test.c
+#pragma once
+
+#include "controlplane/catalog/catalog_access.h"
+
+struct access_table;
+struct access_rights;
+
+// User keys of one keyspace: `start` alone, or [start, end), where an empty end is unbounded.
+struct access_span {
+    uint32_t keyspace;
+    struct slice start;
+    struct slice end;
+    bool is_key;
+};
+
+enum access_use { ACCESS_READ, ACCESS_WRITE, ACCESS_USE_COUNT };
+
+// What a table copies. Tokens come in the order of ids.
+struct access_source {
+    const struct catalog_grant **grants;
+    const struct catalog_token **tokens;
+    const struct catalog_keyspace **keyspaces;  // those that are not deleted
+    uint32_t grant_count;
+    uint32_t token_count;
+    uint32_t keyspace_count;
+    bool only_logs;
+};
+
+// One reference is the caller's.
+struct access_table *access_table_create(const struct access_source *source);
+struct access_table *access_table_ref(struct access_table *self);
+// NULL is allowed.
+void access_table_unref(struct access_table *self);
+
+bool access_table_only_logs(const struct access_table *self);
+// These three return NULL for what the table does not hold.
+const struct access_rights *access_table_rights(const struct access_table *self, const char *user);
+const struct catalog_token *access_table_token(const struct access_table *self, uint64_t id);
+const char *access_table_keyspace(const struct access_table *self, uint32_t id);
+
+bool access_rights_is_admin(const struct access_rights *self);
+// An admin is an operator, too.
+bool access_rights_is_operator(const struct access_rights *self);
+// Tells whether any key at all may be read.
+bool access_rights_has_data(const struct access_rights *self);
+// Tells whether a key of the keyspace may be read; with CATALOG_ALL_KEYSPACES, of each keyspace.
+bool access_rights_reach(const struct access_rights *self, uint32_t keyspace);
+bool access_rights_cover(const struct access_rights *self, const struct access_span *span,
+                         enum access_use use);
+// Narrows a range to begin with its first readable key, and to end behind its last one. Returns
+// false when it has none. The new bounds may lie in the table.
+bool access_rights_clip(const struct access_rights *self, struct access_span *range);

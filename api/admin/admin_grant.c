@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+// admin_grant.c - grants are added, removed and listed.
+
+#include "api/admin/admin_access.h"
+
+#include <string.h>
+
+static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct catalog_grant *grant) {
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), grant->keyspace);
+    Lightcone__V1__Grant *out = admin__alloc(call, sizeof(*out));
+    lightcone__v1__grant__init(out);
+    out->id = grant->id;
+    out->user = admin__text(call, grant->user);
+    out->role = (Lightcone__V1__Role)grant->role;
+    out->keyspace_id = grant->keyspace;
+    if (keyspace != NULL) {
+        out->keyspace = admin__text(call, keyspace->name);
+        out->keyspace_deleted = catalog_keyspace_is_deleted(keyspace);
+    } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && grant->role <= CATALOG_ROLE_WRITER) {
+        out->keyspace = admin__text(call, "*");
+    }
+    out->prefix = (ProtobufCBinaryData){grant->prefix_size, admin__alloc(call, grant->prefix_size)};
+    memcpy(out->prefix.data, grant->prefix, grant->prefix_size);
+    out->by = admin__text(call, grant->by);
+    out->at = grant->at.v;
+    return out;
+}
+
+Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, size_t *out_count) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    Lightcone__V1__Grant **grants =
+        admin__alloc(call, catalog_grant_count(catalog) * sizeof(Lightcone__V1__Grant *));
+    *out_count = 0;
+    for (uint32_t i = 0; i < catalog_grant_count(catalog); i++) {
+        const struct catalog_grant *grant = catalog_grant_at(catalog, i);
+        if (user[0] != '\0' && strcmp(user, grant->user) != 0) { continue; }
+        grants[(*out_count)++] = grant_of(call, grant);
+    }
+    return grants;
+}
+
+void admin__grant_list(struct admin_call *call) {
+    const Lightcone__V1__GrantListRequest *request = (const void *)call->request;
+    Lightcone__V1__GrantListResponse response = LIGHTCONE__V1__GRANT_LIST_RESPONSE__INIT;
+    response.grants = admin__grants(call, request->user, &response.n_grants);
+    response.auth_version = catalog_auth_version(node_core_catalog(admin__core(call)));
+    admin__reply(call, &response.base);
+}
+
+// --- GrantAdd ---
+
+// Takes role, keyspace and prefix.
+static enum status take_scope(struct admin_call *call, struct catalog_grant *out, struct err *err) {
+    const Lightcone__V1__GrantAddRequest *request = (const void *)call->request;
+    const int role = (int)request->role;
+    if (role < CATALOG_ROLE_READER || role >= CATALOG_ROLE_COUNT) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "role: it is reader, writer, operator or admin");
+    }
+    out->role = (enum catalog_role)role;
+    if (out->role >= CATALOG_ROLE_OPERATOR) {
+        if (request->keyspace[0] == '\0' && request->prefix.len == 0) { return STATUS_OK; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "role: %s holds for the whole cluster, and takes no keyspace or prefix",
+                       catalog_role_name(out->role));
+    }
+    if (request->keyspace[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "keyspace: a %s needs one, or '*' for all",
+                       catalog_role_name(out->role));
+    }
+    if (request->prefix.len > CATALOG_PREFIX_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "prefix: %zu bytes, at most %d",
+                       request->prefix.len, CATALOG_PREFIX_SIZE_MAX);
+    }
+    out->prefix_size = (uint32_t)request->prefix.len;
+    if (out->prefix_size > 0) { memcpy(out->prefix, request->prefix.data, out->prefix_size); }
+    if (strcmp(request->keyspace, "*") == 0) { return STATUS_OK; }
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_name(
+        node_core_catalog(admin__core(call)), slice_from_string(request->keyspace));
+    if (keyspace == NULL) {
+        return err_set(err, STATUS_NOT_FOUND, "there is no keyspace \"%.64s\"", request->keyspace);
+    }
+    out->keyspace = keyspace->id;
+    return STATUS_OK;
+}
+
+static void reply_added(struct admin_call *call) {
+    struct admin_access *self = call->progress;
+    const struct catalog_grant *held =
+        catalog_grant(node_core_catalog(admin__core(call)), self->receipt.id);
+    Lightcone__V1__GrantAddResponse response = LIGHTCONE__V1__GRANT_ADD_RESPONSE__INIT;
+    self->command.grant.id = self->receipt.id;
+    response.grant = grant_of(call, held != NULL ? held : &self->command.grant);
+    response.existed = self->receipt.grants == 0;
+    response.auth_version = self->receipt.version;
+    response.nodes_behind = admin__access_behind(call, &response.n_nodes_behind);
+    admin__reply(call, &response.base);
+}
+
+void admin__grant_add(struct admin_call *call) {
+    const Lightcone__V1__GrantAddRequest *request = (const void *)call->request;
+    struct catalog_grant *grant = &admin__access_begin(call, CATALOG_GRANT_ADD)->command.grant;
+    struct err err;
+    grant->at = hlc_from_wall(node_core_wall_us(admin__core(call)));
+    enum status st = admin__access_user(request->user, grant->user, &err);
+    if (st == STATUS_OK) { st = take_scope(call, grant, &err); }
+    if (st == STATUS_OK) { st = admin__access_by(call, request->by, grant->by, &err); }
+    admin__access_change(call, st, &err, reply_added);
+}
+
+// --- GrantRemove ---
+
+static void reply_removed(struct admin_call *call) {
+    const struct admin_access *self = call->progress;
+    Lightcone__V1__GrantRemoveResponse response = LIGHTCONE__V1__GRANT_REMOVE_RESPONSE__INIT;
+    response.grants_removed = self->receipt.grants;
+    response.tokens_removed = self->receipt.tokens;
+    response.auth_version = self->receipt.version;
+    response.nodes_behind = admin__access_behind(call, &response.n_nodes_behind);
+    admin__reply(call, &response.base);
+}
+
+void admin__grant_remove(struct admin_call *call) {
+    const Lightcone__V1__GrantRemoveRequest *request = (const void *)call->request;
+    struct catalog_grant *grant = &admin__access_begin(call, CATALOG_GRANT_REMOVE)->command.grant;
+    struct err err;
+    grant->id = request->id;
+    const enum status st = admin__access_user(request->user, grant->user, &err);
+    admin__access_change(call, st, &err, reply_removed);
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// access_show.h - grants and tokens for people and programs.
+// Invariants: members of JSON objects are only ever added.
+// Ownership:  messages are borrowed; the caller owns the JSON that it gets.
+// Thread:     one.
+// See:        api/cli/README.md; tests/clients/grant_test.py
+#pragma once
+
+#include "api/cli/cli.h"
+#include "api/proto/lightcone.pb-c.h"
+
+// Returns "reader" and so on; NULL for no role, "unknown" for one of a later release.
+const char *access_show_role(Lightcone__V1__Role role);
+json_t *access_show_grant_json(const Lightcone__V1__Grant *grant);
+json_t *access_show_grants_json(Lightcone__V1__Grant *const *grants, size_t count);
+void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, size_t count);
+json_t *access_show_token_json(const Lightcone__V1__Token *token);
+
+// What every answer to a change has.
+struct access_change {
+    uint64_t auth_version;
+    const uint32_t *nodes_behind;
+    size_t behind_count;
+};
+#define ACCESS_CHANGE(response)                                                 \
+    ((struct access_change){(response)->auth_version, (response)->nodes_behind, \
+                            (response)->n_nodes_behind})
+// Ends a change. With --format json it prints the object with the change's members; otherwise it
+// warns of the nodes that are behind. Drops the object.
+void access_show_change(struct cli *cli, json_t *object, struct access_change change);

@@ -1,0 +1,422 @@
+// SPDX-License-Identifier: Apache-2.0
+// The commands around api/cert. Each lists the certificates that it made, and says what is next.
+#include "api/cert/cert.h"
+#include "api/cli/commands.h"
+#include "api/cli/text.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define DEFAULT_DIR "certs"
+
+enum { DAY_S = 86400, NAMES_MAX = 10000 };
+
+static const char *const state_names[] = {
+    [CERT_VALID] = "valid",           [CERT_OLD_CA] = "old-ca",
+    [CERT_EXPIRED] = "expired",       [CERT_NOT_YET_VALID] = "not-yet-valid",
+    [CERT_UNKNOWN_CA] = "unknown-ca", [CERT_WRONG_KEY] = "wrong-key",
+};
+
+// One run of a command.
+struct job {
+    struct cli *cli;
+    struct cert_request request;
+    struct cert_list list;
+    struct buf next;
+    struct err err;
+};
+
+// --- Output
+
+static const char *kind_of(const struct cert_info *info) {
+    static const char *const names[] = {
+        [TLS_NONE] = "other", [TLS_NODE] = "node", [TLS_USER] = "client"};
+    return info->is_ca ? "ca" : names[info->name.kind];
+}
+
+static const char *name_of(const struct cert_info *info) {
+    return info->name.kind != TLS_NONE ? info->name.name : info->subject;
+}
+
+static const char *format_time(int64_t seconds, char out[TEXT_SIZE]) {
+    const time_t time = seconds;
+    struct tm parts;
+    if (gmtime_r(&time, &parts) == NULL || strftime(out, TEXT_SIZE, "%FT%TZ", &parts) == 0) {
+        return "?";
+    }
+    return out;
+}
+
+static int64_t days_left(const struct job *job, const struct cert_info *info) {
+    return (info->ends_s - job->request.now_s) / DAY_S;
+}
+
+static json_t *info_json(const struct job *job, const struct cert_info *info) {
+    char text[TEXT_SIZE];
+    char uri[TLS_URI_SIZE];
+    json_t *object = json_object();
+    json_t *hosts = json_array();
+    cli_json_bytes(object, "source", slice_from_string(info->source));
+    cli_json_string(object, "kind", kind_of(info));
+    cli_json_string(object, "cluster", info->name.cluster[0] != '\0' ? info->name.cluster : NULL);
+    cli_json_string(object, "name", name_of(info));
+    cli_json_string(object, "uri",
+                    info->name.kind != TLS_NONE ? tls_name_format(&info->name, uri) : NULL);
+    for (size_t i = 0; i < info->host_count; i++) {
+        (void)json_array_append_new(hosts, json_string(info->hosts[i]));
+    }
+    (void)json_object_set_new(object, "hosts", hosts);
+    cli_json_string(object, "issuer", info->issuer);
+    cli_json_string(object, "serial", info->serial);
+    cli_json_string(object, "sha256", info->sha256);
+    cli_json_string(object, "begins", format_time(info->begins_s, text));
+    cli_json_string(object, "expires", format_time(info->ends_s, text));
+    (void)json_object_set_new(object, "days_left", json_integer(days_left(job, info)));
+    cli_json_string(object, "state", state_names[info->state]);
+    return object;
+}
+
+static void print_json(const struct job *job) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < job->list.count; i++) {
+        (void)json_array_append_new(list, info_json(job, &job->list.items[i]));
+    }
+    json_t *object = json_pack("{s:o}", "certificates", list);
+    if (job->next.size > 0) { cli_json_bytes(object, "next", buf_slice(&job->next)); }
+    cli_print_json(job->cli, object);
+}
+
+static void print_table(struct job *job) {
+    static const struct table_column columns[] = {{.title = "KIND"},
+                                                  {.title = "NAME"},
+                                                  {.title = "CLUSTER"},
+                                                  {.title = "CA"},
+                                                  {.title = "EXPIRES"},
+                                                  {.title = "DAYS", .right = true},
+                                                  {.title = "STATE"},
+                                                  {.title = "SOURCE", .elastic = true},
+                                                  {.title = "HOSTS", .elastic = true}};
+    char text[TEXT_SIZE];
+    struct table table;
+    struct buf hosts;
+    buf_init(&hosts, TEXT_BUF_MAX);
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < job->list.count; i++) {
+        const struct cert_info *info = &job->list.items[i];
+        buf_reset(&hosts);
+        for (size_t k = 0; k < info->host_count; k++) {
+            text_addf(&hosts, "%s%s", k == 0 ? "" : ",", info->hosts[k]);
+        }
+        table_cell(&table, "%s", kind_of(info));
+        table_cell(&table, "%s", name_of(info));
+        table_cell(&table, "%s", info->name.cluster[0] != '\0' ? info->name.cluster : "-");
+        table_cell(&table, "%s", info->issuer);
+        table_cell(&table, "%.10s", format_time(info->ends_s, text));
+        table_cell(&table, "%" PRId64, days_left(job, info));
+        table_cell(&table, "%s", state_names[info->state]);
+        table_cell_bytes(&table, slice_from_string(info->source));
+        table_cell_bytes(&table, hosts.size > 0 ? buf_slice(&hosts) : SLICE_LITERAL("-"));
+    }
+    table_print(&table, job->cli->out, cli_style(job->cli));
+    table_deinit(&table);
+    buf_deinit(&hosts);
+    if (job->next.size > 0 && !job->cli->quiet) {
+        (void)fprintf(job->cli->out, "\nnext: %s\n", text_string(&job->next));
+    }
+}
+
+static struct job begin(struct cli *cli) {
+    struct job job = {cli, .request = {args_text(&cli->args, "dir"), .now_s = time(NULL)}};
+    buf_init(&job.next, TEXT_BUF_MAX);
+    return job;
+}
+
+static enum cli_exit end(struct job *job, enum cli_exit exit) {
+    cert_list_deinit(&job->list);
+    buf_deinit(&job->next);
+    return exit;
+}
+
+static enum cli_exit report(struct job *job, enum status st) {
+    if (st == STATUS_INVALID_ARGUMENT) {
+        return end(job, cli_usage(job->cli, "%s", job->err.message));
+    }
+    if (st != STATUS_OK) {
+        const char *hint = job->next.size > 0 ? text_string(&job->next) : NULL;
+        return end(job, cli_fail_err(job->cli, &job->err, hint));
+    }
+    if (job->cli->format == CLI_JSON) {
+        print_json(job);
+    } else {
+        print_table(job);
+    }
+    return end(job, CLI_OK);
+}
+
+// --- The next step, as commands to paste
+
+static void add_quoted(struct buf *out, const char *word) {
+    const char *plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@/";
+    const char *quote = word[strspn(word, plain)] != '\0' ? "'" : "";
+    text_add_string(out, quote);
+    for (const char *at = word; *at != '\0'; at++) {
+        text_add(out, *at == '\'' ? SLICE_LITERAL("'\\''") : slice_make(at, 1));
+    }
+    text_add_string(out, quote);
+}
+
+static void add_command(struct job *job, const char *words) {
+    text_addf(&job->next, "\n    lightcone cert %s", words);
+    if (strcmp(job->request.dir, DEFAULT_DIR) != 0) {
+        text_add_string(&job->next, " --dir ");
+        add_quoted(&job->next, job->request.dir);
+    }
+}
+
+// Adds the commands that issue anew what the CA of that name has not signed, and counts those.
+static size_t add_reissue(struct job *job, const struct cert_list *list, const char *ca) {
+    size_t count = 0;
+    for (enum tls_kind kind = TLS_NODE; kind <= TLS_USER; kind++) {
+        const size_t before = count;
+        for (size_t i = 0; i < list->count; i++) {
+            const struct cert_info *info = &list->items[i];
+            if (info->name.kind != kind || strcmp(info->issuer, ca) == 0) { continue; }
+            if (count++ == before) { add_command(job, kind_of(info)); }
+            text_add_string(&job->next, " ");
+            add_quoted(&job->next, info->name.name);
+        }
+    }
+    return count;
+}
+
+// Adds what is left of an exchange of the CA. Returns false when none is under way.
+static bool add_exchange(struct job *job, const char *ca) {
+    struct cert_list all = {0};
+    size_t ca_count = 0;
+    if (cert_read(job->request.dir, job->request.now_s, &all, NULL) == STATUS_OK) {
+        for (size_t i = 0; i < all.count; i++) {
+            ca_count += all.items[i].is_ca;
+        }
+    }
+    if (ca_count > 1) {
+        text_add_string(&job->next, "; when all have it:");
+        if (add_reissue(job, &all, ca) == 0) { add_command(job, "ca --retire"); }
+    }
+    cert_list_deinit(&all);
+    return ca_count > 1;
+}
+
+// --- The commands
+
+static enum cli_exit run_retire(struct job *job) {
+    const enum status st = cert_ca_retire(&job->request, &job->list, &job->err);
+    if (st == STATUS_OK) {
+        text_add_string(&job->next,
+                        "copy ca.crt to every node and client; the exchange is then over");
+    }
+    if (st != STATUS_FAILED_PRECONDITION || job->list.count == 0) { return report(job, st); }
+    struct buf message;
+    buf_init(&message, TEXT_BUF_MAX);
+    text_add_string(&message, "an old CA has signed these, which would stop working:");
+    for (size_t i = 0; i < job->list.count; i++) {
+        text_add_string(&message, " ");
+        text_add_string(&message, job->list.items[i].source);
+    }
+    text_add_string(&job->next,
+                    "remove the folders that are out of use, and issue the others anew:");
+    (void)add_reissue(job, &job->list, "");
+    const enum cli_exit exit =
+        cli_fail(job->cli, &(struct cli_error){st, .message = text_string(&message),
+                                               .hint = text_string(&job->next)});
+    buf_deinit(&message);
+    return end(job, exit);
+}
+
+static enum cli_exit run_renew(struct job *job) {
+    const enum status st = cert_ca_renew(&job->request, &job->list, &job->err);
+    if (st == STATUS_OK) {
+        text_add_string(&job->next, "copy ca.crt to every node and client");
+        (void)add_exchange(job, job->list.items[job->list.count - 1].subject);
+    }
+    return report(job, st);
+}
+
+static enum cli_exit run_ca(struct cli *cli) {
+    const bool renews = args_flag(&cli->args, "renew");
+    const bool retires = args_flag(&cli->args, "retire");
+    if (retires && (renews || args_has(&cli->args, "days"))) {
+        return cli_usage(cli, "--retire makes no CA: it goes without --renew and --days");
+    }
+    if (!renews && !retires && cli->args.operand_count == 0) {
+        return cli_usage(cli, "wants CLUSTER, a name for the cluster such as prod-eu");
+    }
+    struct job job = begin(cli);
+    job.request.cluster = args_operand(&cli->args, 0);
+    job.request.days = (uint32_t)args_number(&cli->args, "days");
+    if (renews) { return run_renew(&job); }
+    if (retires) { return run_retire(&job); }
+    const enum status st = cert_ca_create(&job.request, &job.list, &job.err);
+    if (st == STATUS_OK) {
+        text_add_string(&job.next, "keep ca.key secret and off the nodes, and make certificates:");
+        add_command(&job, "node n1 n2 n3");
+        add_command(&job, "client root");
+    } else if (st == STATUS_ALREADY_EXISTS) {
+        text_add_string(&job.next, "take another --dir for another cluster, or exchange this CA:");
+        add_command(&job, "ca --renew");
+    }
+    return report(&job, st);
+}
+
+static enum cli_exit issue(struct cli *cli, enum tls_kind kind) {
+    struct job job = begin(cli);
+    struct cert_request *request = &job.request;
+    const char **hosts = NULL;
+    while (kind == TLS_NODE && args_list(&cli->args, "host", request->host_count) != NULL) {
+        hosts = mem_realloc(hosts, (request->host_count + 1) * sizeof(*hosts));
+        hosts[request->host_count] = args_list(&cli->args, "host", request->host_count);
+        request->host_count++;
+    }
+    request->hosts = hosts;
+    request->kind = kind;
+    request->days = (uint32_t)args_number(&cli->args, "days");
+    request->names = (const char *const *)cli->args.operands;
+    request->name_count = cli->args.operand_count;
+    const enum status st = cert_issue(request, &job.list, &job.err);
+    mem_free(hosts);
+    if (st != STATUS_OK) { return report(&job, st); }
+    const struct cert_info *first = &job.list.items[0];
+    if (days_left(&job, first) + 1 < request->days) {
+        cli_warn(cli, "the CA expires in %" PRId64 " days, and so does what it signs",
+                 days_left(&job, first));
+    }
+    text_add_string(&job.next,
+                    kind == TLS_NODE
+                        ? "copy each folder to its node, as tls.dir"
+                        : "copy each folder to its user, for --certs or LIGHTCONE_CERTS");
+    if (!add_exchange(&job, first->issuer) && kind == TLS_USER &&
+        (job.list.count > 1 || strcmp(first->name.name, "root") != 0)) {
+        text_add_string(&job.next, "; users other than root need `lightcone grant add`");
+    }
+    return report(&job, st);
+}
+
+static enum cli_exit run_node(struct cli *cli) {
+    return issue(cli, TLS_NODE);
+}
+
+static enum cli_exit run_client(struct cli *cli) {
+    return issue(cli, TLS_USER);
+}
+
+static enum cli_exit run_show(struct cli *cli) {
+    const char *what = args_operand(&cli->args, 0);
+    if (what != NULL && args_has(&cli->args, "dir")) {
+        return cli_usage(cli, "give either --dir or an operand");
+    }
+    struct job job = begin(cli);
+    const int64_t now_s = job.request.now_s;
+    if (what != NULL && strchr(what, ':') != NULL && strchr(what, '/') == NULL &&
+        access(what, F_OK) != 0) {
+        return report(&job, cert_fetch(what, now_s, cli->timeout_ms, &job.list, &job.err));
+    }
+    return report(&job,
+                  cert_read(what != NULL ? what : job.request.dir, now_s, &job.list, &job.err));
+}
+
+#define OPTION_DIR                                                                       \
+    {                                                                                    \
+        .name = "dir", .kind = ARGS_TEXT, .placeholder = "DIR", .fallback = DEFAULT_DIR, \
+        .help = "the folder of the CA"                                                   \
+    }
+#define OPTION_DAYS(days)                                                            \
+    {                                                                                \
+        .name = "days", .kind = ARGS_NUMBER, .placeholder = "N", .fallback = (days), \
+        .number_min = 1, .number_max = CERT_DAYS_MAX, .help = "how long it is valid" \
+    }
+
+static const struct args_option ca_options[] = {
+    OPTION_DIR,
+    OPTION_DAYS("3650"),
+    {.name = "renew", .kind = ARGS_FLAG, .help = "add a new CA, which signs from now on"},
+    {.name = "retire", .kind = ARGS_FLAG, .help = "stop trusting the old CAs"},
+};
+
+// A client has the first two, `show` the first.
+static const struct args_option node_options[] = {
+    OPTION_DIR,
+    OPTION_DAYS("365"),
+    {.name = "host",
+     .kind = ARGS_LIST,
+     .placeholder = "HOST",
+     .help = "one more DNS name or IP address to vouch for"},
+};
+
+const struct cli_command commands_cert_ca = {
+    .noun = "cert",
+    .verb = "ca",
+    .operands = "[CLUSTER]",
+    .summary = "make or exchange the certificate authority of a cluster",
+    .details = "Writes ca.crt and ca.key. All that the CA signs carries the name CLUSTER.\n"
+               "An exchange has three steps, and after each the files go to all nodes and\n"
+               "clients: --renew puts a new CA beside the old one into every ca.crt; `cert node`\n"
+               "and `cert client` issue anew; --retire takes the old CA out.",
+    .examples = "  lightcone cert ca prod-eu\n"
+                "  lightcone cert ca --renew\n"
+                "  lightcone cert ca --retire\n",
+    .operand_max = 1,
+    .options = {ca_options, sizeof(ca_options) / sizeof(ca_options[0])},
+    .run = run_ca,
+};
+
+const struct cli_command commands_cert_node = {
+    .noun = "cert",
+    .verb = "node",
+    .operands = "NAME...",
+    .summary = "make or replace the certificates of nodes",
+    .details = "Writes ca.crt, node.crt and node.key into the subfolder NAME: the node's tls.dir.\n"
+               "The name '*' makes one certificate for all nodes, in the subfolder any.\n"
+               "Lightcone's clients verify the name node.lightcone, so only other clients need\n"
+               "--host. Without it, a new certificate keeps the hosts of the one it replaces.",
+    .examples = "  lightcone cert node n1 n2 n3\n"
+                "  lightcone cert node n4 --host db4.example.com --host 192.0.2.4\n"
+                "  lightcone cert node '*'  # for the pods of Kubernetes\n",
+    .operand_min = 1,
+    .operand_max = NAMES_MAX,
+    .options = {node_options, 3},
+    .run = run_node,
+};
+
+const struct cli_command commands_cert_client = {
+    .noun = "cert",
+    .verb = "client",
+    .operands = "NAME...",
+    .summary = "make or replace the certificates of users",
+    .details = "Writes ca.crt, client.crt and client.key into the subfolder NAME, which --certs\n"
+               "takes. The user root may do everything; others may do what they are granted.",
+    .examples = "  lightcone cert client root\n"
+                "  lightcone cert client app --days 90\n",
+    .operand_min = 1,
+    .operand_max = NAMES_MAX,
+    .options = {node_options, 2},
+    .run = run_client,
+};
+
+const struct cli_command commands_cert_show = {
+    .noun = "cert",
+    .verb = "show",
+    .operands = "[DIR|FILE|HOST:PORT]",
+    .summary = "list certificates, with their names and when they expire",
+    .details = "Lists a folder with its subfolders, a file, or what a node presents at a port.\n"
+               "The state is valid, expired or not-yet-valid. In a folder it may also be old-ca\n"
+               "(a newer CA exists), unknown-ca (not signed by the ca.crt beside it) or\n"
+               "wrong-key (the key beside it is missing or does not fit).",
+    .examples = "  lightcone cert show\n"
+                "  lightcone cert show /etc/lightcone/tls\n"
+                "  lightcone cert show 127.0.0.1:7401  # has the node loaded its new one?\n",
+    .operand_max = 1,
+    .options = {node_options, 1},
+    .run = run_show,
+};

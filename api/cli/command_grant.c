@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gives users roles, takes them away, and lists them.
+#include "api/cli/access_show.h"
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+// --- grant add ---
+
+static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *request) {
+    const char *role = cli->args.operands[1];
+    for (int i = LIGHTCONE__V1__ROLE__ROLE_READER; i <= LIGHTCONE__V1__ROLE__ROLE_ADMIN; i++) {
+        if (strcmp(role, access_show_role((Lightcone__V1__Role)i)) == 0) {
+            request->role = (Lightcone__V1__Role)i;
+        }
+    }
+    if (request->role == LIGHTCONE__V1__ROLE__ROLE_UNSPECIFIED) {
+        return cli_usage(cli, "ROLE: \"%.40s\" is none of reader, writer, operator and admin",
+                         role);
+    }
+    const bool has_keyspace = cli->args.operand_count > 2;
+    if (request->role <= LIGHTCONE__V1__ROLE__ROLE_WRITER && !has_keyspace) {
+        return cli_usage(cli, "a %s needs a KEYSPACE, or '*' for all", role);
+    }
+    if (request->role > LIGHTCONE__V1__ROLE__ROLE_WRITER &&
+        (has_keyspace || args_has(&cli->args, "prefix"))) {
+        return cli_usage(cli, "an %s acts on the whole cluster: give no KEYSPACE or --prefix",
+                         role);
+    }
+    if (has_keyspace) { request->keyspace = cli->args.operands[2]; }
+    return CLI_OK;
+}
+
+static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequest *request) {
+    const struct lc_admin_call call = {.method = "GrantAdd",
+                                       .request = &request->base,
+                                       .response = &lightcone__v1__grant_add_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__GrantAddResponse *response = (const void *)message;
+    if (response->grant != NULL) {
+        json_t *object = access_show_grant_json(response->grant);
+        cli_json_bool(object, "existed", response->existed);
+        if (cli->format == CLI_TABLE) { access_show_grants(cli, &response->grant, 1); }
+        if (response->existed) { cli_warn(cli, "%s has this grant already", request->user); }
+        access_show_change(cli, object, ACCESS_CHANGE(response));
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+static enum cli_exit run_add(struct cli *cli) {
+    Lightcone__V1__GrantAddRequest request = LIGHTCONE__V1__GRANT_ADD_REQUEST__INIT;
+    char by[OPERATION_BY_SIZE];
+    operation_name_operator(by);
+    request.user = cli->args.operands[0];
+    request.by = by;
+    enum cli_exit exit = take_role(cli, &request);
+    if (exit != CLI_OK) { return exit; }
+    const char *text = args_text(&cli->args, "prefix");
+    if (text == NULL) { return send_add(cli, &request); }
+    // A variable that a script has not set must not grant the whole keyspace.
+    if (text[0] == '\0') { return cli_usage(cli, "--prefix is empty: leave it out for all keys"); }
+    struct buf prefix;
+    buf_init(&prefix, TEXT_BUF_MAX);
+    exit = session_key(cli, text, args_flag(&cli->args, "literal"), &prefix);
+    request.prefix = (ProtobufCBinaryData){prefix.size, prefix.data};
+    if (exit == CLI_OK) { exit = send_add(cli, &request); }
+    buf_deinit(&prefix);
+    return exit;
+}
+
+static const struct args_option add_options[] = {
+    {.name = "prefix",
+     .kind = ARGS_TEXT,
+     .placeholder = "PREFIX",
+     .help = "only keys that begin with this; up to 256 bytes"},
+    SESSION_OPTION_LITERAL,
+};
+
+const struct cli_command commands_grant_add = {
+    .noun = "grant",
+    .verb = "add",
+    .operands = "USER ROLE [KEYSPACE]",
+    .summary = "give a user a role",
+    .details = "A reader reads and a writer also writes, in KEYSPACE or with '*' in all.\n"
+               "An operator sees the cluster's state and changes nothing; an admin may do all.\n"
+               "A grant stays with its keyspace through a new name, and passes to a keyspace\n"
+               "that replaces it. Nodes check grants only when they have tls.dir.",
+    .examples = "  lightcone grant add app writer orders --prefix eu/\n"
+                "  lightcone grant add reports reader '*'\n"
+                "  lightcone grant add oncall operator\n",
+    .operand_min = 2,
+    .operand_max = 3,
+    .options = {add_options, 2},
+    .run = run_add,
+};
+
+// --- grant remove ---
+
+static enum cli_exit run_remove(struct cli *cli) {
+    Lightcone__V1__GrantRemoveRequest request = LIGHTCONE__V1__GRANT_REMOVE_REQUEST__INIT;
+    request.user = cli->args.operands[0];
+    request.id = args_number(&cli->args, "id");
+    const struct lc_admin_call call = {.method = "GrantRemove",
+                                       .request = &request.base,
+                                       .response =
+                                           &lightcone__v1__grant_remove_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__GrantRemoveResponse *response = (const void *)message;
+    json_t *object = json_object();
+    cli_json_string(object, "user", request.user);
+    cli_json_u64(object, "grants_removed", response->grants_removed);
+    cli_json_u64(object, "tokens_removed", response->tokens_removed);
+    if (cli->format == CLI_TABLE) {
+        (void)fprintf(cli->out, "removed %" PRIu32 " grant%s and %" PRIu32 " token%s of %s\n",
+                      response->grants_removed, response->grants_removed == 1 ? "" : "s",
+                      response->tokens_removed, response->tokens_removed == 1 ? "" : "s",
+                      request.user);
+    }
+    access_show_change(cli, object, ACCESS_CHANGE(response));
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+static const struct args_option remove_options[] = {
+    {.name = "id",
+     .kind = ARGS_NUMBER,
+     .placeholder = "ID",
+     .help = "only this grant, as `grant list` numbers it; the tokens stay",
+     .number_min = 1,
+     .number_max = UINT64_MAX},
+};
+
+const struct cli_command commands_grant_remove = {
+    .noun = "grant",
+    .verb = "remove",
+    .operands = "USER",
+    .summary = "take away one grant, or all grants and tokens",
+    .details = "It holds at once, also in the middle of a stream. A node that is cut off goes by\n"
+               "the grants that it knows until it is reached; the command names such nodes.",
+    .examples = "  lightcone grant remove app\n"
+                "  lightcone grant remove app --id 7\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {remove_options, 1},
+    .run = run_remove,
+};
+
+// --- grant list ---
+
+static enum cli_exit run_list(struct cli *cli) {
+    Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
+    if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
+    const struct lc_admin_call call = {.method = "GrantList",
+                                       .request = &request.base,
+                                       .response = &lightcone__v1__grant_list_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__GrantListResponse *list = (const void *)message;
+    if (cli->format == CLI_JSON) {
+        json_t *object =
+            json_pack("{s:o}", "grants", access_show_grants_json(list->grants, list->n_grants));
+        cli_json_u64(object, "auth_version", list->auth_version);
+        cli_print_json(cli, object);
+    } else {
+        access_show_grants(cli, list->grants, list->n_grants);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+const struct cli_command commands_grant_list = {
+    .noun = "grant",
+    .verb = "list",
+    .operands = "[USER]",
+    .summary = "list the grants of all users, or of one",
+    .details = "root is not listed: it is an admin by its certificate.",
+    .examples = "  lightcone grant list\n"
+                "  lightcone grant list app --format json\n",
+    .operand_max = 1,
+    .run = run_list,
+};

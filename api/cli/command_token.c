@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes, revokes and lists tokens. A new token alone goes to out, so that a script can take it.
+#include "api/cli/access_show.h"
+#include "api/cli/commands.h"
+#include "api/cli/operation.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static const char *expiry_of(const Lightcone__V1__Token *token, char text[TEXT_SIZE]) {
+    return token->expires != 0 ? text_format_timestamp(token->expires, text) : "never";
+}
+
+// --- token create ---
+
+static enum cli_exit take_ttl(struct cli *cli, Lightcone__V1__TokenCreateRequest *request) {
+    const char *text = args_text(&cli->args, "ttl");
+    uint64_t us = 0;
+    request->never_expires = strcmp(text, "never") == 0;
+    if (!request->never_expires && (text_parse_duration(text, &us) != STATUS_OK || us < 1000)) {
+        return cli_usage(cli, "--ttl: \"%.40s\" is no time such as 12h or 90d, nor `never`", text);
+    }
+    request->ttl_ms = us / 1000;
+    return CLI_OK;
+}
+
+static void print_created(struct cli *cli, const Lightcone__V1__TokenCreateResponse *response) {
+    const Lightcone__V1__Token *token = response->token;
+    char text[TEXT_SIZE];
+    json_t *object = access_show_token_json(token);
+    cli_json_string(object, "token", response->secret);
+    if (cli->format == CLI_TABLE) { (void)fprintf(cli->out, "%s\n", response->secret); }
+    cli_note(cli, "token %" PRIu64 " of %s is shown only now; it expires: %s", token->id,
+             token->user, expiry_of(token, text));
+    if (response->user_grants == 0) {
+        cli_warn(cli, "%s has no grant yet: see `lightcone grant add --help`", token->user);
+    }
+    access_show_change(cli, object, ACCESS_CHANGE(response));
+}
+
+static enum cli_exit run_create(struct cli *cli) {
+    Lightcone__V1__TokenCreateRequest request = LIGHTCONE__V1__TOKEN_CREATE_REQUEST__INIT;
+    char by[OPERATION_BY_SIZE];
+    operation_name_operator(by);
+    request.user = cli->args.operands[0];
+    request.by = by;
+    const struct lc_admin_call call = {.method = "TokenCreate",
+                                       .request = &request.base,
+                                       .response =
+                                           &lightcone__v1__token_create_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    enum cli_exit exit = take_ttl(cli, &request);
+    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__TokenCreateResponse *response = (const void *)message;
+    if (response->token != NULL) { print_created(cli, response); }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+static const struct args_option create_options[] = {
+    {.name = "ttl",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIME",
+     .help = "how long it is valid: up to 10 years, or `never` to expire",
+     .fallback = "90d"},
+};
+
+const struct cli_command commands_token_create = {
+    .noun = "token",
+    .verb = "create",
+    .operands = "USER",
+    .summary = "make a token that stands for a user",
+    .details = "The token is shown once: the cluster keeps only its hash. It allows what the user\n"
+               "is granted. Commands take it from $LIGHTCONE_TOKEN, and send it over TLS only.",
+    .examples = "  lightcone token create ci\n"
+                "  lightcone token create ci --ttl 12h\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {create_options, 1},
+    .run = run_create,
+};
+
+// --- token revoke ---
+
+static enum cli_exit run_revoke(struct cli *cli) {
+    Lightcone__V1__TokenRevokeRequest request = LIGHTCONE__V1__TOKEN_REVOKE_REQUEST__INIT;
+    // The message about a wrong number would show a part of the secret.
+    if (strncmp(cli->args.operands[0], "lc_", 3) == 0) {
+        return cli_usage(cli, "ID: give only the number of the token, the 7 of lc_7_...");
+    }
+    const struct lc_admin_call call = {.method = "TokenRevoke",
+                                       .request = &request.base,
+                                       .response =
+                                           &lightcone__v1__token_revoke_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms};
+    ProtobufCMessage *message = NULL;
+    enum cli_exit exit = session_number(cli, 0, "ID", UINT32_MAX, &request.id);
+    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__TokenRevokeResponse *response = (const void *)message;
+    if (response->token != NULL) {
+        const char *user = response->token->user;
+        if (cli->format == CLI_TABLE) {
+            (void)fprintf(cli->out, "token %" PRIu64 "%s%s is revoked\n", request.id,
+                          user[0] != '\0' ? " of " : "", user);
+        }
+        access_show_change(cli, access_show_token_json(response->token), ACCESS_CHANGE(response));
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+const struct cli_command commands_token_revoke = {
+    .noun = "token",
+    .verb = "revoke",
+    .operands = "ID",
+    .summary = "end a token now",
+    .details = "ID is the number in lc_ID_..., which `token list` shows too.\n"
+               "The user's grants and other tokens stay.",
+    .examples = "  lightcone token revoke 7\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .run = run_revoke,
+};
+
+// --- token list ---
+
+static void print_table(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
+    static const struct table_column columns[] = {
+        {.title = "ID", .right = true},
+        {.title = "USER"},
+        {.title = "STATE"},
+        {.title = "EXPIRES"},
+        {.title = "BY", .elastic = true},
+        {.title = "AT", .elastic = true},
+    };
+    char text[TEXT_SIZE];
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        const Lightcone__V1__Token *token = list->tokens[i];
+        table_cell(&table, "%" PRIu64, token->id);
+        table_cell(&table, "%s", token->user);
+        table_cell(&table, "%s", token->expired ? "expired" : "valid");
+        table_cell(&table, "%s", expiry_of(token, text));
+        table_cell(&table, "%s", token->by[0] != '\0' ? token->by : "-");
+        table_cell(&table, "%s", text_format_timestamp(token->at, text));
+    }
+    table_print(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+}
+
+static void print_json(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
+    json_t *tokens = json_array();
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        (void)json_array_append_new(tokens, access_show_token_json(list->tokens[i]));
+    }
+    json_t *object = json_pack("{s:o}", "tokens", tokens);
+    cli_json_u64(object, "auth_version", list->auth_version);
+    cli_print_json(cli, object);
+}
+
+static enum cli_exit run_list(struct cli *cli) {
+    Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
+    if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
+    const struct lc_admin_call call = {.method = "TokenList",
+                                       .request = &request.base,
+                                       .response = &lightcone__v1__token_list_response__descriptor,
+                                       .timeout_ms = cli->timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+const struct cli_command commands_token_list = {
+    .noun = "token",
+    .verb = "list",
+    .operands = "[USER]",
+    .summary = "list the tokens, without their secrets",
+    .details = "An expired token stays in the list until it is revoked, or its room is needed.",
+    .examples = "  lightcone token list\n"
+                "  lightcone token list ci --format json\n",
+    .operand_max = 1,
+    .run = run_list,
+};

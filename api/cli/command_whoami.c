@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows as which user a node knows the caller, and what that user may do.
+#include "api/cli/access_show.h"
+#include "api/cli/commands.h"
+#include "api/cli/session.h"
+#include "api/cli/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static void print_json(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
+    json_t *object = json_object();
+    cli_json_string(object, "user", me->user[0] != '\0' ? me->user : NULL);
+    cli_json_string(object, "proof", me->proof);
+    (void)json_object_set_new(object, "token",
+                              me->token != NULL ? access_show_token_json(me->token) : json_null());
+    cli_json_string(object, "role", access_show_role(me->role));
+    (void)json_object_set_new(object, "grants", access_show_grants_json(me->grants, me->n_grants));
+    cli_json_string(object, "auth", me->auth);
+    cli_json_u64(object, "auth_version", me->auth_version);
+    cli_print_json(cli, object);
+}
+
+static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
+    static const struct table_column columns[] = {{.title = ""}, {.title = ""}};
+    const char *role = access_show_role(me->role);
+    const bool plain = strcmp(me->proof, "plain") == 0;
+    char text[TEXT_SIZE];
+    struct table table;
+    table_init(&table, columns, 2);
+    table_cell(&table, "user");
+    table_cell(&table, "%s", me->user[0] != '\0' ? me->user : "-");
+    table_cell(&table, "proof");
+    if (me->token != NULL) {
+        table_cell(&table, "token %" PRIu64 ", expires: %s", me->token->id,
+                   me->token->expires != 0 ? text_format_timestamp(me->token->expires, text)
+                                           : "never");
+    } else {
+        table_cell(&table, "%s", plain ? "none is needed: the node has no TLS" : me->proof);
+    }
+    table_cell(&table, "role");
+    table_cell(&table, "%s", role != NULL ? role : me->n_grants > 0 ? "as granted" : "none");
+    if (!plain && strcmp(me->auth, "log") == 0) {
+        table_cell(&table, "auth");
+        table_cell(&table, "log: what is not granted is noted, and passes");
+    }
+    table_print_fields(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+    if (me->n_grants == 0) { return; }
+    (void)fputc('\n', cli->out);
+    access_show_grants(cli, me->grants, me->n_grants);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    Lightcone__V1__WhoAmIRequest request = LIGHTCONE__V1__WHO_AM_IREQUEST__INIT;
+    const struct lc_admin_call call = {.method = "WhoAmI",
+                                       .request = &request.base,
+                                       .response = &lightcone__v1__who_am_iresponse__descriptor,
+                                       .timeout_ms = cli->timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *message = NULL;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
+    if (exit != CLI_OK) { return exit; }
+    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return CLI_OK;
+}
+
+const struct cli_command commands_whoami = {
+    .noun = "whoami",
+    .operands = "",
+    .summary = "show as which user a node knows you, and your grants",
+    .details = "The user comes from the certificate in --certs, or from $LIGHTCONE_TOKEN.\n"
+               "A node without TLS takes every caller for an admin.",
+    .examples = "  lightcone whoami\n"
+                "  lightcone whoami --certs certs/app\n",
+    .run = run,
+};

@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+// A channel keeps the certificates that it was made with, and connects again by itself. So each
+// look at a channel that is not connected compares the files, and each look at one that has failed
+// may start a probe. The probe has a thread of its own, since neither the client's thread nor its
+// mutex may wait for a node.
+#include "api/client/link.h"
+
+#include "api/client/client_internal.h"
+#include "api/client/probe.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <grpc/grpc_security.h>
+
+#include <signal.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+enum {
+    LC_CHANNEL_ARGS_MAX = 20,
+    LC_WINDOW_SIZE = 4 << 20,
+    LC_KEEPALIVE_MS = 20000,
+    LC_KEEPALIVE_TIMEOUT_MS = 10000,
+    LC_RECONNECT_MS_MIN = 20,
+    LC_CONNECT_MS = 3000,
+    LC_RECONNECT_MS_MAX = 1000,
+};
+static const uint64_t LC_PROBE_PAUSE_NS = UINT64_C(500000000);
+static const uint64_t LC_PREFER_PAUSE_NS = UINT64_C(50000000);  // while a change-over may be due
+static const uint64_t LC_PROBE_LOOK_NS = UINT64_C(1000000);
+static const uint64_t LC_FINDING_LIFE_NS = UINT64_C(2000000000);
+static const uint64_t LC_SLOW_FAILURE_NS = UINT64_C(2500000000);  // nearly LC_CONNECT_MS
+
+struct lc_link {
+    char address[LC_ADDRESS_SIZE];
+    struct lc_credentials *credentials;
+    pthread_mutex_t mu;  // guards what follows
+    grpc_channel *channel;
+    void *handles[LC_ROUTE_COUNT];
+    struct tls_set *set;  // the latest; NULL without a folder
+    bool plain;
+    uint64_t dialled_ns;  // since when the channel connects; 0 = it does not
+    // The probe.
+    pthread_t thread;
+    int stop_fd;  // -1 = there is no thread to be joined
+    bool probing;
+    bool silent;  // the node lets connections time out: callers do not wait for the probe
+    uint64_t probed_ns;
+    struct err refusal;  // what it found; OK = nothing that TLS is to blame for
+};
+
+// --- Channels
+
+static grpc_channel_credentials *lc_channel_credentials(const struct lc_link *self) {
+    if (self->plain) { return grpc_insecure_credentials_create(); }
+    const struct tls_set *set = self->set;
+    grpc_ssl_pem_key_cert_pair pair = {set->key_pem, set->certificate_pem};
+    const bool named = set->certificate_pem != NULL;
+    grpc_channel_credentials *tls =
+        grpc_ssl_credentials_create_ex(set->ca_pem, named ? &pair : NULL, NULL, NULL);
+    if (named || self->credentials->token[0] == '\0') { return tls; }
+    grpc_call_credentials *token =
+        grpc_access_token_credentials_create(self->credentials->token, NULL);
+    grpc_channel_credentials *both = grpc_composite_channel_credentials_create(tls, token, NULL);
+    grpc_call_credentials_release(token);
+    grpc_channel_credentials_release(tls);
+    return both;
+}
+
+static size_t lc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {
+    ASSERT(count < LC_CHANNEL_ARGS_MAX);
+    args[count] = (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key};
+    args[count].value.integer = value;
+    return count + 1;
+}
+
+// What is switched off is switched off for the reasons that api/rpc/core.c gives; retries, because
+// this library knows better when a request may be sent again.
+static grpc_channel *lc_channel_create(const struct lc_link *self) {
+    grpc_arg args[LC_CHANNEL_ARGS_MAX];
+    size_t n = 0;
+    n = lc_arg_int(args, n, GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+    n = lc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LC_MESSAGE_SIZE_MAX);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_RETRIES, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_CHANNELZ, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_MAX_CHANNEL_TRACE_EVENT_MEMORY_PER_NODE, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_CENSUS, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
+    n = lc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, LC_WINDOW_SIZE);
+    n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, LC_KEEPALIVE_MS);
+    n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, LC_KEEPALIVE_TIMEOUT_MS);
+    n = lc_arg_int(args, n, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+    n = lc_arg_int(args, n, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, LC_RECONNECT_MS_MIN);
+    // Despite its name also the time that one attempt to connect gets.
+    n = lc_arg_int(args, n, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, LC_CONNECT_MS);
+    n = lc_arg_int(args, n, GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, LC_RECONNECT_MS_MAX);
+    // A pod comes back under its name at a new address; the core would look again after 30 s.
+    n = lc_arg_int(args, n, GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, LC_RECONNECT_MS_MAX);
+    if (!self->plain) {
+        ASSERT(n < LC_CHANNEL_ARGS_MAX);
+        args[n++] = (grpc_arg){.type = GRPC_ARG_STRING,
+                               .key = (char *)GRPC_SSL_TARGET_NAME_OVERRIDE_ARG,
+                               .value.string = (char *)TLS_HOST};
+    }
+    grpc_channel_args channel_args = {n, args};
+    grpc_channel_credentials *credentials = lc_channel_credentials(self);
+    grpc_channel *channel = grpc_channel_create(self->address, credentials, &channel_args);
+    grpc_channel_credentials_release(credentials);
+    ASSERT(channel != NULL);
+    return channel;
+}
+
+static void lc_renew(struct lc_link *self) {
+    static const char *const paths[LC_ROUTE_COUNT] = {
+        [LC_ROUTE_READ] = "/lightcone.v1.Data/Read",
+        [LC_ROUTE_COMMIT] = "/lightcone.v1.Data/Commit",
+        [LC_ROUTE_TXN_STATUS] = "/lightcone.v1.Data/TxnStatus",
+        [LC_ROUTE_BATCH] = "/lightcone.v1.Data/Batch",
+        [LC_ROUTE_MAP] = "/lightcone.v1.Admin/MapGet",
+    };
+    if (self->channel != NULL) { grpc_channel_destroy(self->channel); }
+    self->channel = lc_channel_create(self);
+    for (uint32_t i = 0; i < LC_ROUTE_COUNT; i++) {
+        self->handles[i] = grpc_channel_register_call(self->channel, paths[i], NULL, NULL);
+    }
+    self->refusal.status = STATUS_OK;
+    self->probed_ns = 0;
+    self->dialled_ns = 0;
+}
+
+// --- The probe
+
+static void lc_take_finding(struct lc_link *self, enum lc_finding finding, const struct err *why) {
+    const bool prefer = self->credentials->prefer;
+    const bool speaks_tls = finding >= LC_FOUND_TLS;
+    const bool differs = self->plain ? speaks_tls : finding == LC_FOUND_PLAIN;
+    if (differs && prefer) {
+        self->plain = !self->plain;
+        lc_renew(self);
+    }
+    self->probed_ns = differs && prefer ? 0 : lc__now_ns();
+    self->silent = finding == LC_FOUND_SILENT;
+    self->refusal = *why;
+    if (differs && !prefer) {
+        (void)err_set(&self->refusal, STATUS_UNAUTHENTICATED, "%s",
+                      speaks_tls ? "the node speaks TLS: name a folder of certificates by --certs "
+                                   "or LIGHTCONE_CERTS"
+                                 : "the node does not speak TLS: leave out --certs and "
+                                   "LIGHTCONE_CERTS, or write prefer:DIR while nodes change over");
+    }
+}
+
+static void *lc_probe_run(void *arg) {
+    struct lc_link *self = arg;
+    (void)pthread_mutex_lock(&self->mu);
+    struct tls_set *set = self->set != NULL ? tls_set_ref(self->set) : NULL;
+    const struct lc_probe probe = {.address = self->address, .set = set, .stop_fd = self->stop_fd};
+    (void)pthread_mutex_unlock(&self->mu);
+    struct err why = {0};
+    const enum lc_finding finding = lc__probe(&probe, &why);
+    (void)pthread_mutex_lock(&self->mu);
+    if (set == self->set) { lc_take_finding(self, finding, &why); }
+    self->probing = false;
+    (void)pthread_mutex_unlock(&self->mu);
+    tls_set_unref(set);
+    return NULL;
+}
+
+static void lc_probe_join(struct lc_link *self) {
+    if (self->stop_fd < 0) { return; }
+    (void)eventfd_write(self->stop_fd, 1);
+    (void)pthread_join(self->thread, NULL);
+    (void)close(self->stop_fd);
+    self->stop_fd = -1;
+}
+
+// The thread takes no signals: they are the program's, and OpenSSL's writes may raise SIGPIPE.
+static void lc_probe_start(struct lc_link *self) {
+    const bool may_change = self->credentials->prefer && self->refusal.status == STATUS_OK;
+    const uint64_t pause_ns = may_change ? LC_PREFER_PAUSE_NS : LC_PROBE_PAUSE_NS;
+    const uint64_t now_ns = lc__now_ns();
+    if (self->probing || (self->probed_ns != 0 && now_ns < self->probed_ns + pause_ns)) { return; }
+    if (self->dialled_ns != 0) { self->silent = now_ns - self->dialled_ns > LC_SLOW_FAILURE_NS; }
+    self->dialled_ns = 0;
+    lc_probe_join(self);
+    self->stop_fd = eventfd(0, EFD_CLOEXEC);
+    if (self->stop_fd < 0) { return; }
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    self->probing = pthread_create(&self->thread, NULL, lc_probe_run, self) == 0;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (!self->probing) {
+        (void)close(self->stop_fd);
+        self->stop_fd = -1;
+    }
+}
+
+// Returns the state of the channel, which is a new one if the files have changed. Mutex held.
+static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
+    grpc_connectivity_state state = grpc_channel_check_connectivity_state(self->channel, 0);
+    if (state == GRPC_CHANNEL_READY) {
+        self->refusal.status = STATUS_OK;
+        self->dialled_ns = self->probed_ns = 0;
+        self->silent = false;
+    }
+    if (state == GRPC_CHANNEL_READY || !connect) { return state; }
+    struct tls_set *before = self->set;
+    self->set = lc__credentials_set(self->credentials);
+    if (self->set != before && !self->plain) { lc_renew(self); }
+    tls_set_unref(before);
+    state = grpc_channel_check_connectivity_state(self->channel, 1);
+    if (state == GRPC_CHANNEL_IDLE) { self->dialled_ns = lc__now_ns(); }
+    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE) { lc_probe_start(self); }
+    return state;
+}
+
+// --- Links
+
+struct lc_link *lc__link_create(const char *address, struct lc_credentials *credentials) {
+    struct lc_link *self = mem_alloc(sizeof(*self));
+    *self = (struct lc_link){.credentials = credentials,
+                             .mu = PTHREAD_MUTEX_INITIALIZER,
+                             .set = lc__credentials_set(credentials),
+                             .stop_fd = -1};
+    (void)snprintf(self->address, sizeof(self->address), "%s", address);
+    self->plain = self->set == NULL;
+    lc_renew(self);
+    return self;
+}
+
+void lc__link_destroy(struct lc_link *self) {
+    lc_probe_join(self);
+    grpc_channel_destroy(self->channel);
+    tls_set_unref(self->set);
+    (void)pthread_mutex_destroy(&self->mu);
+    mem_free(self);
+}
+
+grpc_connectivity_state lc__link_state(struct lc_link *self, bool connect) {
+    (void)pthread_mutex_lock(&self->mu);
+    const grpc_connectivity_state state = lc_look(self, connect);
+    (void)pthread_mutex_unlock(&self->mu);
+    return state;
+}
+
+void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_t until_ns,
+                    grpc_completion_queue *cq, void *tag) {
+    (void)pthread_mutex_lock(&self->mu);
+    grpc_channel_watch_connectivity_state(self->channel, state, lc__timespec(until_ns), cq, tag);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static enum lc_reach lc_reach(struct lc_link *self, grpc_connectivity_state *out_state) {
+    (void)pthread_mutex_lock(&self->mu);
+    *out_state = lc_look(self, true);
+    const bool finding_out = self->probing && !self->silent;
+    (void)pthread_mutex_unlock(&self->mu);
+    if (*out_state == GRPC_CHANNEL_READY) { return LC_READY; }
+    return *out_state != GRPC_CHANNEL_TRANSIENT_FAILURE || finding_out ? LC_TRYING : LC_FAILED;
+}
+
+enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns) {
+    grpc_connectivity_state state = GRPC_CHANNEL_IDLE;
+    enum lc_reach reach = lc_reach(self, &state);
+    if (reach != LC_TRYING) { return reach; }
+    grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
+    while (reach == LC_TRYING && lc__now_ns() < until_ns) {
+        // The end of a probe need not change the state.
+        const bool probing = state == GRPC_CHANNEL_TRANSIENT_FAILURE;
+        lc__link_watch(self, state, probing ? lc__now_ns() + LC_PROBE_LOOK_NS : until_ns, cq, cq);
+        (void)grpc_completion_queue_pluck(cq, cq, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+        reach = lc_reach(self, &state);
+    }
+    grpc_completion_queue_shutdown(cq);
+    grpc_completion_queue_destroy(cq);
+    return reach;
+}
+
+void lc__link_prepare(struct lc_link *self, uint64_t until_ns) {
+    if (self->credentials->prefer) { (void)lc__link_wait(self, until_ns); }
+}
+
+grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
+                         uint64_t deadline_ns) {
+    const grpc_slice method = grpc_slice_from_copied_string(path);
+    (void)pthread_mutex_lock(&self->mu);
+    (void)lc_look(self, true);
+    grpc_call *call = grpc_channel_create_call(self->channel, NULL, 0, cq, method, NULL,
+                                               lc__timespec(deadline_ns), NULL);
+    (void)pthread_mutex_unlock(&self->mu);
+    grpc_slice_unref(method);
+    return call;
+}
+
+grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
+                          uint64_t deadline_ns) {
+    (void)pthread_mutex_lock(&self->mu);
+    (void)lc_look(self, true);
+    grpc_call *call = grpc_channel_create_registered_call(
+        self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
+    (void)pthread_mutex_unlock(&self->mu);
+    return call;
+}
+
+// Once one link is refused the others are tried, too: a caller may keep to one node.
+bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err *err) {
+    uint32_t refused = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct lc_link *link = links[i];
+        (void)pthread_mutex_lock(&link->mu);
+        if (lc_look(link, false) != GRPC_CHANNEL_READY && link->refusal.status != STATUS_OK &&
+            lc__now_ns() < link->probed_ns + LC_FINDING_LIFE_NS && refused++ == 0) {
+            (void)err_set(err, STATUS_UNAVAILABLE, "%.80s: %s", link->address,
+                          link->refusal.message);
+        }
+        (void)pthread_mutex_unlock(&link->mu);
+    }
+    for (uint32_t i = 0; refused > 0 && i < count; i++) {
+        (void)lc__link_state(links[i], true);
+    }
+    if (refused > 0 && refused == count) { err->status = STATUS_UNAUTHENTICATED; }
+    return refused > 0;
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds out why a connection has failed, with short ones of its own: gRPC does not tell. They carry no call and no token.
+'use strict';
+const net = require('node:net');
+const tls = require('node:tls');
+const { HOST } = require('./credentials.js');
+
+const HINT_PATIENCE_MS = 1000; // What a client without TLS spends on a node that may be dead.
+const SETTINGS = Buffer.from([4, 0, 0, 0, 0, 0]); // the head of that frame, after its length
+const PREFACE = Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0'), SETTINGS]);
+
+// Tells by `isGreeted` whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client.
+// `distrust` is what is wrong with the node's certificate.
+function greet(address, tlsOptions, deadline) {
+  const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address);
+  return new Promise((resolve) => {
+    const place = { host, port: Number(port) };
+    const socket = tlsOptions ? tls.connect({ ...place, servername: HOST, ALPNProtocols: ['h2'], ...tlsOptions }) : net.connect(place);
+    const end = (result) => {
+      clearTimeout(alarm);
+      socket.destroy();
+      resolve(result);
+    };
+    const alarm = setTimeout(end, Math.max(1, deadline - performance.now()), {});
+    let received = Buffer.alloc(0);
+    socket.on(tlsOptions ? 'secureConnect' : 'connect', () => socket.write(PREFACE));
+    socket.on('data', (data) => {
+      received = Buffer.concat([received, data]);
+      if (received.length >= 9) end({ isGreeted: received.subarray(3, 9).equals(SETTINGS) });
+    });
+    socket.on('error', (error) => end({ distrust: socket.authorizationError && error.message }));
+    socket.on('close', () => end({}));
+  });
+}
+
+// Returns the `cause`, unless TLS is not at fault, and `isPlain` if the node speaks HTTP/2 without TLS.
+async function examine(address, files, timeoutMs) {
+  const deadline = performance.now() + timeoutMs;
+  if (!files) {
+    const { isGreeted } = await greet(address, { rejectUnauthorized: false }, Math.min(deadline, performance.now() + HINT_PATIENCE_MS));
+    return isGreeted ? { cause: 'the node speaks TLS only: name a folder of certificates by ?tls=DIR or LIGHTCONE_CERTS' } : {};
+  }
+  const greetWith = (secureContext) => greet(address, { secureContext, rejectUnauthorized: true }, deadline);
+  const { isGreeted, distrust } = await greetWith(files.context);
+  if (isGreeted) return {};
+  if (distrust) return { cause: `the node's certificate fails the check against ${files.contents[0].file}: ${distrust}` };
+  if (files.hasPair && (await greetWith(files.anonymous)).isGreeted) {
+    // The node may have come up between the two, so the certificate gets a second chance. A timer may fire a moment early.
+    if ((await greetWith(files.context)).isGreeted || performance.now() + 2 >= deadline) return {};
+    return { cause: `the node refuses the certificate in ${files.folder}: it has expired, or the node does not trust its CA; see \`lightcone cert show\`` };
+  }
+  if (!(await greet(address, undefined, deadline)).isGreeted) return {};
+  return { cause: 'the node does not speak TLS; prefer:DIR allows that while a cluster changes over', isPlain: true };
+}
+
+module.exports = { examine };

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/daemon/certificates.h"
+
+#include "api/rpc/core_init.h"
+#include "dataplane/loop/clock.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
+
+#include <string.h>
+
+enum { DAY_S = 86400, WARN_DAYS = 30, ERROR_DAYS = 7, LOOK_S = 60 };
+#define SECOND_NS INT64_C(1000000000)
+
+static int64_t now_s(void) {
+    return (int64_t)(loop_wall_us() / 1000000);
+}
+
+static void warn_of_end(const char *which, int64_t end_s) {
+    char text[TLS_TIME_SIZE];
+    const int64_t left_s = end_s - now_s();
+    if (left_s < (int64_t)ERROR_DAYS * DAY_S) {
+        LOG_ERROR("tls.expires", LOG_STR("certificate", which),
+                  LOG_STR("at", tls_time_format(end_s, text)), LOG_I64("days", left_s / DAY_S));
+    } else if (left_s < (int64_t)WARN_DAYS * DAY_S) {
+        LOG_WARN("tls.expires", LOG_STR("certificate", which),
+                 LOG_STR("at", tls_time_format(end_s, text)), LOG_I64("days", left_s / DAY_S));
+    }
+}
+
+static void set_expiry(const char *which, int64_t end_s) {
+    const int64_t most_s = INT64_MAX / SECOND_NS;  // certificates without an end name the year 9999
+    metrics_set(METRIC_certificate_expiry_timestamp_seconds, which,
+                (end_s < most_s ? end_s : most_s) * SECOND_NS);
+}
+
+static void report(struct certificates *self, bool is_new) {
+    uint64_t number = 0;
+    struct tls_set *set = tls_keeper_get(self->keeper, &number);
+    if (is_new) {
+        char uri[TLS_URI_SIZE];
+        char text[TLS_TIME_SIZE];
+        set_expiry("node", set->expires_s);
+        set_expiry("ca", set->ca_expires_s);
+        LOG_INFO("tls.loaded", LOG_U64("set", number),
+                 LOG_STR("name", tls_name_format(&set->name, uri)),
+                 LOG_STR("expires", tls_time_format(set->expires_s, text)));
+    }
+    if (is_new || loop_monotonic_ns() >= self->warning_due_ns) {
+        self->warning_due_ns = loop_monotonic_ns() + (uint64_t)(DAY_S * SECOND_NS);
+        warn_of_end("node", set->expires_s);
+        warn_of_end("ca", set->ca_expires_s);
+    }
+    tls_set_unref(set);
+}
+
+enum status certificates_open(struct certificates *self, const char *dir, bool plain_peers,
+                              struct err *err) {
+    *self = (struct certificates){.plain_peers = plain_peers};
+    if (dir[0] == '\0') { return STATUS_OK; }
+    const enum status st = tls_keeper_create(dir, now_s(), &self->keeper, err);
+    if (st != STATUS_OK) {
+        err_wrap(err, "tls.dir");
+        return st;
+    }
+    report(self, true);
+    return STATUS_OK;
+}
+
+void certificates_close(struct certificates *self) {
+    tls_keeper_destroy(self->keeper);
+    self->keeper = NULL;
+}
+
+void certificates_look(struct certificates *self, bool asked) {
+    if (self->keeper == NULL || (!asked && loop_monotonic_ns() < self->look_due_ns)) { return; }
+    self->look_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
+    const uint64_t number = tls_keeper_number(self->keeper);
+    struct err err = {0};
+    if (tls_keeper_reload(self->keeper, now_s(), &err) != STATUS_OK &&
+        (asked || strcmp(err.message, self->refusal.message) != 0)) {
+        LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message));
+    }
+    self->refusal = err;
+    report(self, tls_keeper_number(self->keeper) != number);
+    if (self->plain_peers) {
+        LOG_WARN("tls.plain_peers", LOG_STR("why", "any program may join or pose as a node"),
+                 LOG_STR("what_to_do", "remove the setting once all nodes have tls.dir"));
+    }
+    const uint64_t failed = rpc_core_handshakes_failed();
+    if (failed > self->handshakes_failed) {
+        LOG_WARN("tls.clients.refused", LOG_U64("count", failed - self->handshakes_failed));
+    }
+    self->handshakes_failed = failed;
+}

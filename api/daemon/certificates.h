@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// certificates.h - looks after the node's certificates: reloads them, and warns before they end.
+// Invariants: files that are wrong change nothing.
+// Ownership:  holds the keeper, which the node borrows.
+// Thread:     the main thread.
+// See:        docs/TLS.md; tests/clients/tls_test.py
+#pragma once
+
+#include "dataplane/tls/tls_keeper.h"
+
+struct certificates {
+    struct tls_keeper *keeper;  // NULL = no TLS; the functions then do nothing
+    bool plain_peers;
+    uint64_t look_due_ns;
+    uint64_t warning_due_ns;
+    uint64_t handshakes_failed;  // when last logged
+    struct err refusal;          // of the latest look
+};
+
+// dir may be empty.
+NODISCARD enum status certificates_open(struct certificates *self, const char *dir,
+                                        bool plain_peers, struct err *err);
+void certificates_close(struct certificates *self);
+// Looks at the files once a minute, and at once when the operator has asked.
+void certificates_look(struct certificates *self, bool asked);

@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+// Design: grants, tokens and receipts are one object with one version. It is stored and sent whole,
+// so a removal needs no tombstone, and no delta can bring a part of an older state back. It changes
+// at an operator's pace, and 1024 grants of usual sizes take 50 KB.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+// --- Look-ups ---
+
+uint64_t catalog_auth_version(const struct catalog *self) {
+    return self->access.version > self->settings.version ? self->access.version
+                                                         : self->settings.version;
+}
+
+bool catalog_auth_only_logs(const struct catalog *self) {
+    return catalog_setting(self, CATALOG_KEY_AUTH) == 0;
+}
+
+uint32_t catalog_grant_count(const struct catalog *self) {
+    return self->access.grant_count;
+}
+
+const struct catalog_grant *catalog_grant_at(const struct catalog *self, uint32_t position) {
+    ASSERT(position < self->access.grant_count);
+    return &self->access.grants[position];
+}
+
+uint32_t catalog_token_count(const struct catalog *self) {
+    return self->access.token_count;
+}
+
+const struct catalog_token *catalog_token_at(const struct catalog *self, uint32_t position) {
+    ASSERT(position < self->access.token_count);
+    return &self->access.tokens[position];
+}
+
+// Grants and tokens begin with their id.
+static int compare_ids(const void *a, const void *b) {
+    const uint64_t left = *(const uint64_t *)a;
+    const uint64_t right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
+const struct catalog_grant *catalog_grant(const struct catalog *self, uint64_t id) {
+    const struct catalog__access *access = &self->access;
+    if (access->grant_count == 0) { return NULL; }
+    return bsearch(&id, access->grants, access->grant_count, sizeof(*access->grants), compare_ids);
+}
+
+const struct catalog_token *catalog_token(const struct catalog *self, uint64_t id) {
+    const struct catalog__access *access = &self->access;
+    if (access->token_count == 0) { return NULL; }
+    return bsearch(&id, access->tokens, access->token_count, sizeof(*access->tokens), compare_ids);
+}
+
+const char *catalog_role_name(enum catalog_role role) {
+    static const char *const names[] = {"reader", "writer", "operator", "admin"};
+    ASSERT(role >= CATALOG_ROLE_READER && role < CATALOG_ROLE_COUNT);
+    return names[role - CATALOG_ROLE_READER];
+}
+
+// --- Bytes ---
+
+void catalog__grant_encode(struct codec_writer *w, const struct catalog_grant *self) {
+    ASSERT(self->prefix_size <= CATALOG_PREFIX_SIZE_MAX);
+    codec_put_varint(w, self->id);
+    codec_put_varint(w, self->version);
+    catalog__put_text(w, self->user, sizeof(self->user));
+    codec_put_u8(w, (uint8_t)self->role);
+    codec_put_u32(w, self->keyspace);
+    codec_put_slice(w, catalog_grant_prefix(self));
+    catalog__put_text(w, self->by, sizeof(self->by));
+    codec_put_u64(w, self->at.v);
+}
+
+void catalog__grant_decode(struct codec_reader *r, struct catalog_grant *out) {
+    *out = (struct catalog_grant){.id = codec_get_varint(r)};
+    out->version = codec_get_varint(r);
+    catalog__get_text(r, out->user, sizeof(out->user));
+    out->role = (enum catalog_role)codec_get_u8(r);
+    out->keyspace = codec_get_u32(r);
+    const struct slice prefix = codec_get_slice(r, CATALOG_PREFIX_SIZE_MAX);
+    out->prefix_size = (uint32_t)prefix.size;
+    if (prefix.size > 0) { memcpy(out->prefix, prefix.data, prefix.size); }
+    catalog__get_text(r, out->by, sizeof(out->by));
+    out->at.v = codec_get_u64(r);
+}
+
+void catalog__token_encode(struct codec_writer *w, const struct catalog_token *self) {
+    codec_put_varint(w, self->id);
+    codec_put_varint(w, self->version);
+    catalog__put_text(w, self->user, sizeof(self->user));
+    codec_put_raw(w, slice_make(self->sha256, sizeof(self->sha256)));
+    codec_put_u64(w, self->expires.v);
+    catalog__put_text(w, self->by, sizeof(self->by));
+    codec_put_u64(w, self->at.v);
+}
+
+void catalog__token_decode(struct codec_reader *r, struct catalog_token *out) {
+    *out = (struct catalog_token){.id = codec_get_varint(r)};
+    out->version = codec_get_varint(r);
+    catalog__get_text(r, out->user, sizeof(out->user));
+    const struct slice hash = codec_get_raw(r, sizeof(out->sha256));
+    if (r->status == STATUS_OK) { memcpy(out->sha256, hash.data, hash.size); }
+    out->expires.v = codec_get_u64(r);
+    catalog__get_text(r, out->by, sizeof(out->by));
+    out->at.v = codec_get_u64(r);
+}
+
+void catalog__receipt_encode(struct codec_writer *w, const struct catalog_receipt *self) {
+    codec_put_u64(w, self->nonce);
+    codec_put_varint(w, self->version);
+    codec_put_varint(w, self->id);
+    codec_put_varint(w, self->grants);
+    codec_put_varint(w, self->tokens);
+}
+
+// Returns 0, and fails the reader, for a number above `max`.
+static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
+    const uint64_t count = codec_get_varint(r);
+    if (count > max) { codec_fail(r); }
+    return r->status == STATUS_OK ? (uint32_t)count : 0;
+}
+
+static void get_receipt(struct codec_reader *r, struct catalog_receipt *out) {
+    out->nonce = codec_get_u64(r);
+    out->version = codec_get_varint(r);
+    out->id = codec_get_varint(r);
+    out->grants = get_up_to(r, CATALOG_GRANTS_MAX);
+    out->tokens = get_up_to(r, CATALOG_TOKENS_MAX);
+}
+
+enum status catalog_receipt_decode(struct slice detail, struct catalog_receipt *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, detail);
+    get_receipt(&r, out);
+    return codec_finish(&r);
+}
+
+void catalog__access_encode(struct codec_writer *w, const struct catalog__access *self) {
+    codec_put_varint(w, self->version);
+    codec_put_varint(w, self->last_grant);
+    codec_put_varint(w, self->last_token);
+    codec_put_varint(w, self->forgotten);
+    codec_put_varint(w, self->grant_count);
+    for (uint32_t i = 0; i < self->grant_count; i++) {
+        catalog__grant_encode(w, &self->grants[i]);
+    }
+    codec_put_varint(w, self->token_count);
+    for (uint32_t i = 0; i < self->token_count; i++) {
+        catalog__token_encode(w, &self->tokens[i]);
+    }
+    codec_put_varint(w, self->receipt_count);
+    for (uint32_t i = 0; i < self->receipt_count; i++) {
+        catalog__receipt_encode(w, &self->receipts[i]);
+    }
+}
+
+static void get_grants(struct codec_reader *r, struct catalog__access *out) {
+    const uint32_t count = get_up_to(r, CATALOG_GRANTS_MAX);
+    out->grants = mem_alloc_array(count + 1, sizeof(*out->grants));
+    for (uint64_t before = 0; out->grant_count < count && r->status == STATUS_OK;) {
+        struct catalog_grant *grant = &out->grants[out->grant_count++];
+        catalog__grant_decode(r, grant);
+        if (grant->id <= before || grant->id > out->last_grant || grant->version > out->version ||
+            catalog__grant_check(grant, NULL) != STATUS_OK) {
+            codec_fail(r);
+        }
+        before = grant->id;
+    }
+}
+
+static void get_tokens(struct codec_reader *r, struct catalog__access *out) {
+    const uint32_t count = get_up_to(r, CATALOG_TOKENS_MAX);
+    out->tokens = mem_alloc_array(count + 1, sizeof(*out->tokens));
+    for (uint64_t before = 0; out->token_count < count && r->status == STATUS_OK;) {
+        struct catalog_token *token = &out->tokens[out->token_count++];
+        catalog__token_decode(r, token);
+        if (token->id <= before || token->id > out->last_token || token->version > out->version ||
+            catalog__user_check(token->user, NULL) != STATUS_OK) {
+            codec_fail(r);
+        }
+        before = token->id;
+    }
+}
+
+void catalog__access_decode(struct codec_reader *r, struct catalog__access *out) {
+    catalog__access_deinit(out);
+    out->version = codec_get_varint(r);
+    out->last_grant = codec_get_varint(r);
+    out->last_token = codec_get_varint(r);
+    out->forgotten = codec_get_varint(r);
+    // Each id has cost a version.
+    if (out->forgotten >= out->version || out->last_grant > out->version ||
+        out->last_token > out->version) {
+        codec_fail(r);
+    }
+    get_grants(r, out);
+    get_tokens(r, out);
+    const uint32_t count = get_up_to(r, CATALOG_RECEIPTS_MAX);
+    out->receipts = mem_alloc_array(count + 1, sizeof(*out->receipts));
+    for (uint64_t before = out->forgotten; out->receipt_count < count && r->status == STATUS_OK;) {
+        struct catalog_receipt *receipt = &out->receipts[out->receipt_count++];
+        get_receipt(r, receipt);
+        if (receipt->version <= before || receipt->version > out->version) { codec_fail(r); }
+        before = receipt->version;
+    }
+}
+
+void catalog__access_deinit(struct catalog__access *self) {
+    mem_free(self->grants);
+    mem_free(self->tokens);
+    mem_free(self->receipts);
+    *self = (struct catalog__access){.version = 0};
+}
+
+void catalog__take_access(struct catalog *self, struct catalog__access *access) {
+    catalog__access_deinit(&self->access);
+    self->access = *access;
+    *access = (struct catalog__access){.version = 0};
+}

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// Design: the router repeats a command whose answer was lost, and a copy may arrive at any later
+// time. Comparing contents would let such a copy add a grant again that was removed in between. So
+// each command that succeeds leaves a receipt under its nonce, and a repeat only reads that.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_name.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+// --- Bytes and checks ---
+
+static bool is_of_grants(enum catalog_access_step step) {
+    return step == CATALOG_GRANT_ADD || step == CATALOG_GRANT_REMOVE;
+}
+
+void catalog_access_change_encode(struct codec_writer *w,
+                                  const struct catalog_access_change *self) {
+    codec_put_u8(w, CATALOG_CHANGE_ACCESS);
+    codec_put_u8(w, (uint8_t)self->step);
+    codec_put_u64(w, self->nonce);
+    codec_put_varint(w, self->seen);
+    if (is_of_grants(self->step)) {
+        catalog__grant_encode(w, &self->grant);
+    } else {
+        catalog__token_encode(w, &self->token);
+    }
+}
+
+void catalog__access_change_decode(struct codec_reader *r, struct catalog_access_change *out) {
+    out->step = (enum catalog_access_step)codec_get_u8(r);
+    out->nonce = codec_get_u64(r);
+    out->seen = codec_get_varint(r);
+    if (out->step >= CATALOG_ACCESS_STEP_COUNT) { codec_fail(r); }
+    if (is_of_grants(out->step)) {
+        catalog__grant_decode(r, &out->grant);
+    } else {
+        catalog__token_decode(r, &out->token);
+    }
+}
+
+enum status catalog__user_check(const char *user, struct err *err) {
+    if (!tls_word_is_valid(slice_make(user, strnlen(user, CATALOG_USER_SIZE)))) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "user: a name has 1 to %d letters, digits and ._-@", CATALOG_USER_SIZE - 1);
+    }
+    if (strcmp(user, CATALOG_ROOT) != 0) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "user: root is an admin by its certificate, and has neither grants nor tokens");
+}
+
+enum status catalog__grant_check(const struct catalog_grant *self, struct err *err) {
+    if (self->role < CATALOG_ROLE_READER || self->role >= CATALOG_ROLE_COUNT) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "role: it is reader, writer, operator or admin");
+    }
+    if (self->role >= CATALOG_ROLE_OPERATOR &&
+        (self->keyspace != CATALOG_ALL_KEYSPACES || self->prefix_size > 0)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "role: %s holds for the whole cluster, and takes no keyspace or prefix",
+                       catalog_role_name(self->role));
+    }
+    return catalog__user_check(self->user, err);
+}
+
+enum status catalog_access_change_check(const struct catalog *catalog,
+                                        const struct catalog_access_change *self, struct err *err) {
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_9, err);
+    if (st != STATUS_OK || self->step == CATALOG_TOKEN_REVOKE) { return st; }
+    if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
+    return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);
+}
+
+// --- Grants ---
+
+static const struct catalog_grant *grant_like(const struct catalog__access *access,
+                                              const struct catalog_grant *grant) {
+    for (uint32_t i = 0; i < access->grant_count; i++) {
+        const struct catalog_grant *held = &access->grants[i];
+        if (held->keyspace == grant->keyspace && held->role == grant->role &&
+            strcmp(held->user, grant->user) == 0 &&
+            slice_equal(catalog_grant_prefix(held), catalog_grant_prefix(grant))) {
+            return held;
+        }
+    }
+    return NULL;
+}
+
+static enum status add_grant(struct catalog *self, const struct catalog_grant *grant,
+                             struct catalog_receipt *receipt, struct err *err) {
+    struct catalog__access *access = &self->access;
+    if (grant->keyspace != CATALOG_ALL_KEYSPACES &&
+        catalog_keyspace_shown(self, grant->keyspace) == NULL) {
+        return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
+    }
+    const struct catalog_grant *held = grant_like(access, grant);
+    if (held != NULL) {
+        receipt->id = held->id;
+        return STATUS_OK;
+    }
+    if (access->grant_count == CATALOG_GRANTS_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "grants: at most %d in a cluster",
+                       CATALOG_GRANTS_MAX);
+    }
+    access->grants = mem_realloc(access->grants, (access->grant_count + 1) * sizeof(*grant));
+    struct catalog_grant *added = &access->grants[access->grant_count++];
+    *added = *grant;
+    added->id = receipt->id = ++access->last_grant;
+    added->version = receipt->version;
+    receipt->grants = 1;
+    return STATUS_OK;
+}
+
+// Returns how many have gone. `id` 0 = all of the user.
+static uint32_t drop_grants(struct catalog__access *access, const char *user, uint64_t id) {
+    const uint32_t before = access->grant_count;
+    access->grant_count = 0;
+    for (uint32_t i = 0; i < before; i++) {
+        const struct catalog_grant grant = access->grants[i];
+        if (strcmp(grant.user, user) == 0 && (id == 0 || id == grant.id)) { continue; }
+        access->grants[access->grant_count++] = grant;
+    }
+    return before - access->grant_count;
+}
+
+void catalog__move_grants(struct catalog *self, uint32_t from, uint32_t to) {
+    struct catalog__access *access = &self->access;
+    for (uint32_t i = access->grant_count; i > 0; i--) {
+        struct catalog_grant moved = access->grants[i - 1];
+        if (moved.keyspace != from) { continue; }
+        moved.keyspace = to;
+        moved.version = access->version = self->version;
+        if (to == 0 || grant_like(access, &moved) != NULL) {
+            (void)drop_grants(access, moved.user, moved.id);
+        } else {
+            access->grants[i - 1] = moved;
+        }
+    }
+}
+
+// --- Tokens ---
+
+// A token matches by any one field that is set.
+struct token_match {
+    uint64_t id;
+    const char *user;
+    struct hlc_ts expired_at;
+};
+
+// Returns how many have gone.
+static uint32_t drop_tokens(struct catalog__access *access, struct token_match match) {
+    const uint32_t before = access->token_count;
+    access->token_count = 0;
+    for (uint32_t i = 0; i < before; i++) {
+        const struct catalog_token token = access->tokens[i];
+        if (token.id == match.id || (match.user != NULL && strcmp(token.user, match.user) == 0) ||
+            (token.expires.v != 0 && token.expires.v <= match.expired_at.v)) {
+            continue;
+        }
+        access->tokens[access->token_count++] = token;
+    }
+    return before - access->token_count;
+}
+
+static enum status create_token(struct catalog__access *access, const struct catalog_token *token,
+                                struct catalog_receipt *receipt, struct err *err) {
+    if (access->token_count == CATALOG_TOKENS_MAX &&
+        drop_tokens(access, (struct token_match){.expired_at = token->at}) == 0) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "tokens: at most %d in a cluster",
+                       CATALOG_TOKENS_MAX);
+    }
+    access->tokens = mem_realloc(access->tokens, (access->token_count + 1) * sizeof(*token));
+    struct catalog_token *added = &access->tokens[access->token_count++];
+    *added = *token;
+    added->id = receipt->id = ++access->last_token;
+    added->version = receipt->version;
+    receipt->tokens = 1;
+    return STATUS_OK;
+}
+
+static enum status revoke_token(struct catalog__access *access, uint64_t id,
+                                struct catalog_receipt *receipt, struct err *err) {
+    receipt->id = id;
+    receipt->tokens = drop_tokens(access, (struct token_match){.id = id});
+    if (receipt->tokens > 0) { return STATUS_OK; }
+    return err_set(err, STATUS_NOT_FOUND, "there is no token %" PRIu64, id);
+}
+
+// --- The command ---
+
+static enum status remove_of_user(struct catalog__access *access, const struct catalog_grant *named,
+                                  struct catalog_receipt *receipt, struct err *err) {
+    receipt->id = named->id;
+    receipt->grants = drop_grants(access, named->user, named->id);
+    if (named->id == 0) {
+        receipt->tokens = drop_tokens(access, (struct token_match){.user = named->user});
+    }
+    if (receipt->grants + receipt->tokens > 0) { return STATUS_OK; }
+    if (named->id == 0) {
+        return err_set(err, STATUS_NOT_FOUND, "%s has no grant and no token", named->user);
+    }
+    return err_set(err, STATUS_NOT_FOUND, "%s has no grant %" PRIu64, named->user, named->id);
+}
+
+static enum status take_step(struct catalog *self, const struct catalog_access_change *command,
+                             struct catalog_receipt *receipt, struct err *err) {
+    if (command->step == CATALOG_GRANT_ADD) {
+        return add_grant(self, &command->grant, receipt, err);
+    }
+    if (command->step == CATALOG_GRANT_REMOVE) {
+        return remove_of_user(&self->access, &command->grant, receipt, err);
+    }
+    if (command->step == CATALOG_TOKEN_CREATE) {
+        return create_token(&self->access, &command->token, receipt, err);
+    }
+    return revoke_token(&self->access, command->token.id, receipt, err);
+}
+
+static void keep_receipt(struct catalog__access *access, const struct catalog_receipt *receipt) {
+    if (access->receipt_count == CATALOG_RECEIPTS_MAX) {
+        access->forgotten = access->receipts[0].version;
+        access->receipt_count--;
+        memmove(access->receipts, access->receipts + 1, access->receipt_count * sizeof(*receipt));
+    }
+    access->receipts =
+        mem_realloc(access->receipts, (access->receipt_count + 1) * sizeof(*receipt));
+    access->receipts[access->receipt_count++] = *receipt;
+}
+
+enum status catalog__apply_access(struct catalog *self, const struct catalog_access_change *command,
+                                  struct catalog_receipt *out, struct err *err) {
+    struct catalog__access *access = &self->access;
+    enum status st = catalog_access_change_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    for (uint32_t i = 0; i < access->receipt_count; i++) {
+        if (access->receipts[i].nonce != command->nonce) { continue; }
+        MARK("catalog.access.repeated");
+        *out = access->receipts[i];
+        return STATUS_OK;
+    }
+    if (command->seen < access->forgotten) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "more than %d changes of grants and tokens have overtaken this one: see in "
+                       "the list whether it was made, and ask again if not",
+                       CATALOG_RECEIPTS_MAX);
+    }
+    struct catalog_receipt receipt = {.nonce = command->nonce, .version = self->version + 1};
+    st = take_step(self, command, &receipt, err);
+    if (st != STATUS_OK) { return st; }
+    access->version = ++self->version;
+    keep_receipt(access, &receipt);
+    *out = receipt;
+    return STATUS_OK;
+}

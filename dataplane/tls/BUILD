@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "name",
+    srcs = ["tls_name.c"],
+    hdrs = ["tls_name.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
+    name = "tls",
+    srcs = [
+        "tls_keeper.c",
+        "tls_set.c",
+    ],
+    hdrs = [
+        "tls_keeper.h",
+        "tls_set.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":name",
+        "//dataplane/base",
+        "//deploy/bazel/sys:openssl",
+        "//deploy/bazel/sys:pthread",
+    ],
+)

@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+// A set is checked the way the other end will check it, so that a mistake shows where the files
+// lie and not as a closed socket elsewhere.
+#include "dataplane/tls/tls_set.h"
+
+#include "dataplane/base/mem.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { FILE_SIZE_MAX = 1 << 20 };
+
+struct files {
+    const char *certificate;
+    const char *key;
+};
+static const struct files NODE_FILES = {"node.crt", "node.key"};
+static const struct files USER_FILES = {"client.crt", "client.key"};
+
+const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]) {
+    const time_t moment = (time_t)seconds;
+    struct tm parts;
+    out[0] = '\0';
+    if (gmtime_r(&moment, &parts) != NULL) { (void)strftime(out, TLS_TIME_SIZE, "%FT%TZ", &parts); }
+    return out;
+}
+
+static int64_t seconds_of(const ASN1_TIME *time) {
+    struct tm parts;
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
+}
+
+bool tls_name_of(const X509 *certificate, struct tls_name *out) {
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    int count = 0;
+    bool is_ours = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type != GEN_URI) { continue; }
+        const ASN1_STRING *uri = name->d.uniformResourceIdentifier;
+        count++;
+        is_ours = tls_name_parse(
+            slice_make(ASN1_STRING_get0_data(uri), (size_t)ASN1_STRING_length(uri)), out);
+    }
+    GENERAL_NAMES_free(names);
+    if (count != 1) { *out = (struct tls_name){0}; }
+    return count == 1 && is_ours;
+}
+
+// --- Files
+
+static enum status read_open(int fd, bool is_secret, char **out, struct err *err) {
+    struct stat info;
+    if (fstat(fd, &info) != 0 || !S_ISREG(info.st_mode) || info.st_size > FILE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "is no ordinary file of at most 1 MiB");
+    }
+    if (is_secret && (info.st_mode & S_IRWXO) != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "is open to other users (mode %04o): chmod 600", info.st_mode & 07777U);
+    }
+    *out = mem_alloc((size_t)info.st_size + 1);
+    if (read(fd, *out, (size_t)info.st_size) == info.st_size) { return STATUS_OK; }
+    return err_set(err, STATUS_IO, "cannot be read whole");
+}
+
+static enum status read_file(int dir, const char *name, bool is_secret, char **out,
+                             struct err *err) {
+    const int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return err_set(err, errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO,
+                       "%s cannot be opened: %s", name, strerrordesc_np(errno));
+    }
+    const enum status st = read_open(fd, is_secret, out, err);
+    (void)close(fd);
+    return st == STATUS_OK ? st : err_set(err, st, "%s %s", name, err->message);
+}
+
+// Kubernetes replaces the files of a secret together, by swapping the link `..data`.
+static int open_folder(const char *path) {
+    const int dir = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int inner = dir < 0 ? -1 : openat(dir, "..data", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (inner < 0) { return dir; }
+    (void)close(dir);
+    return inner;
+}
+
+static bool has(int dir, const struct files *files) {
+    return faccessat(dir, files->certificate, F_OK, 0) == 0 ||
+           faccessat(dir, files->key, F_OK, 0) == 0;
+}
+
+// --- Contents
+
+static enum status parse_certificates(const char *pem, const char *name, STACK_OF(X509) * *out,
+                                      struct err *err) {
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    *out = sk_X509_new_null();
+    ERR_clear_error();
+    for (X509 *next; (next = PEM_read_bio_X509(bio, NULL, NULL, "")) != NULL;) {
+        (void)sk_X509_push(*out, next);
+    }
+    BIO_free(bio);
+    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s is damaged or cut short", name);
+    }
+    if (sk_X509_num(*out) > 0) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s holds no certificate in PEM form", name);
+}
+
+static enum status parse_cas(struct tls_set *self, struct err *err) {
+    STACK_OF(X509) *cas = NULL;
+    const enum status st = parse_certificates(self->ca_pem, "ca.crt", &cas, err);
+    self->cas = X509_STORE_new();
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        (void)X509_STORE_add_cert(self->cas, sk_X509_value(cas, i));
+    }
+    sk_X509_pop_free(cas, X509_free);
+    return st;
+}
+
+static enum status parse_key(struct tls_set *self, const struct files *files, struct err *err) {
+    BIO *bio = BIO_new_mem_buf(self->key_pem, -1);
+    self->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, "");  // "": asks for no passphrase
+    BIO_free(bio);
+    if (self->key == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s holds no private key in PEM form, or one with a passphrase", files->key);
+    }
+    if (X509_check_private_key(sk_X509_value(self->chain, 0), self->key) == 1) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s is not the key of %s", files->key,
+                   files->certificate);
+}
+
+static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_s,
+                           struct err *err) {
+    const int code = X509_STORE_CTX_get_error(check);
+    const X509 *at = X509_STORE_CTX_get_current_cert(check);
+    const char *of = X509_STORE_CTX_get_error_depth(check) > 0 ? "the CA of " : "";
+    char bound[TLS_TIME_SIZE];
+    char now[TLS_TIME_SIZE];
+    switch (code) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s%s expired at %s; this clock shows %s", of,
+                       name, tls_time_format(seconds_of(X509_get0_notAfter(at)), bound),
+                       tls_time_format(now_s, now));
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s%s is not valid before %s; this clock shows %s", of, name,
+                       tls_time_format(seconds_of(X509_get0_notBefore(at)), bound),
+                       tls_time_format(now_s, now));
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+        return err_set(err, STATUS_INVALID_ARGUMENT, "no CA in ca.crt has signed %s", name);
+    case X509_V_ERR_INVALID_PURPOSE:
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s lacks a key usage: clientAuth, and for a node serverAuth too", name);
+    default:
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %s", name,
+                       X509_verify_cert_error_string(code));
+    }
+}
+
+static enum status verify(struct tls_set *self, const char *name, int purpose, int64_t now_s,
+                          struct err *err) {
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    (void)X509_STORE_CTX_init(check, self->cas, sk_X509_value(self->chain, 0), self->chain);
+    (void)X509_STORE_CTX_set_purpose(check, purpose);
+    X509_STORE_CTX_set_time(check, 0, (time_t)now_s);
+    const enum status st =
+        X509_verify_cert(check) == 1 ? STATUS_OK : explain(check, name, now_s, err);
+    const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+    self->ca_expires_s = INT64_MAX;
+    for (int i = 1; st == STATUS_OK && i < sk_X509_num(chain); i++) {
+        const int64_t end_s = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
+        if (end_s < self->ca_expires_s) { self->ca_expires_s = end_s; }
+    }
+    X509_STORE_CTX_free(check);
+    return st;
+}
+
+static enum status check_name(struct tls_set *self, const struct files *files, struct err *err) {
+    X509 *certificate = sk_X509_value(self->chain, 0);
+    if (!tls_name_of(certificate, &self->name)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s needs exactly one URI, lightcone://CLUSTER/node/NAME or .../user/NAME",
+                       files->certificate);
+    }
+    if (files != &NODE_FILES) { return STATUS_OK; }
+    if (self->name.kind != TLS_NODE) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s is the certificate of the user %s",
+                       files->certificate, self->name.name);
+    }
+    if (X509_check_host(certificate, TLS_HOST, 0, 0, NULL) == 1) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s lacks the DNS name " TLS_HOST,
+                   files->certificate);
+}
+
+static enum status load_own(struct tls_set *self, int dir, const struct files *files, int64_t now_s,
+                            struct err *err) {
+    const char *name = files->certificate;
+    enum status st = read_file(dir, name, false, &self->certificate_pem, err);
+    if (st == STATUS_OK) { st = read_file(dir, files->key, true, &self->key_pem, err); }
+    if (st == STATUS_OK) {
+        st = parse_certificates(self->certificate_pem, name, &self->chain, err);
+    }
+    if (st == STATUS_OK) { st = parse_key(self, files, err); }
+    if (st == STATUS_OK) { st = check_name(self, files, err); }
+    if (st == STATUS_OK) { st = verify(self, name, X509_PURPOSE_SSL_CLIENT, now_s, err); }
+    if (st == STATUS_OK && files == &NODE_FILES) {
+        st = verify(self, name, X509_PURPOSE_SSL_SERVER, now_s, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    self->expires_s = seconds_of(X509_get0_notAfter(sk_X509_value(self->chain, 0)));
+    return STATUS_OK;
+}
+
+static enum status load(struct tls_set *self, int dir, enum tls_kind kind, int64_t now_s,
+                        struct err *err) {
+    enum status st = read_file(dir, "ca.crt", false, &self->ca_pem, err);
+    if (st == STATUS_OK) { st = parse_cas(self, err); }
+    if (st != STATUS_OK) { return st; }
+    if (kind == TLS_USER && has(dir, &USER_FILES)) {
+        return load_own(self, dir, &USER_FILES, now_s, err);
+    }
+    if (kind == TLS_USER && !has(dir, &NODE_FILES)) { return STATUS_OK; }
+    return load_own(self, dir, &NODE_FILES, now_s, err);
+}
+
+enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, struct tls_set **out,
+                         struct err *err) {
+    const int fd = open_folder(dir);
+    if (fd < 0) {
+        return err_set(err, errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO,
+                       "%.120s: cannot be opened as a folder: %s", dir, strerrordesc_np(errno));
+    }
+    struct tls_set *self = mem_alloc(sizeof(*self));
+    struct err why = {0};
+    atomic_init(&self->refs, 1);
+    const enum status st = load(self, fd, kind, now_s, &why);
+    (void)close(fd);
+    ERR_clear_error();
+    if (st != STATUS_OK) {
+        tls_set_unref(self);
+        return err_set(err, st, "%.120s: %s", dir, why.message);
+    }
+    *out = self;
+    return STATUS_OK;
+}
+
+struct tls_set *tls_set_ref(struct tls_set *self) {
+    atomic_fetch_add_explicit(&self->refs, 1, memory_order_relaxed);
+    return self;
+}
+
+void tls_set_unref(struct tls_set *self) {
+    if (self == NULL || atomic_fetch_sub_explicit(&self->refs, 1, memory_order_acq_rel) > 1) {
+        return;
+    }
+    if (self->key_pem != NULL) { OPENSSL_cleanse(self->key_pem, strlen(self->key_pem)); }
+    mem_free(self->ca_pem);
+    mem_free(self->certificate_pem);
+    mem_free(self->key_pem);
+    X509_STORE_free(self->cas);
+    sk_X509_pop_free(self->chain, X509_free);
+    EVP_PKEY_free(self->key);
+    mem_free(self);
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// tls_set.h - the three files of a folder of certificates, read together and checked.
+// Invariants: a set never changes; its key fits its certificate, which one of its CAs has signed.
+// Ownership:  counted.
+// Thread:     any.
+// See:        dataplane/tls/README.md
+#pragma once
+
+#include "dataplane/base/err.h"
+#include "dataplane/tls/tls_name.h"
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+struct x509_st;
+
+struct tls_set {
+    struct tls_name name;   // TLS_NONE: a client's folder with ca.crt alone
+    char *ca_pem;           // one CA or several
+    char *certificate_pem;  // NULL with TLS_NONE, like the key
+    char *key_pem;
+    int64_t expires_s;     // Unix time at which the certificate ends
+    int64_t ca_expires_s;  // and the CA that signed it
+    // The same as OpenSSL's objects.
+    struct x509_store_st *cas;
+    struct stack_st_X509 *chain;  // the certificate, then the CAs between it and ca.crt
+    struct evp_pkey_st *key;
+    atomic_uint refs;
+};
+
+// Reads ca.crt, and node.crt and node.key (TLS_NODE) or client.crt and client.key (TLS_USER). A
+// client's folder may lack the last two, or be a node's. The error names the file and the cause.
+// now_s is the Unix time at which the certificate has to be valid.
+NODISCARD enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s,
+                                   struct tls_set **out, struct err *err);
+struct tls_set *tls_set_ref(struct tls_set *self);
+// NULL is allowed.
+void tls_set_unref(struct tls_set *self);
+
+// Finds the identity of a certificate; false unless it has exactly one URI, and that is ours.
+bool tls_name_of(const struct x509_st *certificate, struct tls_name *out);
+// Writes a Unix time as "2030-01-31T12:00:00Z", and returns out.
+enum { TLS_TIME_SIZE = 24 };
+const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]);

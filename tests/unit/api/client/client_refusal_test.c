@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// Refusals of the caller are final, and certificates and tokens are checked before any connection.
+#include "api/client/lightcone_txn.h"
+#include "tests/unit/api/client/world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+static const enum status REFUSALS[] = {STATUS_UNAUTHENTICATED, STATUS_PERMISSION_DENIED};
+
+static void test_client_refused_commit_is_aborted(void **state) {
+    struct world *world = *state;
+    for (size_t i = 0; i < 2; i++) {
+        struct lc_reply reply;
+        fake_node_fail(world->node, 0, REFUSALS[i], 1);
+        assert_int_equal(
+            lc_put_wait(world->client, FAKE_KEYSPACE, world_text("a"), world_text("1"), &reply),
+            REFUSALS[i]);
+        assert_int_equal(reply.result.outcome, LC_ABORTED);
+        assert_int_equal(reply.result.attempts, 1);
+        lc_reply_free(&reply);
+    }
+}
+
+static enum status put_a(struct lc_txn *txn, void *ctx) {
+    (void)ctx;
+    return lc_txn_put(txn, world_text("a"), world_text("1"));
+}
+
+static void test_client_refused_transaction_is_not_repeated(void **state) {
+    struct world *world = *state;
+    const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE};
+    for (size_t i = 0; i < 2; i++) {
+        struct lc_reply reply;
+        fake_node_fail(world->node, COMMAND_COMMIT, REFUSALS[i], 1);
+        assert_int_equal(lc_txn_run(world->client, &options, put_a, NULL, &reply), REFUSALS[i]);
+        assert_int_equal(reply.result.outcome, LC_ABORTED);
+        assert_int_equal(reply.result.attempts, 1);
+        lc_reply_free(&reply);
+    }
+}
+
+struct ending {
+    enum status status;
+    enum lc_outcome outcome;
+    atomic_bool done;
+};
+
+static void on_done(void *ctx, const struct lc_result *result) {
+    struct ending *ending = ctx;
+    ending->status = result->status;
+    ending->outcome = result->outcome;
+    atomic_store(&ending->done, true);
+}
+
+static void pause_a_little(void) {
+    (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+}
+
+// Goal: the refusal ends the commit at its first sight, and does not claim that nothing happened.
+static void test_client_refusal_after_a_lost_answer_is_unknown(void **state) {
+    struct world *world = *state;
+    const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("a")};
+    const struct lc_commit commit = {
+        .keyspace = FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1};
+    struct ending ending = {0};
+    fake_node_fail(world->node, 0, STATUS_UNKNOWN_OUTCOME, FAKE_FAILURES_MAX);
+    assert_int_equal(lc_commit(world->client, &commit, &(struct lc_call){60000, on_done, &ending}),
+                     STATUS_OK);
+    while (fake_node_started(world->node) < 2) {
+        pause_a_little();
+    }
+    // A client that tried on would come to a commit that passes.
+    fake_node_fail(world->node, 0, STATUS_PERMISSION_DENIED, 3);
+    while (!atomic_load(&ending.done)) {
+        pause_a_little();
+    }
+    assert_int_equal(ending.outcome, LC_UNKNOWN);
+    assert_int_equal(ending.status, STATUS_UNKNOWN_OUTCOME);
+}
+
+static enum status connect_with(const struct world *world, const char *certs, const char *token,
+                                struct err *err) {
+    const char *address = fake_node_address(world->node);
+    const struct lc_config config = {.addresses = &address, .address_count = 1};
+    struct lc_client *client = NULL;
+    const enum status st = lc_connect_tls(&config, certs, token, &client, err);
+    lc_close(client);
+    return st;
+}
+
+static void test_client_checks_its_credentials(void **state) {
+    const struct world *world = *state;
+    struct err err = {0};
+    assert_int_equal(connect_with(world, "", "lc_1_secret", &err), STATUS_INVALID_ARGUMENT);
+    assert_non_null(strstr(err.message, "over TLS only"));
+    assert_int_equal(connect_with(world, "prefer:", "", &err), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(connect_with(world, "prefer:no-such-folder", "", &err), STATUS_NOT_FOUND);
+    assert_non_null(strstr(err.message, "no-such-folder"));
+}
+
+static void test_client_takes_the_environment_unless_told(void **state) {
+    const struct world *world = *state;
+    struct err err = {0};
+    assert_int_equal(setenv("LIGHTCONE_TOKEN", "lc_1_secret", 1), 0);
+    assert_int_equal(connect_with(world, NULL, NULL, &err), STATUS_OK);
+    assert_int_equal(setenv("LIGHTCONE_CERTS", "no-such-folder", 1), 0);
+    assert_int_equal(connect_with(world, NULL, NULL, &err), STATUS_NOT_FOUND);
+    assert_int_equal(connect_with(world, "", NULL, &err), STATUS_OK);
+    assert_int_equal(unsetenv("LIGHTCONE_CERTS") | unsetenv("LIGHTCONE_TOKEN"), 0);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        WORLD_BOTH(test_client_refused_commit_is_aborted),
+        WORLD_BATCH(test_client_refused_transaction_is_not_repeated),
+        WORLD_BOTH(test_client_refusal_after_a_lost_answer_is_unknown),
+        WORLD_BATCH(test_client_checks_its_credentials),
+        WORLD_BATCH(test_client_takes_the_environment_unless_told),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+// TLS between nodes: two filters back to back, and transports with and without certificates.
+#include "dataplane/transport/transport_tls.h"
+
+#include "api/cert/cert.h"
+#include "tests/unit/dataplane/transport/mesh.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+enum { DAY_S = 86400, ROOM = 8 << 20 };
+
+static struct tls_keeper *keepers[2];
+
+static int make_keepers(void **state) {
+    (void)state;
+    static const char *const names[] = {"n1", "n2"};
+    const char *base = getenv("TEST_TMPDIR");
+    char dir[1024];
+    char folder[1100];
+    struct err err = {0};
+    (void)snprintf(dir, sizeof(dir), "%s/tls-XXXXXX", base != NULL ? base : "/tmp");
+    assert_non_null(mkdtemp(dir));
+    const struct cert_request request = {
+        dir, time(NULL), .cluster = "test", .kind = TLS_NODE, .names = names, .name_count = 2};
+    assert_int_equal(cert_ca_create(&request, NULL, &err), STATUS_OK);
+    assert_int_equal(cert_issue(&request, NULL, &err), STATUS_OK);
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(folder, sizeof(folder), "%s/%s", dir, names[i]);
+        assert_int_equal(tls_keeper_create(folder, time(NULL), &keepers[i], &err), STATUS_OK);
+    }
+    return 0;
+}
+
+static int destroy_keepers(void **state) {
+    (void)state;
+    tls_keeper_destroy(keepers[0]);
+    tls_keeper_destroy(keepers[1]);
+    return 0;
+}
+
+// --- Two filters
+
+struct end {
+    struct transport_tls *tls;
+    struct transport_filter *filter;
+    struct buf wire;
+    struct buf plain;
+};
+
+static void ends_init(struct end ends[2], uint32_t records_max, int64_t ahead_s) {
+    for (size_t i = 0; i < 2; i++) {
+        ends[i].tls = transport_tls_create(keepers[i], records_max);
+        ends[i].filter = transport_tls_filter(ends[i].tls, i == 0, time(NULL) + ahead_s);
+        buf_init(&ends[i].wire, ROOM);
+        buf_init(&ends[i].plain, ROOM);
+    }
+}
+
+static void ends_deinit(struct end ends[2]) {
+    for (size_t i = 0; i < 2; i++) {
+        transport_tls_destroy(ends[i].tls);
+        ends[i].filter->ops->destroy(ends[i].filter);
+        buf_deinit(&ends[i].wire);
+        buf_deinit(&ends[i].plain);
+    }
+}
+
+static void say(struct end *end, struct slice plain) {
+    assert_int_equal(end->filter->ops->seal(end->filter, plain, &end->wire), STATUS_OK);
+}
+
+// Carries what both ends have to send, in pieces of that size, until both are silent.
+static enum status carry(struct end ends[2], size_t piece) {
+    for (size_t i = 0; ends[0].wire.size + ends[1].wire.size > 0; i = 1 - i) {
+        struct buf *wire = &ends[i].wire;
+        struct end *to = &ends[1 - i];
+        for (size_t at = 0; at < wire->size; at += piece) {
+            const size_t size = wire->size - at < piece ? wire->size - at : piece;
+            const enum status st = to->filter->ops->open(
+                to->filter, slice_make(wire->data + at, size), &to->plain, &to->wire);
+            if (st != STATUS_OK) { return st; }
+        }
+        buf_reset(wire);
+    }
+    return STATUS_OK;
+}
+
+// Goal: bytes arrive as they were sent, however the wire is cut, and while keys are renewed.
+static void test_tls_passes_bytes_in_any_pieces(void **state) {
+    (void)state;
+    static const size_t pieces[] = {1, 2, 7, 1500, 16389, 65536};
+    static uint8_t bytes[200000];
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)(i * 31 + i / 251);
+    }
+    for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
+        struct end ends[2];
+        ends_init(ends, 4, 0);
+        size_t sent = 0;
+        for (size_t size = 64; sent + size <= sizeof(bytes); size *= 2) {
+            say(&ends[0], slice_make(bytes + sent, size));
+            assert_null(memmem(ends[0].wire.data, ends[0].wire.size, bytes + sent, 64));
+            assert_true((transport_tls_name(ends[0].filter) == NULL) == (sent == 0));
+            assert_int_equal(carry(ends, pieces[i]), STATUS_OK);
+            sent += size;
+            assert_true(slice_equal(buf_slice(&ends[1].plain), slice_make(bytes, sent)));
+        }
+        assert_true(transport_tls_renewals(ends[0].filter) >= 2);
+        assert_string_equal(transport_tls_name(ends[0].filter), "n2");
+        assert_string_equal(transport_tls_name(ends[1].filter), "n1");
+        ends_deinit(ends);
+    }
+}
+
+// Goal: a record with a changed byte gives no plain byte.
+static void test_tls_refuses_an_altered_record(void **state) {
+    (void)state;
+    struct end ends[2];
+    ends_init(ends, 0, 0);
+    say(&ends[0], SLICE_LITERAL("first"));
+    assert_int_equal(carry(ends, ROOM), STATUS_OK);
+    say(&ends[0], SLICE_LITERAL("second"));
+    ends[0].wire.data[7] ^= 1;
+    assert_int_equal(carry(ends, ROOM), STATUS_CORRUPT);
+    assert_true(slice_equal(buf_slice(&ends[1].plain), SLICE_LITERAL("first")));
+    assert_null(transport_tls_name(ends[1].filter));
+    ends_deinit(ends);
+}
+
+// Goal: certificates are judged at the time that the node gives, not by the machine's clock.
+static void test_tls_goes_by_the_given_time(void **state) {
+    (void)state;
+    for (int64_t days = -2; days <= 400; days += 402) {
+        struct end ends[2];
+        char text[TRANSPORT_TLS_TEXT_SIZE];
+        ends_init(ends, 0, days * DAY_S);
+        say(&ends[0], SLICE_LITERAL("hello"));
+        assert_int_equal(carry(ends, ROOM), STATUS_CORRUPT);
+        assert_int_equal(transport_tls_failure(ends[0].filter, text),
+                         days < 0 ? TRANSPORT_REFUSAL_NOT_YET_VALID : TRANSPORT_REFUSAL_EXPIRED);
+        assert_non_null(strstr(text, "lightcone://test/node/n2; the clock here shows"));
+        assert_int_equal(ends[1].plain.size, 0);
+        ends_deinit(ends);
+    }
+}
+
+// --- Two transports
+
+static void start_two(struct mesh *mesh, bool second_has_tls, bool plain_peers) {
+    mesh_init(mesh);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct transport_config config = mesh_config(mesh, i);
+        config.tls = i == 0 || second_has_tls ? keepers[i] : NULL;
+        config.plain_peers = config.tls != NULL && plain_peers;
+        mesh_start(mesh, i, &config);
+    }
+    mesh_introduce(mesh, 0, 1);
+    mesh_introduce(mesh, 1, 0);
+}
+
+static bool both_up(struct mesh *mesh, void *arg) {
+    (void)arg;
+    return mesh_is_up(mesh, 0, 1) && mesh_is_up(mesh, 1, 0);
+}
+
+static bool received_all(struct mesh *mesh, void *count) {
+    return mesh->nodes[1].received >= *(const uint64_t *)count;
+}
+
+static bool first_has_refused(struct mesh *mesh, void *refusal) {
+    return mesh_stats(mesh, 0).refusals[*(const enum transport_refusal *)refusal] >= 2;
+}
+
+// Goal: messages of all sizes pass in order, by TLS, and in plain text where that is allowed.
+static void test_tls_carries_messages(void **state) {
+    (void)state;
+    for (int kind = 0; kind < 3; kind++) {
+        struct mesh mesh;
+        start_two(&mesh, kind != 2, kind != 0);
+        mesh_run(&mesh, both_up, NULL);
+        uint64_t count = 0;
+        for (; count < 300; count++) {
+            mesh_send_numbered(&mesh, PEER_RAFT, count, count % 50 == 49 ? 3000000 : 200);
+        }
+        mesh_run(&mesh, received_all, &count);
+        assert_int_equal(mesh.nodes[1].out_of_order, 0);
+        assert_true((mesh_stats(&mesh, 1).connections_corrupt > 0) == (kind == 2));
+        mesh_deinit(&mesh);
+    }
+}
+
+// Goal: without plain_peers no connection with a plain node comes up, in either direction.
+static void test_tls_refuses_a_plain_node(void **state) {
+    (void)state;
+    struct mesh mesh;
+    start_two(&mesh, false, false);
+    mesh_run(&mesh, first_has_refused, &(enum transport_refusal){TRANSPORT_REFUSAL_PLAIN});
+    assert_int_equal(mesh.nodes[0].ups + mesh.nodes[1].ups, 0);
+    mesh_deinit(&mesh);
+}
+
+// Goal: a name on record ends the connections of another name, and keeps them out.
+static void test_tls_holds_a_node_to_its_name(void **state) {
+    (void)state;
+    struct mesh mesh;
+    start_two(&mesh, true, false);
+    mesh_run(&mesh, both_up, NULL);
+    struct transport *first = mesh.nodes[0].transport;
+    transport_set_peer_certificate(first, mesh.nodes[1].id, "n2");
+    assert_int_equal(mesh.nodes[0].downs, 0);
+    transport_set_peer_certificate(first, mesh.nodes[1].id, "n3");
+    mesh_run(&mesh, first_has_refused, &(enum transport_refusal){TRANSPORT_REFUSAL_CERTIFICATE});
+    assert_false(mesh_is_up(&mesh, 0, 1) || mesh_is_up(&mesh, 1, 0));
+    transport_set_peer_certificate(first, mesh.nodes[1].id, "*");
+    mesh_run(&mesh, both_up, NULL);
+    mesh_deinit(&mesh);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_tls_passes_bytes_in_any_pieces),
+        cmocka_unit_test(test_tls_refuses_an_altered_record),
+        cmocka_unit_test(test_tls_goes_by_the_given_time),
+        cmocka_unit_test(test_tls_carries_messages),
+        cmocka_unit_test(test_tls_refuses_a_plain_node),
+        cmocka_unit_test(test_tls_holds_a_node_to_its_name),
+    };
+    return cmocka_run_group_tests(tests, make_keepers, destroy_keepers);
+}
