@@ -66,6 +66,7 @@ const struct commands_noun commands_nouns[] = {
     {"history", "the versions of a key"},
     {"shell", "statements and commands, one after the other"},
     {"trace", "how a transaction went over the nodes"},
+    {"console", "the cluster on one page in a browser"},
     {"logs", "what nodes have logged"},
     {"bench", "measure latency and throughput"},
     {"completion", "completion for shells"},

@@ -137,6 +137,7 @@ bool commands_stands_alone(const char *noun);
     X(history)               \
     X(trace)                 \
     X(shell)                 \
+    X(console)               \
     X(logs_merge)            \
     X(bench)                 \
     X(completion_bash)       \

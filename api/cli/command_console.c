@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each source of the page is a command of this program, run as a process of its own: so it shows
+// what the user would see, reads renewed certificates, and can be ended while it waits for a node.
+#include "api/cli/commands.h"
+#include "api/cli/interrupt.h"
+#include "api/cli/progress.h"
+#include "api/cli/session.h"
+#include "api/cli/text.h"
+#include "api/console/console.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    REQUEST_TIMEOUT_MS = 3000,  // without --timeout
+    REQUESTS_OF_COMMAND = 20,   // a command is ended after the time of so many
+    LOOK_MS = 5,
+    INTERRUPT_LOOK_MS = 100,
+    WORDS_MAX = 16,
+    SAID_SIZE_MAX = 1 << 16,
+};
+
+// Only commands that change nothing belong here.
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+static const struct console_source sources[] = {
+    {"about", 0, NULL},
+    {"status", 0, WORDS("cluster", "status")},
+    {"nodes", 0, WORDS("node", "list")},
+    {"node", UINT32_MAX, WORDS("node", "show")},
+    {"clocks", 0, WORDS("node", "skew")},
+    {"shards", 0, WORDS("shard", "list")},
+    {"shard", UINT64_MAX - 1, WORDS("shard", "show", "--frontiers")},
+    {"worst", 0, WORDS("shard", "list", "--worst", "--limit=100000")},
+    {"hot", 0, WORDS("shard", "hot", "--limit=100000")},
+    {"operations", 0, WORDS("op", "list")},
+    {"outbox", 0, WORDS("outbox", "topics", "list")},
+    {NULL, 0, NULL},
+};
+
+// Does not change while the console runs.
+struct asking {
+    struct buf addresses;  // with commas, and a NUL behind
+    const char *certs;     // NULL = not on the line
+    uint32_t timeout_ms;
+};
+
+// --- Running a command
+
+// Returns 0 or an errno. The environment, with a token or a folder of certificates, is inherited.
+static int spawn(const struct asking *self, const char *const *command, uint64_t number,
+                 const int outputs[2], pid_t *out) {
+    char timeout[TEXT_SIZE];
+    char operand[TEXT_SIZE];
+    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32, self->timeout_ms);
+    (void)snprintf(operand, sizeof(operand), "%" PRIu64, number);
+    const char *words[WORDS_MAX] = {"lightcone", "--format=json", timeout, "--address",
+                                    (const char *)self->addresses.data};
+    size_t count = 5;
+    if (self->certs != NULL) {
+        words[count++] = "--certs";
+        words[count++] = self->certs;
+    }
+    while (*command != NULL) {
+        words[count++] = *command++;
+    }
+    if (number != 0) { words[count] = operand; }
+    posix_spawn_file_actions_t actions;
+    int error = posix_spawn_file_actions_init(&actions);
+    if (error != 0) { return error; }
+    error = posix_spawn_file_actions_adddup2(&actions, outputs[0], STDOUT_FILENO);
+    if (error == 0) {
+        error = posix_spawn_file_actions_adddup2(&actions, outputs[1], STDERR_FILENO);
+    }
+    if (error == 0) {
+        error = posix_spawn(out, "/proc/self/exe", &actions, NULL, (char *const *)words, environ);
+    }
+    (void)posix_spawn_file_actions_destroy(&actions);
+    return error;
+}
+
+static enum status wait_for(const struct asking *self, pid_t pid, struct err *err) {
+    const uint64_t limit_ns = UINT64_C(1000000) * self->timeout_ms * REQUESTS_OF_COMMAND;
+    const uint64_t end_ns = progress_now_ns() + limit_ns;
+    int how = -1;
+    while (waitpid(pid, &how, WNOHANG) == 0) {
+        if (interrupt_came() || progress_now_ns() >= end_ns) {
+            char text[TEXT_SIZE];
+            (void)kill(pid, SIGKILL);
+            (void)waitpid(pid, NULL, 0);
+            if (interrupt_came()) { return err_set(err, STATUS_UNAVAILABLE, "the console stops"); }
+            return err_set(err, STATUS_DEADLINE_EXCEEDED, "no result within %s",
+                           text_format_duration(limit_ns, text));
+        }
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+    if (!WIFEXITED(how)) {
+        return err_set(err, STATUS_IO, "the command was ended by signal %d", WTERMSIG(how));
+    }
+    if (WEXITSTATUS(how) == CLI_OK) { return STATUS_OK; }
+    return err_set(err, STATUS_IO, "the command ended with exit code %d", WEXITSTATUS(how));
+}
+
+static enum status read_output(int fd, struct buf *out, struct err *err) {
+    const off_t size = lseek(fd, 0, SEEK_END);
+    if (size <= 0 || buf_reserve(out, (size_t)size) != STATUS_OK ||
+        pread(fd, buf_room(out, (size_t)size), (size_t)size, 0) != size) {
+        return err_set(err, STATUS_IO, "a result of %lld bytes cannot be shown", (long long)size);
+    }
+    buf_filled(out, (size_t)size);
+    return STATUS_OK;
+}
+
+// Returns the error that the command has reported, or NULL. Libraries may have logged around it.
+static json_t *reported_error(int fd) {
+    struct buf said;
+    buf_init(&said, SAID_SIZE_MAX);
+    const char *start =
+        read_output(fd, &said, NULL) == STATUS_OK ? memmem(said.data, said.size, "{\n", 2) : NULL;
+    json_t *error = start == NULL
+                        ? NULL
+                        : json_loadb(start, said.size - (size_t)(start - (const char *)said.data),
+                                     JSON_DISABLE_EOF_CHECK, NULL);
+    buf_deinit(&said);
+    return error;
+}
+
+static int append_json(const char *text, size_t size, void *body) {
+    return buf_append(body, slice_make(text, size)) == STATUS_OK ? 0 : -1;
+}
+
+// Appends the value, and drops it.
+static void add_json(struct buf *body, json_t *value) {
+    (void)json_dump_callback(value, append_json, body, JSON_COMPACT);
+    json_decref(value);
+}
+
+static bool read_source(void *ctx, const struct console_source *source, uint64_t number,
+                        struct buf *body) {
+    const struct asking *self = ctx;
+    if (source->what == NULL) {
+        add_json(body, json_pack("{s:s?}", "addresses", (const char *)self->addresses.data));
+        return true;
+    }
+    const int outputs[2] = {memfd_create("out", MFD_CLOEXEC), memfd_create("err", MFD_CLOEXEC)};
+    struct err err = {0};
+    pid_t pid = 0;
+    const int error = outputs[0] < 0 || outputs[1] < 0
+                          ? EMFILE
+                          : spawn(self, source->what, number, outputs, &pid);
+    enum status st = error == 0 ? wait_for(self, pid, &err)
+                                : err_set(&err, STATUS_IO, "run lightcone: %s", strerror(error));
+    if (st == STATUS_OK) { st = read_output(outputs[0], body, &err); }
+    if (st != STATUS_OK) {
+        json_t *reported = reported_error(outputs[1]);
+        add_json(body, reported != NULL ? reported
+                                        : json_pack("{s:{s:s,s:s}}", "error", "status",
+                                                    status_name(st), "message", err.message));
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (outputs[i] >= 0) { (void)close(outputs[i]); }
+    }
+    return st == STATUS_OK;
+}
+
+// --- The command
+
+static enum cli_exit serve(struct cli *cli, struct asking *asking) {
+    const struct console_config config = {.port = (uint16_t)args_number(&cli->args, "port"),
+                                          .sources = sources,
+                                          .read = read_source,
+                                          .ctx = asking};
+    struct console *console = NULL;
+    struct err err = {0};
+    if (console_start(&config, &console, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, config.port != 0 ? "leave --port out for a free one" : NULL);
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:s}", "url", console_url(console)));
+    } else {
+        (void)fprintf(cli->out, "%s\n", console_url(console));
+    }
+    (void)fflush(cli->out);
+    const enum cli_exit exit = cli_written(cli);
+    cli_note(cli, "open this address in a browser, and keep it to yourself; Ctrl-C ends");
+    while (exit == CLI_OK && !interrupt_came()) {
+        (void)poll(NULL, 0, INTERRUPT_LOOK_MS);
+    }
+    console_stop(console);
+    return exit;
+}
+
+// The addresses are settled once, so that the page never turns to another cluster.
+static enum cli_exit run(struct cli *cli) {
+    struct session_addresses addresses;
+    enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    struct asking asking = {.certs = args_text(&cli->args, "certs"),
+                            .timeout_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms
+                                                                          : REQUEST_TIMEOUT_MS};
+    buf_init(&asking.addresses, TEXT_BUF_MAX);
+    for (uint32_t i = 0; i < addresses.count; i++) {
+        text_add_string(&asking.addresses, i == 0 ? "" : ",");
+        text_add_string(&asking.addresses, addresses.items[i]);
+    }
+    (void)text_string(&asking.addresses);
+    interrupt_catch();
+    exit = serve(cli, &asking);
+    interrupt_release();
+    buf_deinit(&asking.addresses);
+    return exit;
+}
+
+static const struct args_option options[] = {
+    {.name = "port",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "of 127.0.0.1, for the page; by default any free one",
+     .number_min = 1,
+     .number_max = UINT16_MAX},
+};
+
+const struct cli_command commands_console = {
+    .noun = "console",
+    .operands = "",
+    .summary = "the cluster on one page in a browser",
+    .details = "Prints the address of a page on this machine, and serves it until Ctrl-C. The\n"
+               "page shows health, regions, nodes, clocks, shards, moves and outboxes with your\n"
+               "rights, and changes nothing. The address holds a secret that is new at each\n"
+               "start. Name several nodes in --address, so that the page outlives one of them.\n"
+               "Without --timeout a request may take 3 s.",
+    .examples = "  lightcone console\n"
+                "  lightcone console --port 7380 --address n1:7401,n2:7401 --certs certs/ada\n",
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

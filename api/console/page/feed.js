@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks the console for the sources that the page shows, each at its own pace, and keeps the latest answers with their age.
+
+const EVERY_MS = { about: 60000, status: 2000, nodes: 4000, clocks: 4000, worst: 4000, hot: 4000, operations: 4000,
+  node: 10000, shards: 10000, shard: 10000, outbox: 10000 };
+// These cost the cluster the more, the more shards it has: counting effects is a read at each shard.
+const EVERY_MS_A_SHARD = { shards: 3, outbox: 20 };
+const REFUSED_EVERY_MS = 30000; // each refusal goes into the audit log
+const PATIENCE_MS = 10000;
+// A browser has six connections to a server. The status keeps one, so that silent nodes cannot hold the verdict up.
+const LANES = { status: 1, lists: 3, details: 2 };
+
+const feeds = new Map();
+let wanted = new Set();
+export const listener = { changed() {} };
+
+class Feed {
+  data = null;
+  error = null;
+  at = 0; // when the data were asked for
+  due = 0;
+  busy = false;
+
+  constructor(path) {
+    this.path = path;
+    this.pause = this.every;
+    this.lane = path === 'status' ? 'status' : path.includes('/') ? 'details' : 'lists';
+  }
+
+  get every() {
+    const shards = feeds.get('status')?.data?.shard_count ?? 0;
+    return Math.max(EVERY_MS[this.path.split('/')[0]], shards * (EVERY_MS_A_SHARD[this.path] ?? 0));
+  }
+
+  get age() { return Date.now() - this.at; }
+  get refused() { return ['PERMISSION_DENIED', 'UNAUTHENTICATED'].includes(this.error?.status); }
+  get stale() { return this.data !== null && (this.error !== null || this.age > 2 * this.pause + PATIENCE_MS); }
+  // The data, unless they are too old to judge by.
+  get fresh() { return this.stale ? null : this.data; }
+
+  // Lets a source that was never asked pass the others that wait.
+  putFirst() {
+    if (this.due === 0) this.due = -1;
+  }
+
+  async ask() {
+    const begun = Date.now();
+    this.busy = true;
+    const { data, error = null } = await request(this.path);
+    if (data) Object.assign(this, { data, at: begun });
+    this.error = error;
+    if (this.refused) this.data = null;
+    // An answer that takes long has cost the cluster much, so the next question waits longer.
+    if (data) this.pause = Math.max(this.every, Math.min(2 * (Date.now() - begun), 4 * this.every));
+    if (feeds.get('nodes')?.refused || this.refused) this.pause = Math.max(this.pause, REFUSED_EVERY_MS);
+    else if (!data) this.pause = this.every;
+    this.due = Date.now() + this.pause;
+    this.busy = false;
+    listener.changed();
+  }
+}
+
+async function request(path) {
+  try {
+    const response = await fetch(`data/${path}`);
+    if (response.ok) return { data: await response.json() };
+    if (response.status === 502) return { error: (await response.json()).error };
+  } catch { /* the console is gone, as it is when another one refuses the secret */ }
+  return { error: { status: 'NO_CONSOLE', message: 'the console does not answer' } };
+}
+
+// Returns a source, and has it refreshed for as long as each drawing of the page names it.
+export function feed(path) {
+  if (!feeds.has(path)) feeds.set(path, new Feed(path));
+  wanted.add(path);
+  return feeds.get(path);
+}
+
+export function beginDrawing() {
+  wanted = new Set();
+}
+
+export function askWhatIsDue() {
+  const free = { ...LANES };
+  for (const [path, it] of feeds) {
+    if (it.busy) free[it.lane]--;
+    else if (!wanted.has(path)) feeds.delete(path);
+  }
+  const due = [...feeds.values()].filter(it => !it.busy && it.due <= Date.now());
+  for (const it of due.sort((a, b) => a.due - b.due)) if (free[it.lane]-- > 0) it.ask();
+}
+
+// Makes those sources due now that the function chooses.
+export function hurry(chosen) {
+  for (const it of feeds.values()) if (chosen(it)) it.due = Math.min(it.due, Date.now());
+}

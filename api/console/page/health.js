@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// Judges the cluster. It is healthy only when every source of the verdict has answered lately and names no fault.
+import { h, show } from './dom.js';
+import { feed } from './feed.js';
+import { count, duration, largest, plain, plural, rate, some, span, sum } from './format.js';
+import { silentNodes } from './panel.js';
+
+// The thresholds of the alerts StuckLock and ReplicaBehind.
+const LOCK_US_MAX = 10e6;
+const LAG_MAX = 10000;
+const OUTBOX_LATE_US = 60e6;
+const FINDINGS_SHOWN = 8;
+const HISTORY = 60;
+const TITLES = { bad: 'Shards are unavailable', warn: 'Needs attention', unknown: 'Not all is known' };
+const JUDGED = { nodes: 'nodes', clocks: 'clocks', worst: 'shards' };
+
+const finding = (level, text, command) => ({ level, text, command });
+export const isLate = topic => topic.oldest_age_us > OUTBOX_LATE_US && topic.effects > 0 &&
+  (topic.paused || topic.keys_ready + topic.keys_sent + topic.keys_parked > 0);
+
+function* ofShards(status) {
+  const worst = feed('worst').fresh?.shards ?? [];
+  const those = (level, ids, text, command, total = ids.length) =>
+    (total > 0 ? [finding(level, `${plural(total, 'shard')} ${text}: ${some(ids)}`, command)] : []);
+  const where = test => worst.filter(test).map(shard => shard.id);
+  yield* those('bad', status.leaderless, 'without a leader', 'shard list --worst', status.shard_leaderless_count);
+  if (!status.shard_leaderless_count) {
+    yield* those('warn', where(shard => !shard.leader), 'whose leader does not answer', 'shard list --worst');
+  }
+  yield* those('warn', where(shard => shard.voters_short), 'short of a voter', 'shard list --worst');
+  yield* those('warn', [...new Set(status.incomplete.map(it => it.shard))], 'with a replica that lacks a whole copy', 'cluster status');
+  yield* those('warn', where(shard => shard.lock_age_us > LOCK_US_MAX), 'with keys locked for over 10 s', 'txn list');
+  yield* those('warn', where(shard => Math.max(shard.replication_lag, shard.apply_lag) > LAG_MAX), 'with a replica far behind',
+    'shard list --worst');
+}
+
+function* ofNodes(status) {
+  const nodes = feed('nodes').fresh?.nodes ?? [];
+  const clocks = feed('clocks').fresh;
+  const gone = id => nodes.some(node => node.id === id && node.state === 'decommissioned');
+  for (const id of new Set([...status.away, ...silentNodes(clocks)].filter(it => !gone(it)))) {
+    const silent = nodes.find(node => node.id === id)?.silent_ms;
+    const text = status.away.includes(id) ? `is away${silent ? `, silent for ${span(silent)}` : ''}` : 'does not answer this console';
+    yield finding('warn', `Node ${id} ${text}`, 'node list');
+  }
+  for (const clock of clocks?.nodes ?? []) {
+    if (clock.error || clock.state === 'synced') continue;
+    yield finding('warn', `The clock of node ${clock.node} is ${clock.state}: ${clock.reason}`, `node skew ${clock.node}`);
+  }
+  for (const node of nodes.filter(it => it.alive)) {
+    const shown = feed(`node/${node.id}`).fresh;
+    if (shown && !shown.disk_healthy) yield finding('warn', `The disk of node ${node.id} is ${shown.disk_state}`, `node show ${node.id}`);
+  }
+}
+
+function* findings(status) {
+  if (!status.catalog_leader) yield finding('bad', `Node ${status.served_by} knows no leader of the catalogue`, 'cluster status');
+  yield* ofNodes(status);
+  yield* ofShards(status);
+  for (const remark of status.remarks.filter(it => !status.away.some(id => it.startsWith(`node ${id}, suspect:`)))) {
+    yield finding('warn', remark[0].toUpperCase() + remark.slice(1), 'op list');
+  }
+  for (const [name, what] of Object.entries(JUDGED)) {
+    if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is not known`);
+  }
+  for (const topic of feed('outbox').fresh?.topics ?? []) {
+    const name = `${topic.keyspace} ${topic.name}`;
+    if (isLate(topic)) yield finding('note', `The oldest effect in ${name} has waited for ${duration(topic.oldest_age_us)}`, `outbox show ${name}`);
+    if (topic.dead) yield finding('note', `${name} has ${plural(topic.dead, 'dead letter')}`, `outbox dead list ${name}`);
+  }
+}
+
+function verdict() {
+  const source = feed('status');
+  const judged = Object.keys(JUDGED).map(feed);
+  const only = (level, title, ...texts) => ({ level, title, list: texts.filter(Boolean).map(text => finding('note', text)) });
+  const last = source.data && `The figures below are ${span(source.age)} old, or older.`;
+  const refused = [source, ...judged].find(it => it.refused);
+  if (source.error?.status === 'NO_CONSOLE') {
+    return only('unknown', 'The console has stopped', 'Run `lightcone console` again, and open the address that it prints.', last);
+  }
+  if (refused?.error.status === 'UNAUTHENTICATED') {
+    return only('unknown', 'The cluster does not know you', refused.error.message, 'Start the console with --certs, or with a valid token.');
+  }
+  if (refused) return only('unknown', 'You lack the right to see this cluster', refused.error.message, 'The console needs the role operator.');
+  if (source.error) return only('bad', 'The cluster does not answer', source.error.message, source.error.hint, last);
+  if (source.stale) return only('unknown', 'No recent answer', last);
+  if (!source.data) return only('unknown', 'Asking…');
+  if (!source.data.initialized) return only('unknown', 'No cluster yet', 'The node runs, and waits for `lightcone cluster init`.');
+  if (!source.data.node_count) return only('unknown', 'Not all is known', 'The node has no catalogue yet.');
+  const levels = ['bad', 'warn', 'unknown', 'note'];
+  const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
+  if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
+  if (judged.some(it => !it.data)) return only('unknown', 'Asking…');
+  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has its leader and voters.'), ...list] };
+}
+
+const history = [];
+
+function requests() {
+  const hot = feed('hot');
+  if (!hot.data) return ['–'];
+  const now = sum(hot.data.shards, shard => shard.reads_per_second + shard.writes_per_second);
+  if (history.at(-1)?.at !== hot.at) history.push({ at: hot.at, now });
+  if (history.length > HISTORY) history.shift();
+  const top = largest(history, it => it.now) || 1;
+  const points = history.map((it, i) => `${(100 * i / Math.max(1, history.length - 1)).toFixed(1)},${(19 - 18 * it.now / top).toFixed(1)}`);
+  return [rate(now), h('svg.spark', { viewBox: '0 0 100 20', preserveAspectRatio: 'none', 'aria-hidden': 'true' },
+    h('polyline', { points: points.join(' ') }))];
+}
+
+function figures(status) {
+  const figure = (name, ...value) => h('div', h('dt', name), h('dd', value));
+  const topics = feed('outbox').data?.topics;
+  const operations = feed('operations').data;
+  return [
+    figure('Nodes live', status.node_live_count, h('small', ` of ${status.node_count}`)),
+    figure('Shards', count(status.shard_count)),
+    figure('Requests/s', requests()),
+    figure('To do', operations ? count(operations.operations.filter(it => !it.done).length) + (operations.more ? '+' : '') : '–'),
+    figure('In outboxes', topics && !topics.some(topic => topic.not_counted !== undefined) ? count(sum(topics, topic => topic.effects)) : '–'),
+  ];
+}
+
+export function drawHealth() {
+  const source = feed('status');
+  const status = source.data?.initialized ? source.data : null;
+  const { level, title, list } = verdict();
+  const items = list.slice(0, FINDINGS_SHOWN).map(it => h(`li.${it.level}`, plain(it.text), it.command && [' ', h('code', `lightcone ${it.command}`)]));
+  if (list.length > FINDINGS_SHOWN) items.push(h('li.note', `and ${list.length - FINDINGS_SHOWN} more`));
+  document.getElementById('health').dataset.level = level;
+  document.title = document.hidden ? 'Lightcone' : `${title} · Lightcone`;
+  show('health', h('div.verdict', h('h2', { id: 'verdict', role: 'status' }, title), h('ul', items)),
+    status?.node_count > 0 && h(source.stale ? 'dl.figures.stale' : 'dl.figures', figures(status)));
+  show('cluster', status && [h('span', { title: status.cluster_id }, `cluster ${status.cluster_id.slice(0, 8)}`),
+    h('span', `version ${plain(status.version)}`)], h('span', feed('about').data?.addresses?.replaceAll(',', ', ')));
+}

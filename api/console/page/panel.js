@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Frames a part of the page: its title, the age of its figures, and why some are missing.
+import { h, empty, show } from './dom.js';
+import { feed } from './feed.js';
+import { plain, some, span } from './format.js';
+
+export const silentNodes = data => (data?.nodes ?? []).filter(node => node.error).map(node => node.node);
+
+function notice(source) {
+  if (source.refused) return h('p.notice', `You lack the right to see this: ${plain(source.error.message)}`);
+  // The verdict tells once why nothing answers.
+  if (source.error && feed('status').error) return source.data ? null : empty('No answer.');
+  if (source.error) return h('p.notice', `No answer: ${plain(source.error.message)}`);
+  if (!source.data) return empty('Asking…');
+  const silent = silentNodes(source.data);
+  return silent.length > 0 && h('p.caveat', `No answer from node${silent.length > 1 ? 's' : ''} ${some(silent)}.`);
+}
+
+export function heading(title, command, source) {
+  const age = source.data && h(source.stale ? 'span.age.old' : 'span.age', `${span(source.age)} old`);
+  return [h('div.heading', h('h2', title), h('code', command), age), notice(source)];
+}
+
+export function panel(id, title, command, source, body) {
+  show(id, h('div', heading(title, command, source)), source.data && h(source.stale ? 'div.stale' : 'div', body(source.data)));
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sets the round trips that nodes measure beside the time that light in fibre needs along the great circle.
+import { h, badge, bar, empty, swatch, table } from './dom.js';
+import { feed } from './feed.js';
+import { count, largest, median, ms, plain } from './format.js';
+import { panel } from './panel.js';
+
+// As in dataplane/hlc/hlc_skew.c.
+const EARTH_RADIUS_KM = 6371;
+const LIGHT_KM_PER_US = 0.2;
+
+// Returns null when a node has no coordinates.
+function kilometres(a, b) {
+  if ([a, b].some(node => !node.latitude && !node.longitude)) return null;
+  const radians = degrees => degrees * Math.PI / 180;
+  const haversine = degrees => Math.sin(radians(degrees) / 2) ** 2;
+  const half = haversine(b.latitude - a.latitude) +
+    Math.cos(radians(a.latitude)) * Math.cos(radians(b.latitude)) * haversine(b.longitude - a.longitude);
+  return 2 * EARTH_RADIUS_KM * Math.asin(Math.sqrt(Math.min(1, half)));
+}
+
+// Returns the medians over all pairs of a node of one region and another node of the other.
+function link(from, to, clocks) {
+  const trips = [];
+  const distances = [];
+  for (const a of from.nodes) {
+    for (const b of to.nodes.filter(node => node !== a)) {
+      distances.push(kilometres(a, b));
+      for (const [x, y] of [[a, b], [b, a]]) {
+        const peer = clocks.get(x.id)?.peers?.find(it => it.node === y.id);
+        if (peer?.measured && x.alive && y.alive) trips.push(peer.round_trip_us);
+      }
+    }
+  }
+  const km = distances.includes(null) ? null : median(distances);
+  return { from, to, km, floor: km === null ? null : 2 * km / LIGHT_KM_PER_US, trip: trips.length ? median(trips) : null };
+}
+
+function row({ from, to, km, floor, trip }, longest) {
+  const ratio = floor && trip ? trip / floor : null;
+  return h('tr', { 'data-link': `${from.name} ${to.name}` },
+    h('td', from === to ? [h('span.dim', 'within '), from.name] : [from.name, h('span.dim', ' ↔ '), to.name]),
+    h('td.number.dim', km ? `${count(km)} km` : '–'),
+    h('td.number.floor', floor === null ? h('span.dim', 'no coordinates') : ms(floor)),
+    h('td.number.strong.trip', trip === null ? h('span.dim', 'none') : ms(trip)),
+    h('td.chart', bar(['rest', trip / longest], ['main', floor / longest])),
+    h('td.number', ratio === null ? '' : ratio < 1 ? badge('warn', 'below light') : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
+}
+
+export function drawRegions() {
+  panel('regions', 'Regions', 'node skew', feed('clocks'), data => {
+    const nodes = (feed('nodes').data?.nodes ?? []).filter(node => node.state !== 'decommissioned');
+    const clocks = new Map(data.nodes.map(clock => [clock.node, clock]));
+    const regions = [...new Set(nodes.map(node => node.region))].sort()
+      .map(name => ({ name: plain(name) || '(unnamed)', nodes: nodes.filter(node => node.region === name) }));
+    const links = regions.flatMap((from, i) => regions.slice(from.nodes.length > 1 ? i : i + 1).map(to => link(from, to, clocks)))
+      .sort((a, b) => a.floor - b.floor);
+    const longest = largest(links, it => Math.max(it.floor, it.trip));
+    return [
+      h('ul.regions', regions.map(region => h('li', h('b', region.name),
+        region.nodes.map(node => h(node.alive ? 'span' : 'span.away', swatch(node.alive && node.id), node.id))))),
+      links.length ? table(['Round trip', '>Distance', '>Light floor', '>Measured', '', '>Ratio'], links.map(it => row(it, longest)))
+        : empty('A round trip needs two nodes.'),
+      links.length > 0 && h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'light in fibre, along the great circle'),
+        h('span', h('i.swatch.rest'), 'detours, routers, queues')),
+    ];
+  });
+}

@@ -1,0 +1,241 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the page shows in Chromium while real clusters are well, loaded, hurt, large, closed and gone."""
+import json
+import socket
+import subprocess
+import tempfile
+import unittest
+
+import grpc
+
+from browser import Browser
+from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, free_ports, wait
+from console import Console
+from dev_distance_test import are_free
+from secure import SecureCluster
+from stubs import pb, rpc
+
+MARKUP = "<img src=x onerror=alert(1)>"
+# Light's round trips in fibre; the relay adds 1.5 times as much.
+FLOOR_MS = {"eu-west us-east": 54.6, "ap-south eu-west": 76.0, "ap-south us-east": 128.5}
+browser = None
+
+
+def setUpModule():
+    global browser
+    browser = unittest.enterModuleContext(Browser())
+
+
+class PageCase(unittest.TestCase):
+    def open(self, address, *words, hurried=True, **more):
+        self.console = self.enterContext(Console(address, *words, **more))
+        browser.open(self.console.url, hurried)
+
+    def assert_kept_to_itself(self):
+        self.assertEqual(browser.complaints(), [])
+        requests = browser.requests()
+        self.assertIn(("GET", self.console.url + "data/status"), requests)
+        self.assertEqual([it for it in requests if it[0] != "GET" or not it[1].startswith(self.console.url)], [])
+        return requests
+
+
+class DevelopmentClusterTest(PageCase):
+    def lightcone(self, *words, stdin=None):
+        done = subprocess.run([LIGHTCONE, "--format", "json", *map(str, words)], env=self.environment, input=stdin, capture_output=True, text=True,
+                              timeout=180, check=False)
+        self.assertEqual(done.returncode, 0, (words, done.stderr))
+        return json.loads(done.stdout)
+
+    def setUp(self):
+        port = next(port for port in free_ports(50) if are_free(port))
+        addresses = ",".join(f"127.0.0.1:{port + i}" for i in range(3))
+        self.environment = {"LIGHTCONE_DEV_DIR": self.enterContext(tempfile.TemporaryDirectory()), "LIGHTCONED": LIGHTCONED,
+                            "LIGHTCONE_ADDRESS": addresses}
+        self.addCleanup(self.lightcone, "dev", "down")
+        self.lightcone("dev", "up", "--regions", "us-east,eu-west,ap-south", "--distance", "--port", port)
+        self.lightcone("cluster", "settings", "balance=off")
+        self.lightcone("keyspace", "create", "shop", "--split-at", MARKUP, "--split-at", "m\\xff\\x00", "--split-at", "x\u202e")
+        self.lightcone("keyspace", "create", "bench", "--shards", 24)
+        self.lightcone("outbox", "topics", "create", "shop", "mail")
+        self.lightcone("dev", "up", "--nodes", 4)
+        self.open(addresses)
+
+    def test_the_page_follows_a_cluster_from_health_to_its_end(self):
+        browser.shows("#verdict", "^Healthy$")
+        browser.shows(".figures", "Nodes live 4 of 4")
+        browser.shows("#updated", r"answered \d s ago")
+        browser.shows("#operations", "No move is under way")
+        self.round_trips_stand_beside_the_light_floor()
+        self.keys_are_text()
+        self.load_and_backlog_show()
+        self.a_shifted_clock_shows()
+        self.a_killed_node_holds_a_move_up()
+        self.it_fits_a_narrow_screen_and_the_dark()
+
+        self.lightcone("dev", "down")
+        browser.shows(".verdict", r"^The cluster does not answer .*127\.0\.0\.1.* The figures below are \d+ s old")
+        browser.shows("#nodes .stale", "us-east")
+        browser.shows("#nodes .age.old", r"\d+ s old")
+        self.assertEqual(self.console.stop(), 0)
+        browser.shows("#verdict", "^The console has stopped$")
+        self.assert_kept_to_itself()
+
+    def round_trips_stand_beside_the_light_floor(self):
+        for link, floor in FLOOR_MS.items():
+            self.assertAlmostEqual(float(browser.shows(f"[data-link='{link}'] .floor", r"([\d.]+) ms")[1]), floor, delta=0.15)
+            self.assertGreater(float(browser.shows(f"[data-link='{link}'] .trip", r"([\d.]+) ms")[1]), 1.49 * floor)
+
+    def keys_are_text(self):
+        browser.type("#find", "shop")
+        browser.shows("#pager", "1–4 of 4")
+        self.assertEqual(browser.texts("[data-shard] td:nth-child(3)"), ["start", MARKUP, "m\\xff\\x00", "x\\xe2\\x80\\xae"])
+        self.assertEqual(browser.value("document.querySelectorAll('main img').length"), 0)
+        for key, start in (("m\\xff", MARKUP), ("m\\xff\\x00", "m\\xff\\x00"), ("0", "start")):
+            browser.type("#find", f"shop {key}")
+            wait(lambda: browser.texts("[data-shard] td:nth-child(3)") == [start], 30, f"the shard of {key}")
+        browser.type("#find", "")
+
+    def load_and_backlog_show(self):
+        self.lightcone("txn", "run", "shop", "-", stdin="".join(f"emit mail order/{i} thanks\n" for i in range(25)))
+        with subprocess.Popen([LIGHTCONE, "bench", "--op", "mixed", "--keys", "20", "--outstanding", "16", "--seconds", "600"],
+                              env=self.environment, stdout=subprocess.DEVNULL) as bench:
+            try:
+                browser.shows("#hot tbody tr", r"(?m)^\d+ bench all keys [1-9][\d. ]* [1-9]")
+                browser.shows("#hot .key", r"\S")
+                browser.shows("#slow tbody tr", r"bench \d [\d.]+ m?s")
+                browser.shows(".figures", r"Requests/s [1-9].* In outboxes 25")
+                browser.shows("[data-topic=mail]", r"^shop mail 25 [\d.]+ m?s .* 0 none 25 ready$")
+                browser.click("#hot [data-find]")
+                opened = browser.shows(".detail", r"^Shard (\d+) .* leader ")[1]
+                browser.photograph("healthy")
+            finally:
+                bench.kill()
+
+        def agrees():
+            browser.click("#refresh")
+            shown = self.lightcone("shard", "show", opened, "--frontiers")
+            row = [browser.texts(f"[data-shard='{opened}'] .{name}")[0].replace(" ", "") for name in ("leader", "commit")]
+            return row == [str(shown["shard"]["leader"]), str(max(replica.get("commit", 0) for replica in shown["replicas"]))]
+        wait(agrees, 90, "the leader and the frontier of `shard show`")
+
+    def a_shifted_clock_shows(self):
+        self.lightcone("dev", "skew", 4, "--", -5000)
+        browser.shows(".verdict", "^Needs attention .*The clock of node 4 is quarantined")
+        browser.shows("[data-node='4']", r"quarantined −(49|50)\d\d\.\d ms")
+        self.lightcone("dev", "skew", 4, 0)
+        browser.shows("[data-node='4']", "synced")
+
+    def a_killed_node_holds_a_move_up(self):
+        """A move to a dead node is refused. So node 4 is first cut off from the shard's leader alone, and killed after the order."""
+        self.lightcone("cluster", "settings", "leaders=off")
+        nodes = {node["id"]: node["rpc_address"] for node in self.lightcone("node", "list")["nodes"]}
+        shard = self.lightcone("shard", "list", "shop")["shards"][0]["id"]
+        leader = self.lightcone("shard", "show", shard)["shard"]["leader"]
+        other = min({1, 2, 3} - {leader})
+        with grpc.insecure_channel(nodes[4]) as to_node:
+            rpc.AdminStub(to_node).DevBlock(pb.DevBlockRequest(nodes=[leader]), timeout=30)
+        wait(lambda: cli("shard", "move", str(shard), "--from", str(other), "--to", "4", address=nodes[other], check=False).returncode == 0, 60,
+             "the order")
+        self.lightcone("dev", "kill", 4)
+        browser.shows(".verdict", "^Needs attention .*Node 4 is away")
+        browser.shows(".figures", "Nodes live 3 of 4")
+        browser.shows("[data-node='4']", r"^4 suspect .* no answer silent for \d+ s")
+        browser.shows("#hot", "No answer from node 4")
+        browser.shows("#operations tbody tr", rf"shard {shard} moving .*node 4")
+        browser.click(f"#operations [data-find='{shard}']")
+        browser.shows(f"[data-shard='{shard}']", rf"−{other}")
+        browser.shows(".detail", "waiting for node 4: it does not answer")
+        browser.photograph("hurt")
+        browser.click("#only [value=moving]")
+        browser.shows("#pager", "1–1 of 1")
+
+    def it_fits_a_narrow_screen_and_the_dark(self):
+        def brightness():
+            return browser.value("Number(getComputedStyle(document.body).backgroundColor.match(/\\d+/))")
+        self.assertGreater(brightness(), 200)
+        browser.screen(360, "dark")
+        wait(lambda: brightness() < 50 and browser.value("document.documentElement.scrollWidth") <= 360, 30, "a narrow, dark page")
+        browser.screen(1440)
+
+
+class OtherClustersTest(PageCase):
+    def test_ten_thousand_shards_are_paged_and_only_those_on_the_page_are_asked(self):
+        cluster = self.enterContext(Cluster(1)).found()
+        for name in ("a", "b", "c", "d"):
+            cluster.nodes[0].admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name=name, shard_count=2500, replicas=1), timeout=120)
+        self.open(cluster.addresses, "--timeout", "30000")
+        browser.shows("#pager", "1–10 of 10 001")
+        browser.shows("#legend", "^node 1 leads 10 001$", 180)
+        browser.shows("[data-shard]:last-child .commit", r"\d")
+        browser.click("[data-turn='1']")
+        browser.shows("#pager", "11–20 of")
+        self.assertLess(browser.value("document.querySelectorAll('*').length"), 1000)
+        browser.click("#map")  # its middle
+        browser.shows("#pager", r"^[45] \d\d1–")
+        browser.shows(".detail", "1 leader")
+        browser.photograph("large")
+        browser.type("#find", "d \\xff\\xff")
+        last = browser.shows("[data-shard]", r"\A(\d+) d \S+ end 1 .*\Z")[1]
+        browser.shows("[data-shard] .commit", r"\d")
+        shown = json.loads(cli("--format", "json", "shard", "show", last, "--frontiers", address=cluster.addresses).stdout)
+        self.assertLessEqual(shown["replicas"][0]["last"], shown["replicas"][0]["term"], "looking at an idle shard must not make it write")
+        self.assertLessEqual(len({url for _, url in self.assert_kept_to_itself() if "/data/shard/" in url}), 60)
+
+    def test_a_cluster_is_founded_loses_its_majority_and_returns(self):
+        cluster = self.enterContext(Cluster(3))
+        self.open(cluster.addresses, hurried=False)
+        browser.shows("#verdict", "^No cluster yet$")
+        cluster.found().create("shop", 2)
+        browser.shows("#verdict", "^Healthy$")
+        browser.shows("[data-link='region1 region2']", r"no coordinates [\d.]+ ms")
+        frozen, killed, _ = cluster.nodes  # the console asks the frozen one first
+        number = next(number for number, node in cluster.node_ids().items() if node is frozen)
+        frozen.pause()
+        browser.shows(".verdict", rf"^Needs attention Node {number} is away.* 3 shards short of a voter")
+        killed.kill()
+        browser.shows(".verdict", r"^Shards are unavailable .*\d shards without a leader")
+        browser.shows("#slow", "no leader answers")
+        browser.shows("[data-shard] .leader", r"\A(none\s*)+\Z")
+        browser.photograph("no-majority")
+        frozen.resume()
+        killed.start()
+        browser.shows("#verdict", "^Healthy$")
+        self.assert_kept_to_itself()
+
+    def test_the_page_has_the_rights_of_its_user(self):
+        cluster = self.enterContext(SecureCluster(1)).found()
+        ada = str(cluster.pki.client("ada"))
+        self.open(cluster.addresses, "--certs", str(cluster.pki.anonymous()))
+        browser.shows("#verdict", "^The cluster does not know you$")
+        self.open(cluster.addresses, "--certs", ada)
+        browser.shows(".verdict", "^You lack the right to see this cluster .*ada.* operator")
+        browser.shows("#nodes", "You lack the right to see this: .*ada")
+        self.assertEqual(browser.texts(".figures"), [])
+        browser.photograph("refused")
+        cli("--certs", str(cluster.root), "grant", "add", "ada", "operator", address=cluster.addresses)
+        cluster.create("shop", 1, 1)
+        cli("--certs", str(cluster.root), "outbox", "topics", "create", "shop", "mail", address=cluster.addresses)
+        self.open(cluster.addresses, environment={"LIGHTCONE_CERTS": ada})
+        browser.shows("#verdict", "^Healthy$")
+        browser.shows("[data-topic=mail] .waiting", "^0$")
+        browser.shows("[data-shard]:last-child .commit", r"\d")
+        browser.shows("#hot", "No requests|Reads/s")
+        browser.shows("#operations", "No move is under way")
+        self.assertEqual(browser.texts(".notice"), [])
+
+    def test_the_browser_refuses_markup_and_other_origins_and_pause_stops_the_questions(self):
+        elsewhere = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.open(self.enterContext(Cluster(1)).found().addresses, hurried=False)
+        browser.shows("#verdict", "^Healthy$")
+        browser.click("#pause")
+        browser.shows("#updated", r"^Paused · answered ([2-9]|\d\d+) s ago")
+        self.assert_kept_to_itself()
+        age = int(browser.shows("#updated", r"(\d+) s ago")[1])
+        wait(lambda: int(browser.shows("#updated", r"(\d+) s ago")[1]) >= age + 3, 60, "three more seconds of pause")
+        self.assertEqual(browser.requests(), [])
+        self.assertEqual(browser.value("(async () => { document.body.innerHTML = '<b>'; })().catch(error => error.name)"), "TypeError")
+        self.assertEqual(browser.value("fetch(arguments[0], {mode: 'no-cors', signal: AbortSignal.timeout(10000)}).catch(error => error.name)",
+                                       f"http://127.0.0.1:{elsewhere.getsockname()[1]}/"), "TypeError")
+        self.assertRegex(" ".join(browser.complaints()), "connect-src")
+        elsewhere.setblocking(False)
+        self.assertRaises(BlockingIOError, elsewhere.accept)
