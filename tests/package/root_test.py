@@ -1,53 +1,39 @@
 # SPDX-License-Identifier: Apache-2.0
 """The packages in fresh Debian 12 roots. The tests of a class are the steps of one story, in the order of their names."""
-import concurrent.futures
 import hashlib
 import pathlib
 import re
 import shutil
-import tempfile
 import unittest
 
-import debian
+import installed
+import packages
+from packages import OBSTACLE, VERSION, made
 from programs import CHECKOUT, documented, run, until
-from root import Root, obstacle
+from root import Root
 from scraper import Scraper
 from trio import ADDRESSES, HTTP_ADDRESSES, UNITS, Trio
 
-OBSTACLE = obstacle()
-VERSION = re.search(r'RELEASE_VERSION "(.*)"', (CHECKOUT / "dataplane/base/release.h").read_text())[1]
 FIRST_RELEASE = "bc18a07"
 EXAMPLES = "/usr/share/doc/lightcone/examples"
-OUT = None
 
 
 def setUpModule():
-    global OUT
-    OUT = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        base = None if OBSTACLE else pool.submit(debian.base)
-        run(CHECKOUT / "deploy/package", "--no-install", OUT)
-        if base:
-            base.result()
-
-
-def made(pattern):
-    (file,) = OUT.glob(pattern)
-    return file
+    packages.folder()
 
 
 def first_release_package():
     """Returns today's package with the programs of the first release, which never say READY."""
     programs = pathlib.Path(run(CHECKOUT / "tests/upgrade/former", FIRST_RELEASE).splitlines()[-1])
-    tree = OUT / "first"
+    tree = packages.folder() / "first"
     run("dpkg-deb", "--raw-extract", made("lightcone_*.deb"), tree)
     for name in ("lightcone", "lightconed"):
         shutil.copy(programs / name, tree / "usr/bin")
     (tree / "DEBIAN/md5sums").unlink()
     run("sed", "-i", "s/^Version: .*/Version: 0.1/", tree / "DEBIAN/control")
     run("sed", "-i", "s/^Type=notify/Type=exec/", tree / "lib/systemd/system/lightcone.service")
-    run("dpkg-deb", "-Znone", "--build", tree, OUT / "first.deb")
-    return OUT / "first.deb"
+    run("dpkg-deb", "-Znone", "--build", tree, packages.folder() / "first.deb")
+    return packages.folder() / "first.deb"
 
 
 class Files(unittest.TestCase):
@@ -58,7 +44,7 @@ class Files(unittest.TestCase):
             self.assertIn(f"db-{VERSION}.", made(pattern).name)
 
     def test_the_tarball_works_from_any_folder(self):
-        top = OUT / "anywhere"
+        top = packages.folder() / "anywhere"
         top.mkdir()
         run("tar", "-xzf", made("lightcone-*.tar.gz"), "-C", top, "--strip-components=1")
         self.assertEqual(run(top / "bin/lightconed", "--version"), f"lightconed {VERSION}\n")
@@ -75,21 +61,24 @@ class InRoot(unittest.TestCase):
     def setUpClass(cls):
         if OBSTACLE:
             raise unittest.SkipTest(OBSTACLE)
-        cls.root = Root()
-        cls.addClassCleanup(cls.root.close)
 
     def unit(self, name):
         return self.root.run("systemctl", "show", "--value", f"--property={name}", "lightcone").strip()
 
 
 class Install(InRoot):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.root = installed.root()
+
     def test_1_installing_starts_a_confined_node_that_waits_for_init(self):
-        self.root.install(made("lightcone_*.deb"))
         self.assertEqual((self.unit("Type"), self.unit("ActiveState"), self.unit("UnitFileState")), ("notify", "active", "enabled"))
         self.assertIn("belongs to no cluster yet", self.root.run("lightcone", "cluster", "status", code=1))
         status = self.root.run("cat", f"/proc/{self.unit('MainPID')}/status")
         self.assertRegex(status, rf"(?s)Uid:\t{self.root.run('id', '-u', 'lightcone').strip()}\t.*CapBnd:\t0+\nCapAmb.*Seccomp:\t2")
         self.assertEqual(self.root.run("stat", "--format=%U %a", "/var/lib/lightcone"), "lightcone 700\n")
+        self.assertEqual(self.root.run("stat", "--format=%U:%G %a", "/etc/lightcone/tls"), "root:lightcone 750\n")
         self.root.run("systemd-analyze", "security", "--offline=true", "--threshold=20", "/lib/systemd/system/lightcone.service")
 
     def test_2_a_node_is_ready_in_another_folder_only_when_the_unit_allows_it(self):
@@ -105,7 +94,7 @@ class Install(InRoot):
         self.assertEqual(self.root.run("lightcone", "kv", "get", "users", "42").strip(), "Ada")
 
     def test_3_three_nodes_import_and_read_back(self):
-        Install.trio = Trio(self.root, http=True)
+        Install.trio = installed.trio()
         self.trio.import_rows()
         self.trio.check_rows(ADDRESSES[2])
 
@@ -127,7 +116,7 @@ class Install(InRoot):
         self.assertIn("complete -c lightcone", self.root.run("cat", "/usr/share/fish/vendor_completions.d/lightcone.fish"))
 
     def test_6_programs_in_c_and_cpp_build_by_pkg_config(self):
-        self.root.install(made("liblightcone0_*.deb"), made("liblightcone-dev_*.deb"), "g++", "pkgconf")
+        installed.add_c()
         (self.root.path / "srv/hello.c").write_text(documented("hello.c"))
         self.trio.lightcone("keyspace", "create", "hello")
         for compiler in ("gcc", "g++ -std=c++20"):
@@ -144,19 +133,17 @@ class Install(InRoot):
         return printed
 
     def test_7_the_shop_in_python(self):
-        self.root.install("python3-pip", "python3-grpcio", "python3-protobuf")
-        self.root.run("pip", "install", "--no-index", "--break-system-packages", self.root.bring(made("*.whl")))
+        installed.add_python()
         self.assertEqual(self.shop("python", "python3", f"{EXAMPLES}/shop.py"), ["yours\n", "taken\n"])
 
     def test_8_the_shop_in_javascript(self):
-        self.root.install("nodejs")
-        # This machine's npm knows the way to the registry, and spares the root some 300 packages.
-        run("npm", "install", "--prefix", self.root.path / "srv", "--prefer-offline", "--ignore-scripts", "--no-audit", made("*.tgz"))
+        installed.add_javascript()
         self.root.run("cp", f"{EXAMPLES}/shop.mjs", ".")
         self.assertEqual(self.shop("javascript", "node", "shop.mjs"), ["yours\nseat/12: ann\n", "taken\nseat/12: ann\n"])
 
     def test_9_prometheus_scrapes_the_nodes_and_an_alert_fires_for_one_that_is_killed(self):
         prometheus = Scraper(self.root, HTTP_ADDRESSES)
+        self.addCleanup(self.root.run, "systemctl", "stop", "prometheus")
         until("a scrape of each node", lambda: len(prometheus.query("lightcone_build_info and on (instance) up == 1")) == 3)
         commit = re.search(r"commit (\S+)\.", self.root.run("zcat", "/usr/share/doc/lightcone/changelog.gz"))[1]
         self.assertRegex(commit, "^[0-9a-f]{7}")
@@ -172,6 +159,12 @@ class Install(InRoot):
 
 
 class Upgrade(InRoot):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.root = Root()
+        cls.addClassCleanup(cls.root.close)
+
     def running(self, unit):
         return self.root.run(f"/proc/{self.trio.pid(unit)}/exe", "--version").split()[1]
 
@@ -208,7 +201,11 @@ class Upgrade(InRoot):
         self.root.run("test", "!", "-e", f"/proc/{pid}")
         data = self.data()
         self.assertIn(self.root.path / "var/lib/lightcone/identity", data)
-        self.assertIn("rm -r /var/lib/lightcone", self.root.run("apt-get", "purge", "--yes", "--autoremove", "lightcone"))
+        audit = self.root.path / "var/log/lightcone/audit.log"
+        audit.write_text("kept")
+        printed = self.root.run("apt-get", "purge", "--yes", "--autoremove", "lightcone")
+        self.assertRegex(printed, "(?s)rm -r /var/lib/lightcone.*rm -r /var/log/lightcone")
+        self.assertEqual(audit.read_text(), "kept")
         self.assertEqual(self.data(), data)
         self.assertEqual(self.root.run("find", "/usr", "/etc", "-name", "*lightcone*", "!", "-name", "lightcone[23].*"), "")
 

@@ -19,8 +19,8 @@ class Scraper:
         (folder / "alerts.yml").write_text(re.sub(r"for: \w+\n", "for: 2s\n", (shipped / "alerts.yml").read_text()))
         config = re.sub(r"_interval: .*", "_interval: 1s", (shipped / "prometheus.yml").read_text())
         (folder / "prometheus.yml").write_text(re.sub(r"targets: .*", f"targets: {json.dumps(targets)}", config))
-        root.run("systemd-run", "--working-directory=/srv/prometheus", "/srv/prometheus/prometheus", "--config.file=prometheus.yml",
-                 "--storage.tsdb.path=data", f"--web.listen-address={ADDRESS}")
+        root.run("systemd-run", "--unit=prometheus", "--working-directory=/srv/prometheus", "/srv/prometheus/prometheus",
+                 "--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address={ADDRESS}")
         until("Prometheus", lambda: root.succeeds("prometheus/promtool", "query", "instant", f"http://{ADDRESS}", "up"))
 
     def query(self, expression: str) -> list[dict[str, str]]:

@@ -6,6 +6,7 @@ from programs import PATIENCE_S, until
 from root import Root
 
 UNITS = ("lightcone", "lightcone2", "lightcone3")
+CONFIGS = ("/etc/lightcone/node.yaml", "/etc/lightcone2.yaml", "/etc/lightcone3.yaml")
 ADDRESSES = ("127.0.0.1:7401", "127.0.0.1:7411", "127.0.0.1:7421")
 HTTP_ADDRESSES = ("127.0.0.1:7399", "127.0.0.1:7419", "127.0.0.1:7429")
 JOIN = "join:\n  - 127.0.0.1:7400\n  - 127.0.0.1:7410\n  - 127.0.0.1:7420\n"
@@ -16,6 +17,7 @@ class Trio:
     def __init__(self, root: Root, http: bool):
         """Founds the cluster. `http`: the installed release knows the key listen.http."""
         self.root = root
+        self.certs = ""  # of the command, once the nodes have TLS
         with open(root.path / "etc/lightcone/node.yaml", "a", encoding="utf-8") as file:
             file.write(JOIN)
         for i in (1, 2):
@@ -31,12 +33,12 @@ class Trio:
         """Makes the units of nodes 2 and 3 from the installed one. They stay dead when they are killed."""
         text = (self.root.path / "usr/lib/systemd/system/lightcone.service").read_text().replace("Restart=on-failure", "Restart=no")
         for unit in UNITS[1:]:
-            copy = text.replace("/etc/lightcone/node.yaml", f"/etc/{unit}.yaml").replace("StateDirectory=lightcone", f"StateDirectory={unit}")
+            copy = text.replace("/etc/lightcone/node.yaml", f"/etc/{unit}.yaml").replace("Directory=lightcone", f"Directory={unit}")
             (self.root.path / f"etc/systemd/system/{unit}.service").write_text(copy)
         self.root.run("systemctl", "daemon-reload")
 
     def lightcone(self, *words: object) -> str:
-        return self.root.run("lightcone", "--timeout", PATIENCE_S * 1000, *words)
+        return self.root.run("lightcone", *(("--certs", self.certs) if self.certs else ()), "--timeout", PATIENCE_S * 1000, *words)
 
     def wait_healthy(self) -> str:
         return self.lightcone("cluster", "status", "--wait-healthy")

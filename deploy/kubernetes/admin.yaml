@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+# A pod in which `kubectl exec` runs the command as the user root. It needs the secret lightcone-root: see docs/KUBERNETES.md.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: lightcone-admin
+  labels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: admin}
+spec:
+  # As process 1, sleep ignores SIGTERM.
+  terminationGracePeriodSeconds: 1
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 7400
+    runAsGroup: 7400
+    fsGroup: 7400
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: admin
+      image: lightcone:0.2
+      command: [sleep, infinity]
+      env:
+        # This service also names nodes that are not ready.
+        - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}
+        - {name: LIGHTCONE_CERTS, value: /certs}
+      resources:
+        requests: {cpu: 10m, memory: 64Mi}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      volumeMounts:
+        - {name: certs, mountPath: /certs, readOnly: true}
+  volumes:
+    - name: certs
+      secret: {secretName: lightcone-root, defaultMode: 288} # 0440

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+# Three nodes with TLS, in any namespace. They need the secret lightcone-node: see docs/KUBERNETES.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: lightcone
+  labels: {app.kubernetes.io/name: lightcone}
+spec:
+  selector: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+  ports:
+    - {name: rpc, port: 7401, targetPort: rpc}
+---
+# Gives each pod its name. Nodes become ready only by meeting, so it publishes them before that.
+apiVersion: v1
+kind: Service
+metadata:
+  name: lightcone-peers
+  labels: {app.kubernetes.io/name: lightcone}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+  ports:
+    - {name: peer, port: 7400, targetPort: peer}
+    - {name: rpc, port: 7401, targetPort: rpc}
+    - {name: metrics, port: 7399, targetPort: metrics}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: lightcone
+  labels: {app.kubernetes.io/name: lightcone}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: lightcone
+  labels: {app.kubernetes.io/name: lightcone}
+spec:
+  serviceName: lightcone-peers
+  replicas: 3
+  # Started one by one, the first pod would wait for a majority for ever. Updates still go one by one.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+    spec:
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+      terminationGracePeriodSeconds: 60
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7400
+        runAsGroup: 7400
+        fsGroup: 7400
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: node
+          image: lightcone:0.2
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          args:
+            - --set=data_dir=/var/lib/lightcone
+            - --set=tls.dir=/etc/lightcone/tls
+            - --set=listen.peer=0.0.0.0:7400
+            - --set=listen.rpc=0.0.0.0:7401
+            - --set=listen.http=0.0.0.0:7399
+            - --set=advertise.peer=$(POD).lightcone-peers.$(NAMESPACE).svc:7400
+            - --set=advertise.rpc=$(POD).lightcone-peers.$(NAMESPACE).svc:7401
+            - --set=join=lightcone-peers.$(NAMESPACE).svc:7400
+          ports:
+            - {name: peer, containerPort: 7400}
+            - {name: rpc, containerPort: 7401}
+            - {name: metrics, containerPort: 7399}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            timeoutSeconds: 2
+            periodSeconds: 2
+          # No limit on the processor: a throttled node loses its leases.
+          resources:
+            requests: {cpu: "1", memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/lightcone}
+            - {name: tls, mountPath: /etc/lightcone/tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: lightcone-node, defaultMode: 288} # 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 100Gi}

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/KUBERNETES.md, followed without an engine. The tests are the steps of one story, in the order of their names."""
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+import unittest
+
+import packages
+from image import Image
+from kubectl import Kubernetes
+from packages import OBSTACLE, VERSION
+from programs import CHECKOUT, PATIENCE_S, documented, run, until
+
+ROWS = {f"{i:04}": f"value {i}" for i in range(1000)}
+
+
+class Pods(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if OBSTACLE:
+            raise unittest.SkipTest(OBSTACLE)
+        work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="lightcone-pods-")))
+        cls.image = Image(CHECKOUT / "deploy/container/Containerfile", packages.folder(), work / "image")
+        cls.cluster = Kubernetes({f"lightcone:{VERSION}": cls.image}, work)
+        cls.addClassCleanup(cls.cluster.close)
+
+    def follow(self, name):
+        return self.cluster.follow(documented(name, "KUBERNETES"))
+
+    def lightcone(self, *words, **options):
+        return run(*self.cluster.pods["lightcone-admin"].enter(), "lightcone", "--timeout", PATIENCE_S * 1000, *words, **options)
+
+    def check_rows(self, pod):
+        text = self.lightcone("--address", f"{pod}.lightcone-peers:7401", "--quiet", "kv", "scan", "shop", "--limit", 2 * len(ROWS))
+        self.assertEqual(text.splitlines(), [f"{key}\t{value}" for key, value in ROWS.items()])
+
+    def expiry(self, pod):
+        _, text = self.cluster.network.get(pod.address, pod.port("metrics"), "/metrics")
+        return float(re.search(r'certificate_expiry_timestamp_seconds\{certificate="node"\} (\S+)', text)[1])
+
+    def test_1_the_image_runs_the_node_as_its_own_user(self):
+        self.assertIn("--set", self.image.run())
+        self.assertEqual(self.image.run("--version"), f"lightconed {VERSION}\n")
+        volume = (self.image.path / self.image.settings["VOLUME"].lstrip("/")).stat()
+        self.assertEqual((self.image.settings["USER"], volume.st_uid, volume.st_gid), ("7400:7400", 7400, 7400))
+
+    def test_2_three_confined_pods_found_a_cluster(self):
+        before, init = documented("found the cluster", "KUBERNETES").split("kubectl exec")
+        self.cluster.follow(before)
+        nodes = [self.cluster.pods[name] for name in self.cluster.members()]
+        self.assertEqual([pod.probe("readinessProbe") for pod in nodes], [False] * 3)
+        # The administrator's pod needs no volume, so its command may come before the nodes have names.
+        self.cluster.network.publish([])
+        line, rest = init.split("\n", 1)
+        with subprocess.Popen([*self.cluster.pods[line.split()[0]].enter(), *line.split(" -- ")[1].split()], stdout=subprocess.DEVNULL) as early:
+            self.assertRaises(subprocess.TimeoutExpired, early.wait, 1.5)
+            self.cluster.publish()
+            self.assertEqual(early.wait(), 0)
+        self.cluster.follow(rest)
+        self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
+        self.assertRegex(run(*nodes[0].enter(), "cat", "/proc/1/status"), r"(?s)Name:\tlightconed.*Uid:\t7400\t.*CapBnd:\t0+\n.*NoNewPrivs:\t1")
+        self.assertIn("Read-only", run(*nodes[0].enter(), "touch", "/tmp/file", code=1))
+
+    def test_3_an_application_writes_through_the_service_with_its_secret(self):
+        self.follow("a user for an application")
+        self.cluster.command("kubectl create secret generic app --from-file=certs/app")
+        admin = self.cluster.pods["lightcone-admin"]
+        volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}]
+        self.cluster.create({"name": "app", "labels": {}}, {**admin.spec, "volumes": volumes}, {})
+        app = (*self.cluster.pods["app"].enter(), "lightcone", "--address", "lightcone.db.svc:7401", "--timeout", PATIENCE_S * 1000)
+        run(*app, "kv", "import", "shop", "-", input="key,value\n" + "".join(f"{key},{value}\n" for key, value in ROWS.items()))
+        self.assertIn("PERMISSION_DENIED", run(*app, "--format", "json", "keyspace", "create", "more", code=1))
+        self.check_rows("lightcone-2")
+
+    def test_4_the_nodes_take_a_swapped_secret_without_a_restart(self):
+        nodes = [self.cluster.pods[name] for name in self.cluster.members()]
+        before = self.expiry(nodes[0])
+        self.cluster.follow(documented("renew the nodes' certificate", "KUBERNETES").replace("node '*'", "node '*' --days 400"))
+        for pod in nodes:
+            self.cluster.command(f"kubectl exec {pod.name} -- sh -c 'kill -HUP 1'")
+            until("the new certificate", lambda: self.expiry(pod) > before + 30 * 86400)
+        self.check_rows("lightcone-0")
+
+    def test_5_all_pods_come_back_at_new_addresses_one_by_one_and_at_once(self):
+        # A client that has dialled all nodes must find them again sooner than gRPC's 30 s between two look-ups.
+        words = [*self.cluster.pods["lightcone-admin"].enter(), "lightcone", "--timeout", "15000", "shell", "shop"]
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as client:
+            print("get 0001", file=client.stdin, flush=True)
+            self.assertIn("value 1", client.stdout.readline())
+            self.follow("restart all nodes")
+            self.assertIn("value 2", client.communicate("get 0002\n", PATIENCE_S)[0])
+        self.check_rows("lightcone-1")
+        for name in self.cluster.members():
+            self.cluster.delete(name, signal.SIGKILL)
+        self.cluster.reconcile()
+        self.cluster.wait_ready(*self.cluster.members())
+        self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
+        self.check_rows("lightcone-0")
+
+    def test_6_a_node_is_added_and_removed(self):
+        self.assertRegex(self.follow("add a node"), r"(?m)^\s*4\s.*lightcone-3\.")
+        self.follow("remove a node")
+        self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
+
+    def test_7_a_pod_without_its_volume_founds_no_second_cluster_and_joins_as_a_new_node(self):
+        self.cluster.delete("lightcone-0", signal.SIGKILL)
+        self.cluster.command("kubectl delete pvc data-lightcone-0")
+        self.cluster.reconcile()
+        refusal = self.lightcone("--address", "lightcone-0.lightcone-peers:7401", "cluster", "init", "--replicas", 3, code=1)
+        self.assertIn("belongs to a cluster already", refusal)
+        self.cluster.wait_ready("lightcone-0")
+        self.lightcone("cluster", "settings", "catalog.grow_after_ms=0")
+        self.lightcone("node", "decommission", 1, "--wait")
+        self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
+        self.check_rows("lightcone-0")
