@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes each call of the schema at one node of a cluster that is cut in two, and names what came of it in the words of docs/FAULTS.md."""
+import dataclasses
+import os
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import grpc
+
+from cluster import Node, put_request
+from stubs import pb, rpc
+
+KEYS = [b"alice", b"zoe"]  # one in each shard: "old" before the cut, "newest" after it
+ADDED = b"bob"  # written after the cut
+WORDS = {"DEADLINE_EXCEEDED": "times out", "UNAVAILABLE": "times out", "UNKNOWN_OUTCOME": "unknown",
+         "FAILED_PRECONDITION": "refused", "ALREADY_EXISTS": "refused", "NOT_LEADER": "refused"}
+
+
+class Refusal(Exception):
+    """An ErrorDetail that came in a reply of a stream."""
+
+
+@dataclasses.dataclass
+class Side:
+    node: Node
+    before: int  # a timestamp from before the cut, and one from after it
+    after: int
+    token: int  # the id of one that can be revoked
+    timeout: float
+
+    def call(self, service: str, method: str, **fields: Any) -> Any:
+        kind = pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].input_type.name
+        return getattr(getattr(rpc, f"{service}Stub")(self.node.channel), method)(getattr(pb, kind)(**fields), timeout=self.timeout)
+
+    def snapshot(self, mode: str) -> dict[str, Any]:
+        """Returns the fields of a read for a mode as the page words it."""
+        name, _, detail = mode.partition(", ")
+        more: dict[str, dict[str, int]] = {
+            "": {},
+            "token from before the cut": {"at_least": self.before}, "token from after the cut": {"at_least": self.after},
+            "a time before the cut": {"at": self.before}, "a time after the cut": {"at": self.after},
+            "bound longer than the cut": {"max_staleness_us": 3600 * 10**6}, "bound shorter than the cut": {"max_staleness_us": 1},
+        }
+        return {"keyspace": "shop", "consistency": "CONSISTENCY_" + name.strip("`"), **more[detail]}
+
+
+def state(values: Any) -> str:
+    return "/".join(sorted({value.decode() for value in values}))
+
+
+def batch(side: Side, **item: Any) -> Any:
+    request = pb.BatchRequest(items=[pb.BatchItem(timeout_ms=int(1000 * side.timeout), **item)])
+    (response,) = side.node.data_service.Batch(iter([request]), timeout=side.timeout + 60)
+    if response.replies[0].HasField("error"):
+        raise Refusal(response.replies[0].error.status)
+    return response.replies[0]
+
+
+def transact(side: Side, *requests: dict[str, Any]) -> list[Any]:
+    stream = (pb.TransactRequest(**fields) for fields in ({"begin": {"keyspace": "shop"}}, *requests, {"commit": {}}))
+    responses = []
+    for response in side.node.data_service.Transact(stream, timeout=side.timeout):
+        if response.HasField("error"):
+            raise Refusal(response.error.status)
+        responses.append(response)
+    return responses
+
+
+def read(side: Side, method: str, mode: str) -> str:
+    fields = side.snapshot(mode)
+    if method == "Count":
+        return {2: "old", 3: "newest"}[side.call("Data", "Count", **fields).count]
+    if method == "Scan":
+        return state(row.value for page in side.call("Data", "Scan", **fields) for row in page.rows)
+    response = batch(side, read={"keys": KEYS, **fields}).read if method == "Batch" else side.call("Data", method, keys=KEYS, **fields)
+    return state(row.value for row in response.rows)
+
+
+def commit(side: Side, method: str, mode: str) -> str:
+    """Writes to other keyspaces, so that the reads of `shop` stay as they are."""
+    request = put_request("lonely" if "only voter" in mode else "notes", b"a%d" % side.node.number, b"v", txn_id=os.urandom(16))
+    if mode == "several shards":
+        request.mutations.add(put={"key": b"z%d" % side.node.number})
+    response = batch(side, commit=request).commit if method == "Batch" else side.node.data_service.Commit(request, timeout=side.timeout)
+    return "works" if response.result == pb.COMMIT_RESULT_COMMITTED else str(response)
+
+
+def txn_status(side: Side, method: str, mode: str) -> str:
+    fields = {"keyspace": "shop", "key": KEYS[0], "txn_id": os.urandom(16), "settle": "settle" in mode}
+    response = batch(side, txn_status=fields).txn_status if method == "Batch" else side.call("Data", method, **fields)
+    return "works" if response.known == fields["settle"] else str(response)
+
+
+def watch(side: Side) -> str:
+    stream = side.call("Data", "Watch", keyspace="shop", after=side.before, resolved_interval_ms=200)
+    seen = []
+    try:
+        for response in stream:
+            seen += [change.key for change in response.changes]
+            if response.resolved >= side.after:
+                return "works" if sorted(seen) == sorted([*KEYS, ADDED]) else f"resolved with {seen}"
+    finally:
+        stream.cancel()
+    return "no result"
+
+
+def subscribe(side: Side) -> str:
+    over = threading.Event()
+
+    def requests() -> Iterator[Any]:
+        yield pb.SubscribeRequest(keyspace="shop", topic="mail")
+        over.wait()
+    stream = rpc.OutboxStub(side.node.channel).Subscribe(requests(), timeout=side.timeout)
+    try:
+        return "works" if any(response.effects for response in stream) else "no result"
+    finally:
+        stream.cancel()
+        over.set()
+
+
+def data_or_outbox(side: Side, method: str, mode: str) -> str:
+    if mode.split(",")[0].isupper():
+        return read(side, method, mode)
+    if "shard" in mode:
+        return commit(side, method, mode)
+    if mode.startswith("an outcome"):
+        return txn_status(side, method, mode)
+    absent = {"topic": "mail", "key": b"none", "position": "0" * 19 + "1"}
+    others: dict[str, Callable[[], str]] = {
+        "Transact": lambda: state(row.value for row in transact(side, {"get": {"keys": KEYS}})[1].rows.rows),
+        "Watch": lambda: watch(side),
+        "Subscribe": lambda: subscribe(side),
+        "Show": lambda: state(it.effect.payload for it in side.call("Outbox", "Show", keyspace="shop", topic="mail").effects),
+        "Tally": lambda: ("old", "newest")[side.call("Outbox", "Tally", keyspace="shop").topics[0].effects],
+        "Amend": lambda: ("no result", "works")[side.call("Outbox", "Amend", keyspace="shop", amendment="AMENDMENT_SKIP", effects=[absent]).absent],
+    }
+    return others[method]()
+
+
+def admin(side: Side, method: str) -> str:
+    """The keyspaces and shards that it names are made by partition_test.py."""
+    fields: dict[str, dict[str, Any]] = {
+        "ClusterSettings": {"set": [{"name": "splits", "value": "off"}]},
+        "NodeChange": {"nodes": [3], "action": "NODE_ACTION_DECOMMISSION"},
+        "KeyspaceCreate": {"name": "fresh", "replicas": 1},
+        "KeyspaceAlter": {"keyspace": "notes", "retention_ms": 86400000},
+        "KeyspaceDelete": {"keyspace": "to-delete"},
+        "KeyspaceRestore": {"keyspace": "to-restore"},
+        "KeyspaceErase": {"keyspace": "to-erase"},
+        "TopicCreate": {"keyspace": "notes", "name": "fresh"},
+        "TopicAlter": {"keyspace": "shop", "name": "mail", "refusals_max": 5},
+        "ShardShow": {"shard": 16},
+        "ShardPlace": {"shard": 18, "voters": [1]},
+        "ShardCancel": {"shard": 19},
+        "ShardUnsafeRecover": {"shard": 16, "gone": [1, 2] if side.node.number == 3 else [3]},
+        "ShardSplit": {"shard": 17, "key": b"x"},
+        "ShardRetain": {"keyspace_id": 1},
+        "ShardTransferLeader": {"shard": 16, "target_node": 2},
+        "TxnWhy": {"txn_id": os.urandom(16)},
+        "TxnTrace": {"txn_id": os.urandom(16)},
+        "KeyHistory": {"keyspace": "shop", "key": KEYS[0]},
+        "GrantAdd": {"user": "bob", "role": "ROLE_OPERATOR"},
+        "GrantRemove": {"user": "ann"},
+        "TokenCreate": {"user": "bob"},
+        "TokenRevoke": {"id": side.token},
+    }
+    try:
+        side.call("Admin", method, **fields.get(method, {}))
+    except grpc.RpcError as error:
+        # No move is waiting to be cancelled, and only the catalogue's leader can say so.
+        if (method, error.details()) != ("ShardCancel", "no operation is under way"):
+            raise
+    return "works"
+
+
+def outcome(side: Side, service: str, method: str, mode: str) -> set[str]:
+    """Returns the words of the page that fit what happened."""
+    try:
+        return {admin(side, method) if service == "Admin" else data_or_outbox(side, method, mode)}
+    except Refusal as error:
+        status = str(error)
+    except grpc.RpcError as error:
+        details = [value for key, value in error.trailing_metadata() or () if key == "lightcone-error-bin"]
+        if not details:  # the client's own clock has run out, which says nothing of the effect
+            return {"times out", "unknown"} if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED else {error.details()}
+        status = pb.ErrorDetail.FromString(details[0]).status
+    if status == "UNAVAILABLE" and method in ("Watch", "Subscribe"):
+        return {"ends"}
+    return {WORDS.get(status, status)}
