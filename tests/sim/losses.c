@@ -51,6 +51,29 @@ static bool has_majority(const struct sim_world *world, const struct shard_descr
     return margin > 0;
 }
 
+// A leader may hand its shard to nodes just as they are lost. Then only the logs show the loss.
+static bool is_stranded(const struct sim_world *world, const struct shard_descriptor *shard) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const struct sim_node *node = &world->nodes[i];
+        const struct replica *replica =
+            node->up ? replica_table_find(node_core_table(node->core), shard->id) : NULL;
+        const struct raft_membership *members = replica != NULL ? replica_members(replica) : NULL;
+        if (members == NULL || members->config_epoch <= shard->config_epoch) { continue; }
+        int32_t margin = 0;
+        for (uint32_t k = 0; k < members->count; k++) {
+            if (members->members[k].role != RAFT_VOTER) { continue; }
+            margin += sim_world_node(world, members->members[k].node) != NULL ? 1 : -1;
+        }
+        if (margin <= 0) { return true; }
+    }
+    return false;
+}
+
+static bool needs_recovery(const struct sim_world *world, const struct shard_descriptor *shard) {
+    return !has_majority(world, shard, 0) ||
+           (world->losses.disasters > 0 && is_stranded(world, shard));
+}
+
 // Tells whether a node that stays has all of the leader's committed entries on its disk.
 static bool outlives(const struct sim_world *world, const struct shard_descriptor *shard,
                      uint32_t lost) {
@@ -140,7 +163,7 @@ static void recover(struct sim_losses *self, const struct catalog *catalog) {
     struct shard_recovery order;
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *at = catalog_shard_at(catalog, (first + i) % count);
-        if (!has_majority(self->world, at, 0) && !shard_recovery_is_pending(at, &order)) {
+        if (needs_recovery(self->world, at) && !shard_recovery_is_pending(at, &order)) {
             shard = at;
         }
     }
@@ -178,7 +201,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
 bool sim_losses_are_recovered(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
-        if (!has_majority(world, catalog_shard_at(catalog, i), 0)) { return false; }
+        if (needs_recovery(world, catalog_shard_at(catalog, i))) { return false; }
     }
     return catalog != NULL;
 }
