@@ -163,7 +163,8 @@ class PortsTest(unittest.TestCase):
             node.config.write_text(config[:config.index("tls:")])
             node.start()
             line(node, "transport.refused_by_peer", reason="PLAIN")
-            self.assertFalse(lines(node, "transport.connected", boot=1)[4:])  # only its first boot had peers
+            for other in self.cluster.nodes[:2]:
+                self.assertEqual({item["boot"] for item in lines(other, "transport.connected")}, {"1"})
         finally:
             node.close()
             install(own, tls_dir(node))
