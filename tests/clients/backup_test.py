@@ -12,7 +12,7 @@ import unittest
 import grpc
 
 from bank_load import Transfers, balances
-from cluster import LIGHTCONE, Cluster, cli, get, put, wait
+from cluster import LIGHTCONE, Cluster, cli, get, put, shard_space, wait
 from load import Load
 from stubs import pb
 
@@ -185,7 +185,7 @@ class BackupTest(unittest.TestCase):
         put(self.node, witness, b"0", b"later")
 
         def frontier(name):
-            return int(self.ask("shard", "show", Cluster.shards(name, self.node)[0].id)["space"]["gc"])
+            return int(shard_space(Cluster.shards(name, self.node)[0].id, self.cluster.addresses)["gc"])
         wait(lambda: frontier(witness) > late, 60)
         self.assertEqual(self.export(self.name, "--at", broken["timestamp"]).count("\n"), 5000)
         self.command("pin", "release", self.name, self.pins()[0]["id"])

@@ -4,6 +4,7 @@
 Everything listens on loopback, data lies in a temporary directory, and what was started is stopped by process id.
 Clusters are founded and keyspaces created through Python's gRPC stubs, so that nothing here needs the command.
 """
+import json
 import os
 import pathlib
 import random
@@ -13,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import Any
 
 import grpc
 
@@ -312,3 +314,14 @@ def cli(*arguments, address, check=True, stdin=None, timeout=60):
     if check and done.returncode != 0:
         raise AssertionError(f"lightcone {' '.join(arguments)}: exit {done.returncode}: {done.stderr}")
     return done
+
+
+def shard_space(shard: int, address: str) -> dict[str, Any]:
+    """Returns the space of `shard show`, which is missing while the shard has no leader."""
+    shown: dict[str, Any] = {}
+
+    def is_told() -> bool:
+        shown.update(json.loads(cli("--format", "json", "shard", "show", str(shard), address=address).stdout))
+        return "space" in shown
+    wait(is_told, 60, f"the space of shard {shard}")
+    return dict(shown["space"])

@@ -5,7 +5,7 @@ import unittest
 
 import grpc
 
-from cluster import Cluster, cli, get, put, wait
+from cluster import Cluster, cli, get, put, shard_space, wait
 from stubs import pb
 
 
@@ -14,7 +14,7 @@ class RetentionTest(unittest.TestCase):
         return cli(*map(str, words), address=self.cluster.addresses, **more)
 
     def space(self, shard):
-        return json.loads(self.command("--format", "json", "shard", "show", shard).stdout)["space"]
+        return shard_space(shard, self.cluster.addresses)
 
     def expect_too_old(self, call):
         with self.assertRaises(grpc.RpcError) as caught:
