@@ -215,7 +215,9 @@ class Case(unittest.TestCase):
         return [item for item in parse(self.audit.read_text()) if wanted.items() <= item.items()]
 
 
-class GrantsTest(Case):
+class MethodsTest(Case):
+    """Has a cluster of its own, since its many kinds of refusals fill the table of the audit."""
+
     def test_each_method_has_a_row(self):
         self.assertEqual({row[0] for row in ROWS}, set(METHODS))
 
@@ -239,6 +241,8 @@ class GrantsTest(Case):
                 found.update({name: UNKNOWN for name in ("wrong token", "removed's token") if found[name] == "RESOURCE_EXHAUSTED"})
                 self.assertEqual(found, {name: OK if name in allowed else UNKNOWN if name in STRANGERS else DENIED for name in callers})
 
+
+class GrantsTest(Case):
     def test_a_prefix_holds_for_each_field_with_a_key(self):
         app = self.user("keys", "writer", "shop", b"eu/")
         snapshot = put(self.node, "shop", b"eu/0", b"v").timestamp
