@@ -380,6 +380,8 @@ static void look_back(void *ctx, struct replica *replica) {
     if (!record->back[self->node->position]) { return; }
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
+    // A later incarnation begins hollow: the one that crashed was removed at the start.
+    if (f.incarnation > record->incarnations[self->node->position]) { return; }
     check_whole(self, record, &f);
 }
 

@@ -74,7 +74,7 @@ static bool needs_recovery(const struct sim_world *world, const struct shard_des
            (world->losses.disasters > 0 && is_stranded(world, shard));
 }
 
-// Tells whether a node that stays has all of the leader's committed entries on its disk.
+// Tells whether a member that stays has all of the leader's committed entries on its disk.
 static bool outlives(const struct sim_world *world, const struct shard_descriptor *shard,
                      uint32_t lost) {
     struct replica_frontiers all[SIM_NODES_MAX] = {0};
@@ -97,7 +97,8 @@ static bool outlives(const struct sim_world *world, const struct shard_descripto
     }
     for (uint32_t i = 0; i < world->plan.node_count && newest->role == RAFT_LEADER; i++) {
         if ((lost >> i & 1) == 0 && last_terms[i] == newest->term &&
-            all[i].durable == all[i].last && all[i].last >= newest->commit) {
+            shard_descriptor_has_node(shard, world->nodes[i].id) && all[i].durable == all[i].last &&
+            all[i].last >= newest->commit) {
             return true;
         }
     }
