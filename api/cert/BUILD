@@ -17,6 +17,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/tls",
         "//dataplane/tls:name",
         "//deploy/bazel/sys:openssl",
     ],

@@ -3,13 +3,13 @@
 // made printable.
 #include "api/cert/cert_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <openssl/err.h>
 
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 static struct slice bytes_of(const ASN1_STRING *text) {
     return slice_make(ASN1_STRING_get0_data(text), (size_t)ASN1_STRING_length(text));
@@ -34,11 +34,6 @@ static void copy_common_name(const X509_NAME *name, char out[CERT_TEXT_SIZE]) {
     if (at < 0) { return; }
     copy_printable(bytes_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at))), out,
                    CERT_TEXT_SIZE);
-}
-
-static int64_t seconds_of(const ASN1_TIME *time) {
-    struct tm parts = {0};
-    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
 }
 
 static void take_uri(struct cert_info *self, struct slice uri) {
@@ -71,8 +66,8 @@ static void take_name(struct cert_info *self, const GENERAL_NAME *name) {
 void cert__describe(X509 *certificate, int64_t now_s, struct cert_info *out) {
     *out = (struct cert_info){
         .is_ca = X509_check_ca(certificate) == 1,
-        .begins_s = seconds_of(X509_get0_notBefore(certificate)),
-        .ends_s = seconds_of(X509_get0_notAfter(certificate)),
+        .begins_s = tls_time_seconds(X509_get0_notBefore(certificate)),
+        .ends_s = tls_time_seconds(X509_get0_notAfter(certificate)),
     };
     if (now_s < out->begins_s) { out->state = CERT_NOT_YET_VALID; }
     if (now_s >= out->ends_s) { out->state = CERT_EXPIRED; }

@@ -4,6 +4,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/text.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -41,15 +42,6 @@ static const char *name_of(const struct cert_info *info) {
     return info->name.kind != TLS_NONE ? info->name.name : info->subject;
 }
 
-static const char *format_time(int64_t seconds, char out[TEXT_SIZE]) {
-    const time_t time = seconds;
-    struct tm parts;
-    if (gmtime_r(&time, &parts) == NULL || strftime(out, TEXT_SIZE, "%FT%TZ", &parts) == 0) {
-        return "?";
-    }
-    return out;
-}
-
 static int64_t days_left(const struct job *job, const struct cert_info *info) {
     return (info->ends_s - job->request.now_s) / DAY_S;
 }
@@ -72,8 +64,8 @@ static json_t *info_json(const struct job *job, const struct cert_info *info) {
     cli_json_string(object, "issuer", info->issuer);
     cli_json_string(object, "serial", info->serial);
     cli_json_string(object, "sha256", info->sha256);
-    cli_json_string(object, "begins", format_time(info->begins_s, text));
-    cli_json_string(object, "expires", format_time(info->ends_s, text));
+    cli_json_string(object, "begins", tls_time_format(info->begins_s, text));
+    cli_json_string(object, "expires", tls_time_format(info->ends_s, text));
     (void)json_object_set_new(object, "days_left", json_integer(days_left(job, info)));
     cli_json_string(object, "state", state_names[info->state]);
     return object;
@@ -114,7 +106,7 @@ static void print_table(struct job *job) {
         table_cell(&table, "%s", name_of(info));
         table_cell(&table, "%s", info->name.cluster[0] != '\0' ? info->name.cluster : "-");
         table_cell(&table, "%s", info->issuer);
-        table_cell(&table, "%.10s", format_time(info->ends_s, text));
+        table_cell(&table, "%.10s", tls_time_format(info->ends_s, text));
         table_cell(&table, "%" PRId64, days_left(job, info));
         table_cell(&table, "%s", state_names[info->state]);
         table_cell_bytes(&table, slice_from_string(info->source));

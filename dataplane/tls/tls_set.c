@@ -33,7 +33,7 @@ const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]) {
     return out;
 }
 
-static int64_t seconds_of(const ASN1_TIME *time) {
+int64_t tls_time_seconds(const ASN1_TIME *time) {
     struct tm parts;
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
 }
@@ -149,12 +149,12 @@ static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_
     switch (code) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s%s expired at %s; this clock shows %s", of,
-                       name, tls_time_format(seconds_of(X509_get0_notAfter(at)), bound),
+                       name, tls_time_format(tls_time_seconds(X509_get0_notAfter(at)), bound),
                        tls_time_format(now_s, now));
     case X509_V_ERR_CERT_NOT_YET_VALID:
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%s%s is not valid before %s; this clock shows %s", of, name,
-                       tls_time_format(seconds_of(X509_get0_notBefore(at)), bound),
+                       tls_time_format(tls_time_seconds(X509_get0_notBefore(at)), bound),
                        tls_time_format(now_s, now));
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
@@ -180,7 +180,7 @@ static enum status verify(struct tls_set *self, const char *name, int purpose, i
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     self->ca_expires_s = INT64_MAX;
     for (int i = 1; st == STATUS_OK && i < sk_X509_num(chain); i++) {
-        const int64_t end_s = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
+        const int64_t end_s = tls_time_seconds(X509_get0_notAfter(sk_X509_value(chain, i)));
         if (end_s < self->ca_expires_s) { self->ca_expires_s = end_s; }
     }
     X509_STORE_CTX_free(check);
@@ -219,7 +219,7 @@ static enum status load_own(struct tls_set *self, int dir, const struct files *f
         st = verify(self, name, X509_PURPOSE_SSL_SERVER, now_s, err);
     }
     if (st != STATUS_OK) { return st; }
-    self->expires_s = seconds_of(X509_get0_notAfter(sk_X509_value(self->chain, 0)));
+    self->expires_s = tls_time_seconds(X509_get0_notAfter(sk_X509_value(self->chain, 0)));
     return STATUS_OK;
 }
 

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+struct asn1_string_st;
 struct x509_st;
 
 struct tls_set {
@@ -39,6 +40,8 @@ void tls_set_unref(struct tls_set *self);
 
 // Finds the identity of a certificate; false unless it has exactly one URI, and that is ours.
 bool tls_name_of(const struct x509_st *certificate, struct tls_name *out);
+// Returns a time of a certificate as Unix time; 0 when it is malformed.
+int64_t tls_time_seconds(const struct asn1_string_st *time);
 // Writes a Unix time as "2030-01-31T12:00:00Z", and returns out.
 enum { TLS_TIME_SIZE = 24 };
 const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]);
