@@ -50,6 +50,7 @@ static grpc_status_code rpc_status_code(enum status st) {
     case STATUS_UNAUTHENTICATED:
         return GRPC_STATUS_UNAUTHENTICATED;
     case STATUS_IO:
+    case STATUS_NOT_CACHED:
     case STATUS_COUNT:
         return GRPC_STATUS_INTERNAL;
     }

@@ -178,6 +178,14 @@
     X(FRONTIER_NOT_SENT, 61, "a snapshot does not carry the frontier")                         \
     X(OUTCOMES_UNFLUSHED, 18, "filters drop outcomes by a timestamp that is not flushed")      \
     X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \
+    X(EXPIRED_TOO_EARLY, 59, "a filter drops what has expired now, not at the frontier")       \
+    X(BORN_EXPIRED, 26, "a version ends below its own timestamp")                              \
+    X(COMMIT_PAST_EXPIRY, 31, "a transaction commits above the end of what it has read")       \
+    X(IDLE_PAST_EXPIRY, 15, "a strong read at an old ceiling shows a key that has ended")      \
+    X(CHECKED_BEFORE, 26, "the frontier is looked at before a worker reads, not after")        \
+    X(EMPTIED_MEANWHILE, 12, "a worker's rows count although the replica was emptied")         \
+    X(CONFIRMED_BEFORE, 15, "the lease is looked at before a worker reads, not after")         \
+    X(STALL_READS_ON, 13, "reads go on while the store refuses an applied batch")              \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

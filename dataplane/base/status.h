@@ -35,7 +35,8 @@
     X(WRONG_CLUSTER, "the peer belongs to another cluster", false)                      \
     X(NO_SPACE, "no space is left", true)                                               \
     X(UNAUTHENTICATED, "the caller has no valid certificate or token", false)           \
-    X(PERMISSION_DENIED, "no grant of the caller allows this", false)
+    X(PERMISSION_DENIED, "no grant of the caller allows this", false)                   \
+    X(NOT_CACHED, "the cache does not hold what the read needs", true)
 
 enum status {
 #define STATUS_ENUM(name, text, retry) STATUS_##name,

@@ -185,7 +185,7 @@ static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
     if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
     if (self->seed < SIM_SEED_LOSSES) { return CLUSTER_VERSION_6; }
     if (self->seed < SIM_SEED_RETENTION) { return CLUSTER_VERSION_7; }
-    return self->seed < SIM_SEED_GRANTS ? CLUSTER_VERSION_8 : CLUSTER_VERSION_MAX;
+    return self->seed < SIM_SEED_GRANTS ? CLUSTER_VERSION_8 : CLUSTER_VERSION_9;
 }
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

@@ -212,18 +212,20 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "key", "old", "timestamp", "value"]
+    __slots__ = ["deleted", "expires_at", "key", "old", "timestamp", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
+    expires_at: int
     key: bytes
     old: ReadRow
     timestamp: int
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -623,27 +625,30 @@ class KeyHistoryResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., versions: _Optional[_Iterable[_Union[KeyVersion, _Mapping]]] = ..., more: bool = ...) -> None: ...
 
 class KeyVersion(_message.Message):
-    __slots__ = ["kind", "prepared", "size", "timestamp", "value"]
+    __slots__ = ["expires_at", "kind", "prepared", "size", "timestamp", "value"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     PREPARED_FIELD_NUMBER: _ClassVar[int]
     SIZE_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
     kind: VersionKind
     prepared: int
     size: int
     timestamp: int
     value: bytes
-    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "id", "name", "policy", "replicas", "retention_ms", "version"]
+    __slots__ = ["deletion", "id", "name", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     deletion: Deletion
     id: int
@@ -651,26 +656,31 @@ class Keyspace(_message.Message):
     policy: Policy
     replicas: int
     retention_ms: int
+    ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["by", "keep_all", "keyspace", "name", "policy", "replace", "retention_ms"]
+    __slots__ = ["by", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
     BY_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    NO_TTL_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLACE_FIELD_NUMBER: _ClassVar[int]
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
     by: str
     keep_all: bool
     keyspace: str
     name: str
+    no_ttl: bool
     policy: Policy
     replace: bool
     retention_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ...) -> None: ...
+    ttl_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
     __slots__ = ["catalog_version", "keyspace"]
@@ -681,16 +691,18 @@ class KeyspaceAlterResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["name", "replicas", "shard_count", "splits"]
+    __slots__ = ["name", "replicas", "shard_count", "splits", "ttl_ms"]
     NAME_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SPLITS_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
     name: str
     replicas: int
     shard_count: int
     splits: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    ttl_ms: int
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
     __slots__ = ["keyspace"]
@@ -785,13 +797,14 @@ class MergeBound(_message.Message):
     def __init__(self, value: _Optional[int] = ...) -> None: ...
 
 class Mutation(_message.Message):
-    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "merge", "put"]
+    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "merge", "put", "put_expiring"]
     ASSIGN_FIELD_NUMBER: _ClassVar[int]
     CONSUME_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
     EMIT_FIELD_NUMBER: _ClassVar[int]
     MERGE_FIELD_NUMBER: _ClassVar[int]
+    PUT_EXPIRING_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     assign: Assign
     consume: EffectRef
@@ -800,7 +813,8 @@ class Mutation(_message.Message):
     emit: Effect
     merge: Merge
     put: Put
-    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ...) -> None: ...
+    put_expiring: PutExpiring
+    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ["id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
@@ -1104,6 +1118,18 @@ class Put(_message.Message):
     value: bytes
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ...) -> None: ...
 
+class PutExpiring(_message.Message):
+    __slots__ = ["expires_at", "key", "ttl_ms", "value"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
+    key: bytes
+    ttl_ms: int
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
+
 class ReadRequest(_message.Message):
     __slots__ = ["at", "at_least", "consistency", "hlc", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
@@ -1133,14 +1159,16 @@ class ReadResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ...) -> None: ...
 
 class ReadRow(_message.Message):
-    __slots__ = ["found", "value", "version"]
+    __slots__ = ["expires_at", "found", "value", "version"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
     found: bool
     value: bytes
     version: int
-    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class ReadSpan(_message.Message):
     __slots__ = ["end", "start"]
@@ -1263,16 +1291,18 @@ class ScanResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
-    __slots__ = ["key", "type", "value", "version"]
+    __slots__ = ["expires_at", "key", "type", "value", "version"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
     key: bytes
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class Setting(_message.Message):
     __slots__ = ["default_value", "help", "name", "value"]
