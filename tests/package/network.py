@@ -34,7 +34,9 @@ class Namespace:
 class Network:
     def __init__(self, folder: pathlib.Path):
         self.hub = Namespace()
-        self.hub.ip("link set lo up", "link add pods type bridge", f"address add {SUBNET}.1/24 dev pods", "link set pods up")
+        # A bridge without a hardware address takes the lowest of its ports'. When that pod goes, the others ask the name server in vain.
+        self.hub.ip("link set lo up", "link add pods address 02:00:0a:4a:00:01 type bridge",
+                    f"address add {SUBNET}.1/24 dev pods", "link set pods up")
         self.count = 1
         self.hosts = folder / "names"
         self.hosts.touch()
