@@ -340,6 +340,7 @@ bool lc__was_told(const grpc_metadata_array *trailing);
 NODISCARD enum status lc__decode_header(struct slice message, struct lc_certificate *out,
                                         uint64_t *out_hlc, uint32_t *out_served_by);
 NODISCARD enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out);
+void lc__row_set_end(struct lc_row *row, uint64_t expires_at);
 
 // --- map.c ---
 // Takes a MapGetResponse. CORRUPT. Mutex held.

@@ -6,6 +6,7 @@
 
 #include <grpc/slice.h>
 
+#include <stddef.h>
 #include <string.h>
 
 #define LC_DETAIL_KEY "lightcone-error-bin"
@@ -66,7 +67,19 @@ enum status lc__decode_header(struct slice message, struct lc_certificate *out, 
     return st == STATUS_OK ? r.status : st;
 }
 
-// ReadRow{found, value, version} or ScanRow{key, value, version}.
+// The two halves of the end lie where released headers have padding, so arrays keep their stride.
+_Static_assert(offsetof(struct lc_row, key) == 8 && sizeof(struct lc_row) == 56, "released layout");
+
+void lc__row_set_end(struct lc_row *row, uint64_t expires_at) {
+    row->end_high = (uint32_t)(expires_at >> 32);
+    row->end_low = (uint32_t)expires_at;
+}
+
+uint64_t lc_row_expires_at(const struct lc_row *row) {
+    return (uint64_t)row->end_high << 32 | row->end_low;
+}
+
+// ReadRow{found, value, version, expires_at} or ScanRow{key, value, version, type, expires_at}.
 enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) {
     struct proto_reader r;
     struct proto_field field;
@@ -80,6 +93,7 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
         if (field.number == 4 && scan) {
             out->type = (enum lc_merge_type)proto_get_uint32(&r, &field);
         }
+        if (field.number == (scan ? 5 : 4)) { lc__row_set_end(out, proto_get_fixed64(&r, &field)); }
     }
     return r.status;
 }

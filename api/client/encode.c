@@ -8,6 +8,7 @@
 
 // What the fields around keys and values take at most; the writer needs a hint only.
 enum { LC_VARINT_MAX = 10, LC_WRITE_OVERHEAD = 6, LC_MERGE_OVERHEAD = 48, LC_OPEN_OVERHEAD = 4 };
+enum { LC_FIELD_PUT_EXPIRING = 8 };  // of Mutation; the other kinds are their fields' numbers
 
 static enum status lc_full_key(struct buf *out, uint32_t keyspace, struct slice key) {
     uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -153,16 +154,37 @@ static void lc_put_effect(struct proto_writer *w, const struct lc_mutation *muta
     proto_put_fixed64(w, 5, effect->not_before);
 }
 
+// struct lc_mutation cannot grow, so the end of a put lies in the time of the effect that it lacks.
+struct lc_mutation lc_mutation_put_for(struct slice key, struct slice value, uint64_t ttl_ms) {
+    return (struct lc_mutation){LC_PUT_FOR, key, value, .effect.not_before = ttl_ms};
+}
+
+struct lc_mutation lc_mutation_put_until(struct slice key, struct slice value,
+                                         uint64_t expires_at) {
+    return (struct lc_mutation){LC_PUT_UNTIL, key, value, .effect.not_before = expires_at};
+}
+
 void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mutation *mutation) {
-    const size_t more = mutation->kind == LC_MERGE ? LC_MERGE_OVERHEAD : LC_WRITE_OVERHEAD;
+    const bool ends = mutation->kind == LC_PUT_FOR || mutation->kind == LC_PUT_UNTIL;
+    const size_t more = mutation->kind == LC_MERGE
+                            ? LC_MERGE_OVERHEAD
+                            : LC_WRITE_OVERHEAD + (ends ? LC_VARINT_MAX + 1 : 0);
     const size_t size = mutation->key.size + mutation->value.size + more;
     size_t outer = proto_open(w, field, size + LC_OPEN_OVERHEAD);
-    size_t inner = proto_open(w, (uint32_t)mutation->kind, size);
+    size_t inner = proto_open(w, ends ? LC_FIELD_PUT_EXPIRING : (uint32_t)mutation->kind, size);
     proto_put_bytes(w, lc__is_of_effect(mutation) ? 2 : 1, mutation->key);
     switch (mutation->kind) {
     case LC_PUT:
     case LC_DELETE_RANGE:
         proto_put_bytes(w, 2, mutation->value);
+        break;
+    case LC_PUT_FOR:
+        proto_put_bytes(w, 2, mutation->value);
+        proto_put_uint_always(w, 3, mutation->effect.not_before);
+        break;
+    case LC_PUT_UNTIL:
+        proto_put_bytes(w, 2, mutation->value);
+        proto_put_fixed64_always(w, 4, mutation->effect.not_before);
         break;
     case LC_DELETE:
         break;

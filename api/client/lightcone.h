@@ -103,12 +103,17 @@ struct lc_certificate {
 enum lc_merge_type { LC_COUNTER = 1, LC_GROW_COUNTER, LC_GROW_SET, LC_SET, LC_REGISTER };
 
 struct lc_row {
-    bool found;        // false: value is empty, version is that of the deletion, or 0
-    struct slice key;  // scans only
+    bool found;         // false: value is empty, version is that of the deletion, or 0
+    uint32_t end_high;  // private, as end_low is: see lc_row_expires_at
+    struct slice key;   // scans only
     struct slice value;
     uint64_t version;
     enum lc_merge_type type;  // lc_scan_next, from cluster version 5 on; 0 = a plain value
+    uint32_t end_low;
 };
+// Returns the timestamp from which the row counts as deleted; 0 = never. Takes any row that was
+// read, scanned or watched, or a copy of one.
+uint64_t lc_row_expires_at(const struct lc_row *row);
 
 struct lc_result {
     enum lc_outcome outcome;
@@ -225,7 +230,9 @@ enum lc_mutation_kind {
     LC_MERGE,
     LC_EMIT,
     LC_CONSUME,
-    LC_ASSIGN
+    LC_ASSIGN,
+    LC_PUT_FOR,   // made by lc_mutation_put_for
+    LC_PUT_UNTIL  // made by lc_mutation_put_until
 };
 struct lc_mutation {
     enum lc_mutation_kind kind;
@@ -235,6 +242,11 @@ struct lc_mutation {
     struct lc_merge merge;
     struct lc_effect effect;
 };
+// Each makes a put of a key that ends by itself, for lc_commit and lc_txn_write: ttl_ms after the
+// commit's timestamp, or at a timestamp. expires_at 0 means never, whatever the keyspace's default.
+// The mutation points to key and value. From cluster version 10 on.
+struct lc_mutation lc_mutation_put_for(struct slice key, struct slice value, uint64_t ttl_ms);
+struct lc_mutation lc_mutation_put_until(struct slice key, struct slice value, uint64_t expires_at);
 
 enum lc_condition_kind {
     LC_EXISTS = 2,

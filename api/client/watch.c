@@ -68,9 +68,11 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
             !proto_fields_of(change.bytes[5], &old)) {
             return STATUS_CORRUPT;
         }
-        const struct lc_change item = {
-            {change.values[3] == 0, change.bytes[1], change.bytes[4], .version = change.values[2]},
-            {old.values[1] != 0, change.bytes[1], old.bytes[2], .version = old.values[3]}};
+        struct lc_change item = {
+            {change.values[3] == 0, .key = change.bytes[1], change.bytes[4], change.values[2]},
+            {old.values[1] != 0, .key = change.bytes[1], old.bytes[2], old.values[3]}};
+        lc__row_set_end(&item.row, change.values[6]);
+        lc__row_set_end(&item.old, old.values[4]);
         if (item.row.version > resolved) {
             proto_put_bytes(&w, 1, field.bytes);
         } else if (buf_append(&self->items, slice_make(&item, sizeof(item))) != STATUS_OK) {

@@ -97,6 +97,28 @@ const jobs = {
     await Promise.all([work(), work(), work()]);
   },
 
+  async own(db, key, ttl, wait, text) {
+    const options = { ttlMs: ttl * 1000, waitMs: wait * 1000 };
+    const lock = await (text === undefined ? db.lock(key, options) : db.campaign(key, text, options));
+    say({ token: String(lock.token), owner: lock.owner });
+    if (lock.lost.aborted) say({ lost: true });
+    lock.lost.addEventListener('abort', () => say({ lost: true }));
+    const acts = {
+      commit: async () => await db.commit([lightcone.put('x', lock.owner)], { when: [lock.condition] }) > lock.token,
+      transact: async () => await db.transact((txn) => txn.put('x', lock.owner), { when: [lock.condition] }) === undefined,
+      held: async () => lock.held,
+      release: () => lock.release(),
+      close: async () => db.close(),
+    };
+    const refused = (error) => (error instanceof lightcone.ConditionFailed ? String(error.key) : Promise.reject(error));
+    for await (const word of createInterface({ input: process.stdin })) say({ [word]: await acts[word]().then(Boolean, refused) });
+  },
+
+  async observe(db, key) {
+    atEndOfInput(() => db.close());
+    for await (const leader of db.observe(key)) say({ leader: leader ? [leader.owner, leader.text] : null });
+  },
+
   async steps(db) {
     for await (const line of createInterface({ input: process.stdin })) await jobs[line](db).catch(tell);
   },

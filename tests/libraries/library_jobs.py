@@ -12,6 +12,7 @@ import os
 import random
 import sys
 import threading
+from collections.abc import Callable
 
 import lightcone
 from lightcone import Database, Transaction
@@ -112,6 +113,31 @@ def bank(db: Database, name: str) -> None:
         stop.set()
     for worker in workers:
         worker.result()
+
+
+def own(db: Database, key: str, ttl: str, wait: str, text: str | None = None) -> None:
+    """Takes a lock, or campaigns with a text. Tells of its loss, and does what each line of the input names."""
+    lock = (db.lock(key, ttl=float(ttl), wait=float(wait), on_lost=lambda: say(lost=True)) if text is None else
+            db.campaign(key, text, ttl=float(ttl), wait=float(wait), on_lost=lambda: say(lost=True)))
+    say(token=str(lock.token), owner=lock.owner)
+    acts: dict[str, Callable[[], object]] = {
+        "commit": lambda: db.commit(lightcone.put("x", lock.owner), when=[lock.condition]) > lock.token,
+        "transact": lambda: db.transact(lambda txn: txn.put("x", lock.owner), when=[lock.condition]) is None,
+        "held": lambda: lock.held,
+        "release": lock.release,
+        "close": lambda: db.close(),
+    }
+    for word in map(str.strip, sys.stdin):
+        try:
+            say(**{word: bool(acts[word]())})
+        except lightcone.ConditionFailed as failure:
+            say(**{word: failure.key.decode()})
+
+
+def observe(db: Database, key: str) -> None:
+    close_with_input(db)
+    for leader in db.observe(key):
+        say(leader=leader and [leader.owner, leader.text])
 
 
 def tell(failure: lightcone.LightconeError) -> None:

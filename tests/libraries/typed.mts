@@ -16,7 +16,14 @@ try {
 for await (const effect of db.consume('mails', { room: 4 })) await db.commit([consume(effect)]).then(() => effect.done());
 for await (const { key, value } of db.watch('a')) value?.equals(key);
 for await (const [changes, resolved] of db.watch().batches()) changes.every((change) => change.timestamp <= resolved);
+for await (const { key, expiresAt } of db.scan()) await db.put(key, '', { expiresAt, timeoutMs: 5 });
+const lock = await db.campaign('leader', 'n1', { ttlMs: 5000, signal: AbortSignal.timeout(1000) });
+await db.transact((txn) => txn.put('a', String(lock.token + 1n), { ttlMs: 1 }), { when: [lock.condition] });
+lock.lost.throwIfAborted();
+for await (const leader of db.observe('leader')) leader?.text.trim();
 
+// @ts-expect-error A key has one end.
+put('a', 'b', { ttlMs: 1, expiresAt: new Date() });
 // @ts-expect-error A value is text or bytes.
 await db.put('a', 5);
 // @ts-expect-error A key may be absent.

@@ -22,6 +22,62 @@ export interface CommitOptions extends CallOptions {
   txnId?: Uint8Array;
 }
 
+/** When a key ends. With neither, the keyspace's default counts. `ttlMs: Infinity` and `expiresAt: 0n` mean never, whatever the default. */
+export type Expiry =
+  | { /** Counts from the commit's timestamp. */ ttlMs?: number; expiresAt?: undefined }
+  | { ttlMs?: undefined; /** A time, or a timestamp of the cluster. */ expiresAt?: Date | bigint };
+
+export interface Row {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  /** A timestamp; 0n = never. */
+  readonly expiresAt: bigint;
+}
+
+/** A row that is also the pair of key and value. */
+export type ScannedRow = [key: Buffer, value: Buffer] & Row;
+
+/** Returns the time of a timestamp; undefined for 0n, the end of a key that never ends. */
+export function timeOf(timestamp: bigint): Date | undefined;
+
+export interface LockOptions extends CallOptions {
+  /** How long the lock outlives an owner that has died: 100 ms to 24 hours, 15 s by default. */
+  ttlMs?: number;
+  /** LockBusy is thrown after so long. 0 tries once; the default is for ever. */
+  waitMs?: number;
+  /** Ends the wait. It does nothing to a lock that was taken. */
+  signal?: AbortSignal;
+}
+
+/**
+ * A lock that was taken. Timers keep it, and the process alive, until `release`.
+ * It can be lost between any two statements. Only `condition` in a commit, or `token` at another receiver, keeps a late write out.
+ */
+export interface Lock {
+  readonly key: Buffer;
+  /** 32 hex digits. */
+  readonly owner: string;
+  /** Of the key: the owner, and after `campaign` a space and the text. */
+  readonly value: Buffer;
+  /** The fencing token: larger than that of each owner before. */
+  readonly token: bigint;
+  /** Holds in a commit while the key is this owner's. */
+  readonly condition: Condition;
+  /** Neither lost nor given back. It asks no node. */
+  readonly held: boolean;
+  /** Aborts when the lock is lost; its reason says why. */
+  readonly lost: AbortSignal;
+  /** Gives the lock back. Returns false if it had ended before, or no node answered: then it ends by its ttl. */
+  release(): Promise<boolean>;
+}
+
+export interface Leader {
+  readonly owner: string;
+  readonly text: string;
+  /** A timestamp, which moves on while the leader lives. */
+  readonly expiresAt: bigint;
+}
+
 /** The commit fails with ConditionFailed if the counter would leave them. */
 export interface Bounds {
   min?: number | bigint;
@@ -51,26 +107,37 @@ export interface Database {
   get(key: Data, options?: ReadOptions): Promise<Buffer | undefined>;
   /** Returns the values of up to 1000 keys at one snapshot. */
   getMany(keys: readonly Data[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
+  /** Acts as `get`, and also tells when the key ends. */
+  getRow(key: Data, options?: ReadOptions): Promise<Row | undefined>;
+  getRows(keys: readonly Data[], options?: ReadOptions): Promise<(Row | undefined)[]>;
   /** Yields keys and values in the order of the keys, at one snapshot. */
-  scan(prefix?: Data, options?: ReadOptions): AsyncGenerator<[key: Buffer, value: Buffer], void, undefined>;
-  put(key: Data, value: Data, options?: CallOptions): Promise<bigint>;
+  scan(prefix?: Data, options?: ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  put(key: Data, value: Data, options?: Expiry & CallOptions): Promise<bigint>;
   delete(key: Data, options?: CallOptions): Promise<bigint>;
   /** Adds to a counter, which reads as decimal text. Returns the commit's timestamp, not the sum. */
   add(key: Data, amount: number | bigint, options?: Bounds & CallOptions): Promise<bigint>;
   /** Applies all mutations if all conditions hold, once. */
   commit(mutations: Iterable<Mutation>, options?: CommitOptions): Promise<bigint>;
   /**
-   * Runs the function and commits its writes, once. Returns its result; an error of its own commits nothing.
+   * Runs the function and commits its writes if all conditions hold, once. Returns its result; an error of its own commits nothing.
    * The function runs again after a conflict or a lost node, so it should change nothing but the transaction.
    */
-  transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions): Promise<Result>;
+  transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition> }): Promise<Result>;
   /** Ends the doubt of an UnknownOutcome. Returns the commit's timestamp, or undefined: it was not applied, and never will be. */
   settle(txnId: Uint8Array, key: Data, options?: CallOptions): Promise<bigint | undefined>;
   /** Yields the effects of a topic, each at least once. Answer each one: at most `room` (16) are without an answer. */
   consume(topic: string, options?: CallOptions & { room?: number }): AsyncGenerator<Effect, void, undefined>;
   /** Shows the changes under a prefix: from the watch's start on, or those above the timestamp `after`. */
   watch(prefix?: Data, options?: CallOptions & { after?: bigint }): Watch;
-  /** Closes the connections. Loops over `consume` and `watch` end, and other calls under way fail. */
+  /** Takes a lock, and keeps it in the background. */
+  lock(key: Data, options?: LockOptions): Promise<Lock>;
+  /** Acts as `lock`, and shows others a text, such as the leader's address. */
+  campaign(key: Data, text: string, options?: LockOptions): Promise<Lock>;
+  /** Returns the leader of an election, or the holder of a lock. */
+  leader(key: Data, options?: CallOptions): Promise<Leader | undefined>;
+  /** Yields what `leader` returns, now and after each change. It may skip a leader that stayed only for a moment. */
+  observe(key: Data, options?: CallOptions & { signal?: AbortSignal }): AsyncGenerator<Leader | undefined, void, undefined>;
+  /** Closes the connections. Loops over `consume`, `watch` and `observe` end, locks are lost, and other calls under way fail. */
   close(): void;
 }
 
@@ -85,8 +152,10 @@ export interface Transaction {
   readonly timestamp: bigint | undefined;
   get(key: Data): Promise<Buffer | undefined>;
   getMany(keys: readonly Data[]): Promise<(Buffer | undefined)[]>;
-  scan(prefix?: Data): AsyncGenerator<[key: Buffer, value: Buffer], void, undefined>;
-  put(key: Data, value: Data): Promise<void>;
+  getRow(key: Data): Promise<Row | undefined>;
+  getRows(keys: readonly Data[]): Promise<(Row | undefined)[]>;
+  scan(prefix?: Data): AsyncGenerator<ScannedRow, void, undefined>;
+  put(key: Data, value: Data, expiry?: Expiry): Promise<void>;
   delete(key: Data): Promise<void>;
   add(key: Data, amount: number | bigint, bounds?: Bounds): Promise<void>;
   emit(topic: string, key: Data, payload?: Data, options?: EmitOptions): Promise<void>;
@@ -123,6 +192,8 @@ export interface Change {
   /** Undefined: the key was deleted. */
   readonly value: Buffer | undefined;
   readonly timestamp: bigint;
+  /** A timestamp; 0n = never. No change comes when it passes. */
+  readonly expiresAt: bigint;
 }
 
 /** Serves one loop, over itself or over `batches()`, and ends with it. */
@@ -139,7 +210,7 @@ declare const kind: unique symbol;
 export interface Mutation { readonly [kind]: 'mutation' }
 export interface Condition { readonly [kind]: 'condition' }
 
-export function put(key: Data, value: Data): Mutation;
+export function put(key: Data, value: Data, expiry?: Expiry): Mutation;
 declare function remove(key: Data): Mutation;
 export { remove as delete };
 /** Adds to a counter, without a conflict with others that do. */
@@ -178,6 +249,8 @@ export class Unauthenticated extends LightconeError {}
 export class PermissionDenied extends LightconeError {}
 /** A condition does not hold, a counter would leave its bounds, or an effect is consumed already. */
 export class ConditionFailed extends LightconeError {}
+/** Another owner held the lock until the wait was over. */
+export class LockBusy extends ConditionFailed {}
 /** Other transactions were in the way until the timeout. */
 export class AbortedRetry extends LightconeError {}
 /** No node could serve the call until the timeout. */

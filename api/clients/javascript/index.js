@@ -8,15 +8,16 @@ try {
   throw new Error('lightcone-db lacks its dependencies. Install a folder with `npm install --install-links FOLDER`', { cause });
 }
 const { connect } = require('./lib/database.js');
+const { timeOf } = require('./lib/expiry.js');
 const { put, remove, add, emit, consume, exists, absent, equals } = require('./lib/mutations.js');
 const {
-  LightconeError, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
+  LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./lib/errors.js');
 
 // Node finds the names for `import` in this literal.
 module.exports = {
-  connect, put, delete: remove, add, emit, consume, exists, absent, equals,
-  LightconeError, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
+  connect, put, delete: remove, add, emit, consume, exists, absent, equals, timeOf,
+  LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
 };

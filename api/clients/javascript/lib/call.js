@@ -36,7 +36,6 @@ const mayRepeat = (error) => isAny(error, AbortedRetry, Overloaded) || wantsNext
 
 class Call {
   isInDoubt = false; // a commit was sent, and may have been applied
-  #timeoutMs;
   #headers;
   #link;
   #failures = 0;
@@ -47,7 +46,7 @@ class Call {
   constructor(nodes, keyspace, timeoutMs, traceparent) {
     this.nodes = nodes;
     this.keyspace = keyspace;
-    this.#timeoutMs = checkTimeout(timeoutMs);
+    this.timeoutMs = checkTimeout(timeoutMs);
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
     this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : {};
     this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
@@ -56,13 +55,13 @@ class Call {
 
   // Starts the timeout anew: a stream has made progress.
   renew() {
-    this.#deadline = performance.now() + this.#timeoutMs;
+    this.#deadline = performance.now() + this.timeoutMs;
     this.#reasons.clear();
   }
 
   // Returns a call with the same settings and a timeout of its own.
-  sequel() {
-    return new Call(this.nodes, this.keyspace, this.#timeoutMs, this.#headers.traceparent);
+  sequel(timeoutMs = this.timeoutMs) {
+    return new Call(this.nodes, this.keyspace, timeoutMs, this.#headers.traceparent);
   }
 
   left() {
@@ -133,7 +132,7 @@ class Call {
       const weight = (reason) => 2 * reason.fromNode + (reason instanceof Unauthenticated); // A node's word says most, then a failed handshake.
       const others = [...this.#reasons.values()].sort((a, b) => weight(a) - weight(b));
       const last = others.pop();
-      const message = [last.message, `gave up after ${this.#timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');
+      const message = [last.message, `gave up after ${this.timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');
       throw Object.assign(new last.constructor(message), last);
     }
     await sleep(Math.ceil(pauseMs));

@@ -3,6 +3,8 @@
 'use strict';
 const { randomBytes } = require('node:crypto');
 const credentials = require('./credentials.js');
+const holder = require('./holder.js');
+const lock = require('./lock.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const transaction = require('./transaction.js');
@@ -10,9 +12,10 @@ const { Call, checkTimeout } = require('./call.js');
 const { deliveries } = require('./effects.js');
 const { InvalidArgument } = require('./errors.js');
 const { Nodes } = require('./nodes.js');
+const { rowsOf } = require('./row.js');
 const { rows } = require('./scan.js');
 const { parse } = require('./url.js');
-const { rangeOf, toBytes, toKeys, toTimestamp, valueOf } = require('./values.js');
+const { rangeOf, toBytes, toKeys, toTimestamp } = require('./values.js');
 const { Watch } = require('./watch.js');
 
 class Database {
@@ -42,11 +45,19 @@ class Database {
   }
 
   async getMany(keys, options) {
+    return (await this.getRows(keys, options)).map((row) => row?.value);
+  }
+
+  async getRow(key, options) {
+    return (await this.getRows([key], options))[0];
+  }
+
+  async getRows(keys, options) {
     const request = this.#request({ keys: toKeys(keys), at: toTimestamp(options?.at) });
     if (keys.length === 0) return [];
     const answer = await this.#call(options).ask('Read', request);
     this.#nodes.observe(answer.header.certificate.timestamp);
-    return answer.rows.map(valueOf);
+    return rowsOf(request.keys, answer.rows);
   }
 
   scan(prefix, options) {
@@ -54,7 +65,7 @@ class Database {
   }
 
   async put(key, value, options) {
-    return this.commit([mutations.put(key, value)], options);
+    return this.commit([mutations.put(key, value, options)], options);
   }
 
   async delete(key, options) {
@@ -72,7 +83,7 @@ class Database {
   }
 
   async transact(fn, options) {
-    return transaction.run(this.#call(options), fn);
+    return transaction.run(this.#call(options), fn, [...options?.when ?? []]);
   }
 
   async settle(txnId, key, options) {
@@ -87,6 +98,23 @@ class Database {
 
   watch(prefix, options) {
     return new Watch(this.#call(options), { keyspace: this.keyspace, ...rangeOf(prefix), after: toTimestamp(options?.after) });
+  }
+
+  async lock(key, options) {
+    return lock.take(this.#call(options), toBytes(key, 'key'), undefined, options);
+  }
+
+  async campaign(key, text, options) {
+    if (typeof text !== 'string') throw new TypeError(`the text must be text, not ${typeof text}`);
+    return lock.take(this.#call(options), toBytes(key, 'key'), text, options);
+  }
+
+  async leader(key, options) {
+    return (await holder.read(this.#call(options), toBytes(key, 'key'))).leader;
+  }
+
+  observe(key, options) {
+    return holder.observe(this.#call(options), toBytes(key, 'key'), options?.signal);
   }
 }
 

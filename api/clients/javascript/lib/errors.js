@@ -23,6 +23,7 @@ class NotFound extends LightconeError { static status = 'NOT_FOUND'; }
 class Unauthenticated extends LightconeError { static status = 'UNAUTHENTICATED'; }
 class PermissionDenied extends LightconeError { static status = 'PERMISSION_DENIED'; }
 class ConditionFailed extends LightconeError { static status = 'CONDITION_FAILED'; }
+class LockBusy extends ConditionFailed {}
 class AbortedRetry extends LightconeError { static status = 'ABORTED_RETRY'; }
 class Unavailable extends LightconeError { static status = 'UNAVAILABLE'; }
 class DeadlineExceeded extends LightconeError { static status = 'DEADLINE_EXCEEDED'; }
@@ -47,4 +48,4 @@ function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId },
   return new Kind(text, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true });
 }
 
-module.exports = { LightconeError, ...CLASSES, fromDetail };
+module.exports = { LightconeError, LockBusy, ...CLASSES, fromDetail };

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of a commit: mutations and conditions.
 'use strict';
+const { endOf } = require('./expiry.js');
 const { toBytes, toInt64 } = require('./values.js');
 
-const put = (key, value) => ({ put: { key: toBytes(key, 'key'), value: toBytes(value, 'value') } });
+function put(key, value, options) {
+  const [row, end] = [{ key: toBytes(key, 'key'), value: toBytes(value, 'value') }, endOf(options)];
+  return end ? { putExpiring: { ...row, ...end } } : { put: row };
+}
 
 const remove = (key) => ({ delete: { key: toBytes(key, 'key') } });
 

@@ -24,6 +24,7 @@ function makeLink(address, files, token) {
 class Nodes {
   isClosed = false;
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
+  atClose = new Set(); // functions that `close` calls
   #credentials;
   #turn = 0;
   #present;
@@ -86,6 +87,7 @@ class Nodes {
       link.client.close();
     }
     this.#links.clear();
+    this.atClose.forEach((act) => act());
   }
 }
 

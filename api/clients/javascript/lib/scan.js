@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rows of a range at one snapshot, whichever nodes fail.
 'use strict';
+const { pairOf } = require('./row.js');
 
 async function* rows(call, request) {
   call.renew();
@@ -12,7 +13,7 @@ async function* rows(call, request) {
         request.start = page.resume;
         if (request.at === '0') request.at = page.header.certificate.timestamp;
         call.nodes.observe(request.at);
-        for (const { key, value } of page.rows) yield [key, value];
+        for (const row of page.rows) yield pairOf(row);
         if (!page.more) return;
         call.renew();
       }

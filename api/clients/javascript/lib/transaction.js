@@ -6,7 +6,8 @@ const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, fromDetail } = require('./errors.js');
-const { rangeOf, toKeys, valueOf } = require('./values.js');
+const { pairOf, rowsOf } = require('./row.js');
+const { rangeOf, toKeys } = require('./values.js');
 
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
@@ -82,13 +83,13 @@ class Attempt {
     return answer;
   }
 
-  // Commits the writes. Without any there is nothing to do: what was read is one snapshot.
-  async commit() {
+  // Commits the writes. Without writes and conditions there is nothing to do: what was read is one snapshot.
+  async commit(conditions) {
     await this.#queue;
     this.#check();
-    if (this.firsts.size === 0) return undefined;
+    if (this.firsts.size === 0 && conditions.length === 0) return undefined;
     if (!this.#stream) await this.ask(); // A node that was never reached shall leave no doubt.
-    const answer = this.ask({ commit: {} });
+    const answer = this.ask({ commit: { conditions } });
     this.#isOver = true;
     return (await answer).committed;
   }
@@ -116,24 +117,32 @@ class Transaction {
   }
 
   async getMany(keys) {
+    return (await this.getRows(keys)).map((row) => row?.value);
+  }
+
+  async getRow(key) {
+    return (await this.getRows([key]))[0];
+  }
+
+  async getRows(keys) {
     const wanted = toKeys(keys);
     if (wanted.length === 0) return [];
     wanted.forEach((key) => this.#attempt.read.add(key.toString('hex')));
-    return (await this.#attempt.ask({ get: { keys: wanted } })).rows.rows.map(valueOf);
+    return rowsOf(wanted, (await this.#attempt.ask({ get: { keys: wanted } })).rows.rows);
   }
 
   async* scan(prefix) {
     for (let range = rangeOf(prefix); ;) {
       const { rows: page } = await this.#attempt.ask({ scan: range });
-      for (const { key, value } of page.scanned) yield [key, value];
+      for (const row of page.scanned) yield pairOf(row);
       if (!page.more) return;
       range = { start: page.resume, end: range.end };
     }
   }
 
   // These throw a wrong argument at once, so that it ends the transaction also where the call is not awaited.
-  put(key, value) {
-    return this.#attempt.write(mutations.put(key, value));
+  put(key, value, options) {
+    return this.#attempt.write(mutations.put(key, value, options));
   }
 
   delete(key) {
@@ -153,7 +162,7 @@ class Transaction {
   }
 }
 
-async function run(call, fn) {
+async function run(call, fn, conditions) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. Contended keys are locked first.
   const tries = { txnId: randomBytes(16), begin: undefined, contended: [] };
   for (;;) {
@@ -163,8 +172,8 @@ async function run(call, fn) {
     let error;
     try {
       result = await fn(txn);
-      const committed = await attempt.commit();
-      if (committed) txn.timestamp = outcome.timestampOf(call, committed);
+      const committed = await attempt.commit(conditions);
+      if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions });
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -175,9 +184,9 @@ async function run(call, fn) {
     }
     if (attempt.isCommitSent && leavesDoubt(error)) {
       call.leaveNode();
-      const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()]));
+      const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
-        txn.timestamp = outcome.timestampOf(call, told);
+        txn.timestamp = outcome.timestampOf(call, told, { conditions });
         return result;
       }
       [tries.txnId, error] = [randomBytes(16), outcome.withoutDoubt(error)];

@@ -36,6 +36,4 @@ function rangeOf(prefix = '') {
   return { start, end };
 }
 
-const valueOf = (row) => (row.found ? row.value : undefined);
-
-module.exports = { toBytes, toKeys, toInt64, toTimestamp, rangeOf, valueOf };
+module.exports = { toBytes, toKeys, toInt64, toTimestamp, rangeOf };

@@ -4,7 +4,11 @@
 const { HEARTBEAT_MS } = require('./call.js');
 const { Cancelled } = require('./errors.js');
 
-const toChange = ({ key, deleted, value, timestamp }) => ({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) });
+// A change without an end compares and prints as its key, value and timestamp alone.
+function toChange({ key, deleted, value, timestamp, expiresAt }) {
+  const change = { key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) };
+  return Object.defineProperty(change, 'expiresAt', { value: BigInt(expiresAt), enumerable: expiresAt !== '0' });
+}
 
 async function* follow(call, request) {
   let resolved = BigInt(request.after);

@@ -48,7 +48,7 @@ class Call:
     def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None) -> None:
         self.nodes, self.keyspace = nodes, keyspace
         self.is_in_doubt = False  # a commit was sent, and may have been applied
-        self._timeout, self._traceparent = check_timeout(timeout), traceparent
+        self.timeout, self._traceparent = check_timeout(timeout), traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
         self._metadata: wire.Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
         self._link: Link | None = None
@@ -59,12 +59,12 @@ class Call:
 
     def renew(self) -> None:
         """Starts the timeout anew: a stream has made progress."""
-        self._deadline = time.monotonic() + self._timeout
+        self._deadline = time.monotonic() + self.timeout
         self._reasons.clear()
 
-    def sequel(self) -> "Call":
+    def sequel(self, timeout: float | None = None) -> "Call":
         """Returns a call with the same settings and a timeout of its own."""
-        return Call(self.nodes, self.keyspace, self._timeout, self._traceparent)
+        return Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent)
 
     def left(self) -> float:
         return self._deadline - time.monotonic()
@@ -128,6 +128,6 @@ class Call:
         if is_last:
             # A node's word says most, then a failed handshake.
             *others, last = sorted(self._reasons.values(), key=lambda reason: (reason.from_node, isinstance(reason, Unauthenticated)))
-            last.message += f"; gave up after {self._timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
+            last.message += f"; gave up after {self.timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
             raise last from None
         self.nodes.closed.wait(pause)

@@ -1,14 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls on a keyspace."""
+import math
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator
 
-from . import credentials, effects, mutations, outcome, scan, transaction
+from . import credentials, effects, holder, lock, mutations, outcome, scan, transaction
 from . import lightcone_pb2 as pb
 from .call import Call, check_timeout
 from .effects import Effect
 from .errors import InvalidArgument
+from .expiry import Duration, End
+from .holder import Leader
+from .lock import Lock
 from .nodes import Nodes
+from .row import Row, rows_of
 from .transaction import Result, Transaction
 from .url import parse
 from .values import Data, range_of, to_bytes, to_keys
@@ -41,7 +46,7 @@ class Database:
         self.close()
 
     def close(self) -> None:
-        """Closes the connections. Loops over `consume` and `watch` end, and other calls under way fail."""
+        """Closes the connections. Loops over `consume`, `watch` and `observe` end, locks are lost, and other calls under way fail."""
         self._nodes.close()
 
     def _call(self, timeout: float | None, traceparent: str | None) -> Call:
@@ -53,21 +58,30 @@ class Database:
 
     def get_many(self, keys: Iterable[Data], *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> list[bytes | None]:
         """Returns the values of up to 1000 keys at one snapshot."""
+        return [row.value if row else None for row in self.get_rows(keys, at=at, timeout=timeout, traceparent=traceparent)]
+
+    def get_row(self, key: Data, *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> Row | None:
+        """Acts as `get`, and also tells when the key ends."""
+        return self.get_rows([key], at=at, timeout=timeout, traceparent=traceparent)[0]
+
+    def get_rows(self, keys: Iterable[Data], *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> list[Row | None]:
         request = pb.ReadRequest(keyspace=self.keyspace, keys=to_keys(keys), at=at, hlc=self._nodes.newest)
         if not request.keys:
             return []
         answer: pb.ReadResponse = self._call(timeout, traceparent).ask("Read", request)
         self._nodes.observe(answer.header.certificate.timestamp)
-        return [row.value if row.found else None for row in answer.rows]
+        return rows_of(request.keys, answer.rows)
 
-    def scan(self, prefix: Data = b"", *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> Iterator[tuple[bytes, bytes]]:
+    def scan(self, prefix: Data = b"", *, at: int = 0, timeout: float | None = None, traceparent: str | None = None) -> Iterator[Row]:
         """Yields keys and values in the order of the keys, at one snapshot: the present one, or that of `at`."""
         start, end = range_of(prefix)
         request = pb.ScanRequest(keyspace=self.keyspace, start=start, end=end, at=at, one_snapshot=True, hlc=self._nodes.newest)
         return scan.rows(self._call(timeout, traceparent), request)
 
-    def put(self, key: Data, value: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int:
-        return self.commit(mutations.put(key, value), timeout=timeout, traceparent=traceparent)
+    def put(self, key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End | None = None, timeout: float | None = None,
+            traceparent: str | None = None) -> int:
+        """Writes a key, which ends `ttl` seconds after the commit, at `expires_at`, or else by the keyspace's default."""
+        return self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), timeout=timeout, traceparent=traceparent)
 
     def delete(self, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int:
         return self.commit(mutations.delete(key), timeout=timeout, traceparent=traceparent)
@@ -88,12 +102,13 @@ class Database:
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id or os.urandom(16), mutations=parts, conditions=when, hlc=self._nodes.newest)
         return outcome.commit(self._call(timeout, traceparent), request, may_settle=txn_id is None)
 
-    def transact(self, function: Callable[[Transaction], Result], *, timeout: float | None = None, traceparent: str | None = None) -> Result:
-        """Runs the function and commits its writes, once. Returns its result; an exception of its own commits nothing.
+    def transact(self, function: Callable[[Transaction], Result], *, when: Iterable[pb.Condition] = (), timeout: float | None = None,
+                 traceparent: str | None = None) -> Result:
+        """Runs the function and commits its writes if all conditions hold, once. Returns its result; an exception of its own commits nothing.
 
         The function runs again after a conflict or a lost node, so it should change nothing but the transaction.
         """
-        return transaction.run(self._call(timeout, traceparent), function)
+        return transaction.run(self._call(timeout, traceparent), function, list(when))
 
     def settle(self, txn_id: bytes, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> int | None:
         """Ends the doubt of an UnknownOutcome. Returns the commit's timestamp, or None: it was not applied, and never will be."""
@@ -109,3 +124,26 @@ class Database:
         """Shows the changes under a prefix: from the watch's start on, or those above the timestamp `after`."""
         start, end = range_of(prefix)
         return Watch(self._call(timeout, traceparent), pb.WatchRequest(keyspace=self.keyspace, start=start, end=end, after=after))
+
+    def lock(self, key: Data, *, ttl: Duration = 15, wait: Duration = math.inf, on_lost: Callable[[], object] | None = None,
+             timeout: float | None = None, traceparent: str | None = None) -> Lock:
+        """Takes a lock, and keeps it in the background. Raises LockBusy after `wait` seconds; with 0 it tries once.
+
+        `ttl` is how long the lock outlives an owner that has died. The keeping thread calls `on_lost` if the lock is lost.
+        """
+        return lock.take(self._call(timeout, traceparent), to_bytes(key, "key"), None, ttl=ttl, wait=wait, on_lost=on_lost)
+
+    def campaign(self, key: Data, text: str, *, ttl: Duration = 15, wait: Duration = math.inf, on_lost: Callable[[], object] | None = None,
+                 timeout: float | None = None, traceparent: str | None = None) -> Lock:
+        """Acts as `lock`, and shows others a text, such as the leader's address."""
+        if not isinstance(text, str):
+            raise TypeError(f"the text must be text, not {type(text).__name__}")
+        return lock.take(self._call(timeout, traceparent), to_bytes(key, "key"), text, ttl=ttl, wait=wait, on_lost=on_lost)
+
+    def leader(self, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> Leader | None:
+        """Returns the leader of an election, or the holder of a lock; None if there is none."""
+        return holder.read(self._call(timeout, traceparent), to_bytes(key, "key"))[0]
+
+    def observe(self, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> Generator[Leader | None, None, None]:
+        """Yields what `leader` returns, now and after each change. It may skip a leader that stayed only for a moment."""
+        return holder.observe(self._call(timeout, traceparent), to_bytes(key, "key"))

@@ -48,6 +48,10 @@ class ConditionFailed(LightconeError):
     status = "CONDITION_FAILED"
 
 
+class LockBusy(ConditionFailed):
+    """Another owner held the lock until the wait was over."""
+
+
 class AbortedRetry(LightconeError):
     """Other transactions were in the way until the timeout."""
     status = "ABORTED_RETRY"

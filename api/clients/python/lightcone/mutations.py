@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts of a commit: mutations and conditions."""
 import datetime
+import math
 from collections.abc import Mapping
 
 from . import lightcone_pb2 as pb
 from .effects import Effect
 from .errors import InvalidArgument
+from .expiry import Duration, End, to_end, to_seconds, to_ttl_ms
 from .values import Data, to_bytes
 
 
@@ -17,8 +19,21 @@ def _int64(number: int, name: str) -> int:
     return number
 
 
-def put(key: Data, value: Data) -> pb.Mutation:
-    return pb.Mutation(put=pb.Put(key=to_bytes(key, "key"), value=to_bytes(value, "value")))
+def put(key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End | None = None) -> pb.Mutation:
+    """The key ends `ttl` seconds after the commit, or at `expires_at`. With neither, the keyspace's default counts.
+
+    `ttl=math.inf` and `expires_at=0` mean never, whatever the default.
+    """
+    key, value = to_bytes(key, "key"), to_bytes(value, "value")
+    if ttl is None:
+        if expires_at is None:
+            return pb.Mutation(put=pb.Put(key=key, value=value))
+        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_end(expires_at)))
+    if expires_at is not None:
+        raise InvalidArgument("a put takes ttl or expires_at, not both")
+    if (seconds := to_seconds(ttl, "ttl")) == math.inf:
+        return put(key, value, expires_at=0)
+    return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, ttl_ms=to_ttl_ms(seconds)))
 
 
 def delete(key: Data) -> pb.Mutation:

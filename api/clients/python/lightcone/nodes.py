@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The addresses of a cluster, and the connection that calls use at present."""
+import contextlib
 import threading
+from collections.abc import Callable, Iterator
 
 import grpc
 
@@ -43,6 +45,7 @@ class Nodes:
         self._turn = 0
         self._present: Link | None = None
         self._users: dict[Link, int] = {}
+        self._at_close: set[Callable[[], None]] = set()
         self._lock = threading.RLock()  # The garbage collector may end a stream while its thread holds the lock.
 
     def observe(self, timestamp: int) -> None:
@@ -107,9 +110,25 @@ class Nodes:
             self._turn += 1
         self.give_back(link)
 
+    @contextlib.contextmanager
+    def at_close(self, act: Callable[[], None]) -> Iterator[None]:
+        """Calls `act` if the database is closed before the block ends."""
+        with self._lock:
+            self._at_close.add(act)
+        try:
+            if self.closed.is_set():
+                act()
+            yield
+        finally:
+            with self._lock:
+                self._at_close.discard(act)
+
     def close(self) -> None:
         with self._lock:
             self.closed.set()
             links, self._users, self._present = self._users, {}, None
+            acts = list(self._at_close)
+        for act in acts:
+            act()
         for link in links:
             link.channel.close()

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from . import lightcone_pb2 as pb
 from .call import Call
 from .errors import LightconeError
+from .row import Row, row_of
 
 
-def rows(call: Call, request: pb.ScanRequest) -> Iterator[tuple[bytes, bytes]]:
+def rows(call: Call, request: pb.ScanRequest) -> Iterator[Row]:
     call.renew()
     while True:
         try:
@@ -17,7 +18,7 @@ def rows(call: Call, request: pb.ScanRequest) -> Iterator[tuple[bytes, bytes]]:
                     page: pb.ScanResponse = stream.receive(call.patience())
                     request.start, request.at = page.resume, request.at or page.header.certificate.timestamp
                     call.nodes.observe(request.at)
-                    yield from ((row.key, row.value) for row in page.rows)
+                    yield from (row_of(row.key, row) for row in page.rows)
                     if not page.more:
                         return
                     call.renew()

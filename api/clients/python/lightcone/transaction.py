@@ -13,6 +13,8 @@ from . import mutations, outcome, wire
 from .call import Call, is_settled, leaves_doubt, may_repeat
 from .effects import Effect
 from .errors import AbortedRetry, DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
+from .expiry import Duration, End
+from .row import Row, row_of, rows_of
 from .values import Data, range_of, to_keys
 
 Result = TypeVar("Result")
@@ -54,23 +56,29 @@ class Transaction:
         return self.get_many([key])[0]
 
     def get_many(self, keys: Iterable[Data]) -> list[bytes | None]:
+        return [row.value if row else None for row in self.get_rows(keys)]
+
+    def get_row(self, key: Data) -> Row | None:
+        return self.get_rows([key])[0]
+
+    def get_rows(self, keys: Iterable[Data]) -> list[Row | None]:
         wanted = to_keys(keys)
         if not wanted:
             return []
         self._read.update(wanted)
-        return [row.value if row.found else None for row in self._ask(pb.TransactRequest(get=pb.TransactGet(keys=wanted))).rows.rows]
+        return rows_of(wanted, self._ask(pb.TransactRequest(get=pb.TransactGet(keys=wanted))).rows.rows)
 
-    def scan(self, prefix: Data = b"") -> Iterator[tuple[bytes, bytes]]:
+    def scan(self, prefix: Data = b"") -> Iterator[Row]:
         start, end = range_of(prefix)
         while True:
             page = self._ask(pb.TransactRequest(scan=pb.TransactScan(start=start, end=end))).rows
-            yield from ((row.key, row.value) for row in page.scanned)
+            yield from (row_of(row.key, row) for row in page.scanned)
             if not page.more:
                 return
             start = page.resume
 
-    def put(self, key: Data, value: Data) -> None:
-        self._write(mutations.put(key, value))
+    def put(self, key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End | None = None) -> None:
+        self._write(mutations.put(key, value, ttl=ttl, expires_at=expires_at))
 
     def delete(self, key: Data) -> None:
         self._write(mutations.delete(key))
@@ -137,14 +145,14 @@ class Transaction:
         self._call.nodes.observe(answer.rows.snapshot)
         return answer
 
-    def _commit(self) -> pb.CommitResponse | None:
-        """Commits the writes. Without any there is nothing to do: what was read is one snapshot."""
+    def _commit(self, when: list[pb.Condition]) -> pb.CommitResponse | None:
+        """Commits the writes. Without writes and conditions there is nothing to do: what was read is one snapshot."""
         self._check()
-        if not self._firsts:
+        if not self._firsts and not when:
             return None
         if self._stream is None:  # A node that was never reached shall leave no doubt.
             self._ask()
-        return self._ask(pb.TransactRequest(commit=pb.TransactCommit())).committed
+        return self._ask(pb.TransactRequest(commit=pb.TransactCommit(conditions=when))).committed
 
     def _end(self) -> None:
         with self._lock:
@@ -153,7 +161,8 @@ class Transaction:
                 self._stream.close()
 
 
-def run(call: Call, function: Callable[[Transaction], Result]) -> Result:
+def run(call: Call, function: Callable[[Transaction], Result], when: list[pb.Condition]) -> Result:
+    tested = pb.CommitRequest(conditions=when)
     tries = _Tries(os.urandom(16))
     while True:
         txn = Transaction(call, tries)
@@ -161,8 +170,8 @@ def run(call: Call, function: Callable[[Transaction], Result]) -> Result:
             result = function(txn)
             if inspect.iscoroutine(result) or inspect.isgenerator(result):
                 raise TypeError("the function of a transaction must do its work before it returns: no coroutine, no generator")
-            if (committed := txn._commit()) is not None:
-                txn.timestamp = outcome.timestamp_of(call, committed)
+            if (committed := txn._commit(when)) is not None:
+                txn.timestamp = outcome.timestamp_of(call, committed, tested)
             return result
         except Exception:
             # The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -173,9 +182,9 @@ def run(call: Call, function: Callable[[Transaction], Result]) -> Result:
             txn._end()
         if txn._is_commit_sent and leaves_doubt(error):
             call.leave_node()
-            told = outcome.resolve(call, tries.txn_id, error.key or outcome.home_of(list(txn._firsts.values())))
+            told = outcome.resolve(call, tries.txn_id, error.key or outcome.home_of(list(txn._firsts.values()), when))
             if told.result != pb.COMMIT_RESULT_ABORTED:
-                txn.timestamp = outcome.timestamp_of(call, told)
+                txn.timestamp = outcome.timestamp_of(call, told, tested)
                 return result
             tries.txn_id, error = os.urandom(16), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.

@@ -9,10 +9,22 @@ from .call import HEARTBEAT, Call
 from .errors import Cancelled, LightconeError
 
 
-class Change(NamedTuple):
+class _Triple(NamedTuple):
     key: bytes
     value: bytes | None  # None: the key was deleted
     timestamp: int
+
+
+class Change(_Triple):
+    """Unpacks and compares as key, value and timestamp."""
+    expires_at = 0  # a timestamp; 0 = never. No change comes when it passes.
+
+
+def _change_of(told: pb.Change) -> Change:
+    change = Change(told.key, None if told.deleted else told.value, told.timestamp)
+    if told.expires_at:
+        change.expires_at = told.expires_at
+    return change
 
 
 def _follow(call: Call, request: pb.WatchRequest) -> Generator[tuple[list[Change], int], None, None]:
@@ -23,7 +35,7 @@ def _follow(call: Call, request: pb.WatchRequest) -> Generator[tuple[list[Change
             with contextlib.closing(call.open("Watch", request)) as stream:
                 while True:
                     message = stream.receive(call.patience() + HEARTBEAT)
-                    held += (Change(it.key, None if it.deleted else it.value, it.timestamp) for it in message.changes)
+                    held += map(_change_of, message.changes)
                     request.after = resolved = max(request.after, message.resolved)
                     whole, held = [it for it in held if it.timestamp <= resolved], [it for it in held if it.timestamp > resolved]
                     yield whole, resolved

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// Locks: keys that end unless their owner keeps them. docs/LOCKS.md has the protocol, which all clients share.
+'use strict';
+const { randomBytes } = require('node:crypto');
+const { uptime } = require('node:os');
+const { setTimeout: sleep } = require('node:timers/promises');
+const holder = require('./holder.js');
+const mutations = require('./mutations.js');
+const outcome = require('./outcome.js');
+const { mayRepeat } = require('./call.js');
+const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, UnknownOutcome } = require('./errors.js');
+const { toMs } = require('./expiry.js');
+
+const TTL_MIN_MS = 100;
+const TTL_MAX_MS = 86400000;
+const TEXT_MAX = 1024;
+const PAUSE_MS = 100;
+
+// Reads a clock that is never set and, on Linux, runs on while the machine sleeps.
+const now = process.platform === 'linux' ? () => uptime() * 1000 : () => performance.now();
+
+class Lock {
+  token = 0n;
+  #call;
+  #ttlMs;
+  #put;
+  #sent; // when the last put that committed was first sent
+  #isOver = false; // lost or given back
+  #lost = new AbortController();
+  #keeping; // the timer of the next keep
+  #deadline; // the timer that tells the loss while a keep hangs
+  #closed = () => this.#lose(new Cancelled('the database is closed'));
+
+  constructor(call, key, ttlMs, text) {
+    this.key = key;
+    this.owner = randomBytes(16).toString('hex');
+    this.value = Buffer.from(text === undefined ? this.owner : `${this.owner} ${text}`);
+    this.condition = mutations.equals(key, this.value);
+    this.lost = this.#lost.signal;
+    this.#call = call;
+    this.#ttlMs = ttlMs;
+    this.#put = mutations.put(key, this.value, { ttlMs });
+  }
+
+  get held() {
+    if (!this.#isOver && this.#left() <= 0) {
+      this.#lose(new DeadlineExceeded(`"${this.key}": the lock could not be kept within its ttl`, { key: this.key }));
+    }
+    return !this.#isOver;
+  }
+
+  async release() {
+    this.#stop();
+    try {
+      await this.#commit(mutations.remove(this.key), this.condition, Math.min(this.#ttlMs, this.#call.timeoutMs));
+      return true;
+    } catch (error) {
+      if (!(error instanceof LightconeError)) throw error;
+      return false;
+    }
+  }
+
+  #left() {
+    return this.#sent + this.#ttlMs - now();
+  }
+
+  #stop() {
+    this.#isOver = true;
+    clearTimeout(this.#keeping);
+    clearTimeout(this.#deadline);
+    this.#call.nodes.atClose.delete(this.#closed);
+  }
+
+  #lose(reason) {
+    if (this.#isOver) return;
+    this.#stop();
+    this.#lost.abort(reason);
+  }
+
+  #commit(mutation, condition, timeoutMs) {
+    const { keyspace, nodes } = this.#call;
+    const request = { keyspace, txnId: randomBytes(16), mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
+    return outcome.commit(this.#call.sequel(timeoutMs), request, false);
+  }
+
+  // Tries once. Returns false if the key is another's.
+  static async take(lock) {
+    try {
+      lock.#sent = now();
+      lock.token = await lock.#commit(lock.#put, mutations.absent(lock.key));
+      if (now() > lock.#sent + lock.#ttlMs / 3) { // The answer was slow, so the key may have ended already.
+        lock.#sent = now();
+        await lock.#commit(lock.#put, lock.condition);
+      }
+    } catch (error) {
+      if (error instanceof ConditionFailed) return false;
+      if (lock.token || error instanceof UnknownOutcome) await lock.release(); // The key may be this owner's.
+      throw error;
+    }
+    lock.#call.nodes.atClose.add(lock.#closed);
+    lock.#plan();
+    return true;
+  }
+
+  #plan(pauseMs = this.#left() - (this.#ttlMs * 2) / 3) {
+    this.#watchDeadline();
+    if (!this.#isOver) this.#keeping = setTimeout(() => this.#keep(), Math.max(1, pauseMs));
+  }
+
+  #watchDeadline() {
+    clearTimeout(this.#deadline);
+    if (this.held) this.#deadline = setTimeout(() => this.#watchDeadline(), Math.max(1, Math.ceil(this.#left())));
+  }
+
+  async #keep() {
+    if (!this.held) return;
+    const sent = now();
+    try {
+      await this.#commit(this.#put, this.condition, Math.max(1, this.#left()));
+      if (this.held) this.#sent = sent; // An answer after the deadline revives nothing.
+      this.#plan();
+    } catch (error) {
+      if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`"${this.key}": the lock has ended, or is another's`, { key: this.key }));
+      else this.#plan(Math.min(PAUSE_MS, this.#ttlMs / 10));
+    }
+  }
+}
+
+async function awaitFree(call, key, end, signal) {
+  for (;;) {
+    signal?.throwIfAborted();
+    const state = await holder.read(call, key);
+    if (!state.leader) return;
+    if (now() >= end) throw new LockBusy(`"${key}" is held by ${state.leader.owner} ${state.leader.text}`.trimEnd(), { key });
+    await holder.pause(call, key, state, { limitMs: end - now(), signal });
+  }
+}
+
+async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal } = {}) {
+  if (!(toMs(ttlMs, 'ttlMs') >= TTL_MIN_MS && ttlMs <= TTL_MAX_MS)) {
+    throw new InvalidArgument(`the ttl of a lock must be ${TTL_MIN_MS} to ${TTL_MAX_MS} ms, not ${ttlMs}`);
+  }
+  if (!(toMs(waitMs, 'waitMs') >= 0)) throw new InvalidArgument(`the wait must be 0 or more, not ${waitMs}`);
+  if (key.length === 0) throw new InvalidArgument('the key of a lock must not be empty');
+  if (Buffer.byteLength(text ?? '') > TEXT_MAX) throw new InvalidArgument(`the text has ${Buffer.byteLength(text)} bytes, and may have ${TEXT_MAX}`);
+  for (const end = now() + waitMs; ;) {
+    signal?.throwIfAborted();
+    const lock = new Lock(call, key, ttlMs, text);
+    try {
+      if (await Lock.take(lock)) {
+        if (!signal?.aborted) return lock;
+        await lock.release();
+      }
+      await awaitFree(call, key, end, signal);
+      if (lock.token && now() >= end) throw new LockBusy(`"${key}" had ended before the node answered: the ttl is too short`, { key });
+    } catch (error) {
+      if (!mayRepeat(error) || now() >= end) throw error;
+      await sleep(PAUSE_MS);
+    }
+  }
+}
+
+module.exports = { take };
