@@ -313,6 +313,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     }
     config.data = self->data_engine;
     config.log = self->log;
+    config.log_engine = self->log_engine;
     if (self->options.support_duration_ms != 0) {
         config.support_duration_ns = self->options.support_duration_ms * 1000000;
         config.support_interval_ns = config.support_duration_ns / 10;

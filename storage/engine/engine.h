@@ -79,6 +79,7 @@ struct engine_ops {
     uint64_t (*approximate_size)(struct engine *self, enum engine_family family, struct slice start,
                                  struct slice end);
     void (*pressure)(struct engine *self, struct engine_pressure *out);
+    uint32_t (*debt)(struct engine *self);  // may be NULL: it never has any
     void (*set_filters)(struct engine *self, struct engine_filters *filters);
     void (*compact)(struct engine *self, enum engine_family family, struct slice first,
                     struct slice last);
@@ -153,6 +154,12 @@ static inline uint64_t engine_approximate_size(struct engine *e, enum engine_fam
 }
 static inline void engine_pressure(struct engine *e, struct engine_pressure *out) {
     e->ops->pressure(e, out);
+}
+// Returns how far flushes and compactions are behind, in thousandths. From 1000 on the store is
+// stalled: it still takes small writes at once, and a caller that goes on with large ones will soon
+// wait in engine_write. Debt falls without further writes. Costs some microseconds.
+static inline uint32_t engine_debt(struct engine *e) {
+    return e->ops->debt != NULL ? e->ops->debt(e) : 0;
 }
 
 // Has later compactions filtered; NULL ends that. Once this returns, the filters before make no
