@@ -227,6 +227,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
     self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
+    apply_set_jobs(self->apply, config->jobs);
     uint64_t incarnation = 0;
     enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }

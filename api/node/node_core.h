@@ -13,6 +13,7 @@
 
 #include "api/node/node_watchdog.h"
 #include "controlplane/catalog/catalog.h"
+#include "dataplane/port/job.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_table.h"
 #include "storage/raftlog/raftlog.h"
@@ -36,6 +37,7 @@ struct node_core_config {
     uint32_t needed_version;   // that programs have to speak to run this node; 0 = cluster_version
     uint32_t spoken_version;   // the newest that this program speaks
     const struct env *env;
+    const struct jobs *jobs;  // NULL = everything is read on the loop
     struct engine *data;
     struct raftlog *log;
     struct engine *log_engine;  // under `log`, for its debt alone; may be NULL

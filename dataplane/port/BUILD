@@ -6,6 +6,7 @@ lightcone_cc_library(
     srcs = ["log_entry.c"],
     hdrs = [
         "env.h",
+        "job.h",
         "log_entry.h",
         "log_store.h",
         "state_machine.h",

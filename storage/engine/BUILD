@@ -4,8 +4,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 # The interface alone: what mvcc, raftlog and everything above them depend on.
 lightcone_cc_library(
     name = "engine",
-    srcs = ["engine.c"],
-    hdrs = ["engine.h"],
+    srcs = [
+        "engine.c",
+        "engine_view.c",
+    ],
+    hdrs = [
+        "engine.h",
+        "engine_view.h",
+    ],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )

@@ -34,6 +34,13 @@ enum engine_family {
 // The prefix of a key of any other family, and of a shorter one, is the whole key.
 enum { ENGINE_VERSION_SUFFIX_SIZE = 8 };
 
+// How far a cursor goes for a block that it needs.
+enum engine_reach {
+    ENGINE_REACH_DISK,   // it reads the block, and leaves it in the cache; every cursor begins so
+    ENGINE_REACH_CACHE,  // it never waits for the disk: it ends with STATUS_NOT_CACHED instead
+    ENGINE_REACH_BULK,   // it reads the block, and leaves the cache as it is
+};
+
 struct engine;
 struct engine_batch;
 struct engine_cursor;
@@ -99,7 +106,8 @@ struct engine_batch_ops {
 
 struct engine_cursor_ops {
     void (*refresh)(struct engine_cursor *self);
-    void (*bound)(struct engine_cursor *self, struct slice end);  // may be NULL
+    void (*bound)(struct engine_cursor *self, struct slice end);         // may be NULL
+    void (*reach)(struct engine_cursor *self, enum engine_reach reach);  // may be NULL
     void (*seek)(struct engine_cursor *self, struct slice key);
     void (*seek_for_prev)(struct engine_cursor *self, struct slice key);
     void (*next)(struct engine_cursor *self);
@@ -236,6 +244,10 @@ static inline struct engine_cursor *engine_point_cursor_create(struct engine *e,
                                                                enum engine_family f) {
     return e->ops->point_cursor_create(e, f);
 }
+// Sets the reach of a cursor that has just been made. It shows the store as of this call.
+static inline void engine_cursor_reach(struct engine_cursor *c, enum engine_reach reach) {
+    if (c->ops->reach != NULL) { c->ops->reach(c, reach); }
+}
 // Shows the present state from now on; the cursor is invalid until the next seek. Costs one atomic
 // load when nothing was written since.
 static inline void engine_cursor_refresh(struct engine_cursor *c) {
@@ -266,8 +278,8 @@ static inline struct slice engine_cursor_key(const struct engine_cursor *c) {
 static inline struct slice engine_cursor_value(const struct engine_cursor *c) {
     return c->ops->value(c);
 }
-// STATUS_OK, or STATUS_CORRUPT / STATUS_IO when the cursor became invalid because of an error. Ask
-// whenever valid says no.
+// STATUS_OK, or STATUS_CORRUPT / STATUS_IO when the cursor became invalid because of an error, or
+// STATUS_NOT_CACHED, which the next seek ends. Ask whenever valid says no.
 NODISCARD static inline enum status engine_cursor_status(const struct engine_cursor *c) {
     return c->ops->status(c);
 }

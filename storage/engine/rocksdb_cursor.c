@@ -15,6 +15,9 @@
 // has none. Otherwise `merged` shows the rows and `plain` walks beside it, always first, and is
 // asked whether all on the way could be read
 // (docs/decisions/0016-errors-at-the-border-of-files.md).
+//
+// On the cache alone a block that is missing is such an error, so there is no `merged` then. While
+// the store has range deletions, such a cursor says "not cached" to every seek.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "storage/engine/rocksdb_engine.h"
@@ -27,6 +30,8 @@ enum {
     // shard loop waits for.
     // LIMIT: behind more of them in a row an unreadable block may hide rows of that gap.
     GAP_MAX = 10000,
+    TIER_ALL = 0,  // ReadTier
+    TIER_CACHE = 1,
 };
 
 struct rocksdb_cursor {
@@ -42,6 +47,8 @@ struct rocksdb_cursor {
     uint64_t sequence;           // of the store, read just before the iterators were made
     uint64_t flushes;
     enum engine_family family;
+    enum engine_reach reach;
+    bool blind;  // on the cache alone, in a store with range deletions
     bool point;
     bool valid;
     struct rocksdb_scratch scratch;
@@ -71,7 +78,9 @@ static void renew(struct rocksdb_cursor *self) {
     // Asked before and after: what `plain` sees holds no range deletion if both answers are one.
     const uint64_t clean = rocksdb_ranges__clean(&engine->ranges);
     self->plain = rocksdb_create_iterator(engine->db, self->options);
-    if (clean == 0 || rocksdb_ranges__clean(&engine->ranges) != clean) {
+    const bool merges = clean == 0 || rocksdb_ranges__clean(&engine->ranges) != clean;
+    self->blind = merges && self->reach == ENGINE_REACH_CACHE;
+    if (merges && !self->blind) {
         self->merged = rocksdb_create_iterator(engine->db, self->merged_options);
     }
     self->valid = false;
@@ -80,7 +89,7 @@ static void renew(struct rocksdb_cursor *self) {
 static void ops_refresh(struct engine_cursor *base) {
     struct rocksdb_cursor *self = self_of(base);
     self->valid = false;
-    if (self->sequence == rocksdb_get_latest_sequence_number(self->engine->db) &&
+    if (!self->blind && self->sequence == rocksdb_get_latest_sequence_number(self->engine->db) &&
         self->flushes == atomic_load_explicit(&self->engine->flushes, memory_order_relaxed)) {
         return;
     }
@@ -94,6 +103,16 @@ static void ops_bound(struct engine_cursor *base, struct slice end) {
     const char *key = (const char *)self->end->data;
     rocksdb_readoptions_set_iterate_upper_bound(self->options, key, self->end->size);
     rocksdb_readoptions_set_iterate_upper_bound(self->merged_options, key, self->end->size);
+    renew(self);
+}
+
+static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
+    struct rocksdb_cursor *self = self_of(base);
+    self->reach = reach;
+    rocksdb_readoptions_set_read_tier(self->options,
+                                      reach == ENGINE_REACH_CACHE ? TIER_CACHE : TIER_ALL);
+    rocksdb_readoptions_set_fill_cache(self->options, reach != ENGINE_REACH_BULK);
+    rocksdb_readoptions_set_fill_cache(self->merged_options, reach != ENGINE_REACH_BULK);
     renew(self);
 }
 
@@ -180,6 +199,7 @@ static void landed(struct rocksdb_cursor *self, enum direction direction) {
 }
 
 static void go_to(struct rocksdb_cursor *self, struct slice key, enum direction direction) {
+    if (self->blind) { return; }
     const struct slice full = rocksdb_scratch__key(&self->scratch, self->family, key);
     seek(self->plain, full, direction);
     if (self->merged != NULL) { seek(self->merged, full, direction); }
@@ -242,8 +262,15 @@ static struct slice ops_value(const struct engine_cursor *base) {
 
 static enum status ops_status(const struct engine_cursor *base) {
     const struct rocksdb_cursor *self = const_self_of(base);
+    static const char incomplete[] = "Result incomplete";
+    if (self->blind) { return STATUS_NOT_CACHED; }
     char *error = NULL;
     rocksdb_iter_get_error(self->plain, &error);
+    if (error != NULL && self->reach == ENGINE_REACH_CACHE &&
+        strncmp(error, incomplete, sizeof(incomplete) - 1) == 0) {
+        rocksdb_free(error);
+        return STATUS_NOT_CACHED;
+    }
     if (error == NULL && self->merged != NULL) { rocksdb_iter_get_error(self->merged, &error); }
     return rocksdb_engine__status(error, NULL, "cursor");
 }
@@ -291,6 +318,7 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
         .bound = ops_bound,
+        .reach = ops_reach,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,

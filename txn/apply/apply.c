@@ -86,6 +86,7 @@ struct hlc_ts apply_latest(struct apply *self, struct shard_id shard) {
 void apply__forget(struct apply *self, struct apply_shard *shard) {
     outbox_index_destroy(shard->effects);
     shard->effects = NULL;
+    shard->life = 0;
     if (self->on_version != NULL) {
         self->on_version(self->on_version_ctx, shard->id, SLICE_EMPTY, HLC_ZERO);
     }
@@ -183,6 +184,25 @@ struct mvcc_reader *apply_reader(struct apply *self) {
         self->reader_stale = false;
     }
     return self->reader;
+}
+
+void apply_set_jobs(struct apply *self, const struct jobs *jobs) {
+    self->jobs = jobs;
+}
+
+const struct jobs *apply_jobs(const struct apply *self) {
+    return self->jobs;
+}
+
+struct engine *apply_store(struct apply *self) {
+    apply__write(self);
+    return self->engine;
+}
+
+uint64_t apply_life(struct apply *self, struct shard_id shard) {
+    struct apply_shard *state = apply__shard(self, shard);
+    if (state->life == 0) { state->life = ++self->lives; }
+    return state->life;
 }
 
 enum status apply_digest(struct apply *self, struct slice start, struct slice end,

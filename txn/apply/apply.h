@@ -11,6 +11,7 @@
 //             tests/unit/txn/apply/apply_test.c
 #pragma once
 
+#include "dataplane/port/job.h"
 #include "dataplane/port/state_machine.h"
 #include "storage/engine/engine.h"
 #include "storage/mvcc/mvcc.h"
@@ -79,6 +80,13 @@ struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
 // Reader of the same store, refreshed to include everything applied (also what the turn in progress
 // has gathered: that is written out first). Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);
+// Where the store is read off the loop. NULL, as at first: everything is read on the loop.
+void apply_set_jobs(struct apply *self, const struct jobs *jobs);
+const struct jobs *apply_jobs(const struct apply *self);
+// Returns the store, for readers of other threads; what the turn has gathered is written first.
+struct engine *apply_store(struct apply *self);
+// Returns a number that stays the same until the shard is emptied or gets another range.
+uint64_t apply_life(struct apply *self, struct shard_id shard);
 // Outcome of a transaction on a shard: STATUS_NOT_FOUND when none is kept.
 NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                                     struct command_outcome *out);

@@ -44,6 +44,8 @@ struct apply {
     struct mvcc_reader *reader;
     bool reader_stale;  // something was written since its last refresh
     struct state_machine port;
+    const struct jobs *jobs;  // may be NULL
+    uint64_t lives;           // of shards, given out so far
     struct apply_touched touched;
     struct apply_decided decided;
     struct apply_merged merged;
@@ -111,6 +113,7 @@ struct apply_shard {
     uint64_t space;  // name of the open space, which its outcomes and records are written to
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
+    uint64_t life;  // see apply_life; 0 = not asked for yet
     uint64_t applied;
     uint64_t written;          // applied index that the store holds
     struct hlc_ts timestamp;   // largest of its applied commands

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// job.h - the port for work that waits for the disk or takes long: it runs off the shard loop, and
+// comes back to it.
+// Invariants: an accepted job has `done` called exactly once, never within `submit`, and never
+//             while `run` is under way; jobs run in any order, and beside one another.
+// Ownership:  the submitter's memory, which `run` alone touches from `submit` until `done`.
+// Thread:     `run` on any thread; all else on the shard loop.
+// See:        dataplane/port/README.md; dataplane/loop and tests/sim implement it
+#pragma once
+
+#include "dataplane/base/status.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+enum job_rank {
+    JOB_SHORT,  // a few blocks: it never waits for a long one
+    JOB_LONG,   // a walk: it leaves the processor to all other work
+    JOB_RANK_COUNT
+};
+
+struct job {
+    void (*run)(struct job *self);  // may read the store, and never writes it
+    void (*done)(struct job *self);
+    enum job_rank rank;
+    // Set by job_abandon. `run` may then end early or be left out, and `done` only frees the job.
+    atomic_bool abandoned;
+    struct job *next;  // the provider's
+};
+
+// At a node's end the provider lets no job run any more, the node's core is destroyed and abandons
+// its jobs, and the provider calls `done` of all that are left. The store closes after that.
+struct jobs {
+    void *ctx;
+    // STATUS_OVERLOADED when too many jobs wait: the job is the caller's again.
+    enum status (*submit)(void *ctx, struct job *job);
+};
+
+NODISCARD static inline enum status jobs_submit(const struct jobs *self, struct job *job) {
+    return self->submit(self->ctx, job);
+}
+static inline void job_abandon(struct job *self) {
+    atomic_store_explicit(&self->abandoned, true, memory_order_relaxed);
+}
+static inline bool job_is_abandoned(const struct job *self) {
+    return atomic_load_explicit(&self->abandoned, memory_order_relaxed);
+}
