@@ -51,7 +51,7 @@ static enum status read_rows(struct import *self, struct progress *progress, str
         const enum status st = rows_next(rows, &row, &end, err);
         if (st != STATUS_OK || end) { return st; }
         const struct pipeline_row put = {row.key, row.value, row.line, (enum lc_merge_type)row.type,
-                                         note_key(self, &row)};
+                                         .repeats = note_key(self, &row)};
         if (!pipeline_put(self->pipeline, &put)) { return STATUS_OK; }
         const uint64_t permille =
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;

@@ -9,6 +9,7 @@
 // See:        api/cli/README.md "Import and export"; tests/unit/api/cli/pipeline_test.c
 #pragma once
 
+#include "api/cli/lifetime.h"
 #include "api/client/lightcone.h"
 
 enum { PIPELINE_OUTSTANDING_MAX = 16384 };
@@ -30,9 +31,10 @@ struct pipeline_options {
 struct pipeline_row {
     struct slice key;
     struct slice value;
-    uint64_t tag;             // comes back in a failure
-    enum lc_merge_type type;  // 0 = a plain value
-    bool repeats;             // an earlier row may have had this key
+    uint64_t tag;              // comes back in a failure
+    enum lc_merge_type type;   // 0 = a plain value
+    bool repeats;              // an earlier row may have had this key
+    struct lifetime lifetime;  // of a plain value
 };
 
 struct pipeline_stats {

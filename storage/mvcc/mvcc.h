@@ -2,7 +2,7 @@
 // mvcc.h - multi-version keys over an ordered store: versions by timestamp, reads at a timestamp.
 // Invariants: encoded keys sort as (user key, newest first); a version once written never changes;
 //             a read at r sees for each key the version with the largest timestamp <= r, or nothing
-//             when that is a delete.
+//             when that is a delete or has expired at r.
 // Ownership:  the reader owns its cursors; values are views valid until its next call.
 // Thread:     a reader is confined to the loop; encoders are pure.
 // See:        storage/mvcc/README.md; tests/unit/storage/mvcc
@@ -49,7 +49,16 @@ struct mvcc_version {
     struct hlc_ts ts;
     struct hlc_ts prepared;
     enum mvcc_kind kind;
+    struct hlc_ts expires;  // zero = never; else above ts, and the version is no delete
 };
+
+// Turns a version that has expired at `now` into what it is from then on: a delete at its expiry.
+static inline void mvcc_expire(struct mvcc_version *version, struct hlc_ts now) {
+    if (version->expires.v != 0 && !hlc_before(now, version->expires)) {
+        *version = (struct mvcc_version){
+            .ts = version->expires, .prepared = version->expires, .kind = MVCC_DELETE};
+    }
+}
 
 // Adds a version of any kind; one without a value is a delete.
 void mvcc_put_version(struct engine_batch *batch, struct slice key,
@@ -68,10 +77,14 @@ void mvcc_reader_destroy(struct mvcc_reader *self);
 void mvcc_reader_refresh(struct mvcc_reader *self);
 // Refreshes at once. A reader that is not used would keep the files of its view on the disk.
 void mvcc_reader_renew(struct mvcc_reader *self);
-// Newest version of key at or below ts. STATUS_NOT_FOUND when there is none or it is a delete
-// (out_version->ts then tells which delete, zero for none); STATUS_CORRUPT, STATUS_IO.
+// Newest version of key at or below ts. STATUS_NOT_FOUND when there is none, or it is a delete or
+// has expired at ts (out_version->ts then tells which delete, zero for none); STATUS_CORRUPT,
+// STATUS_IO.
 NODISCARD enum status mvcc_read(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
                                 struct mvcc_version *out_version);
+// The same of the key's newest version, also when that lies above `now`: only expiry goes by `now`.
+NODISCARD enum status mvcc_read_newest(struct mvcc_reader *self, struct slice key,
+                                       struct hlc_ts now, struct mvcc_version *out_version);
 
 // Visits the visible keys of [start, end) at ts in order (or backwards); an empty end is unbounded.
 // Stops when visit returns false. The key view is the decoded key, valid during the visit; visit
@@ -89,7 +102,7 @@ NODISCARD enum status mvcc_scan(struct mvcc_reader *self, const struct mvcc_scan
 
 // Visits every version above ts, deletes too, of the keys of [start, end), or of start alone, key
 // by key, of each the newest first; an empty end is unbounded. Stops when visit returns false.
-// visit must not call the reader.
+// Versions come as they are stored, expired or not. visit must not call the reader.
 struct mvcc_above {
     struct slice start;
     struct slice end;

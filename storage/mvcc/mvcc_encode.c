@@ -7,9 +7,10 @@
 // Runs without a zero byte are found by memchr and copied whole: most keys have only the zeros of
 // their keyspace id.
 //
-// Value: one byte, then perhaps a varint, then the user's bytes.
+// Value: one byte, then up to two varints, then the user's bytes.
 //   bits 0-3  kind
 //   bit 7     a varint follows: timestamp - prepare timestamp. Left out when they are equal.
+//   bit 6     a varint follows that: expiry - timestamp, above zero. Left out for "never".
 #include "dataplane/base/assert.h"
 #include "dataplane/codec/codec.h"
 #include "storage/mvcc/mvcc.h"
@@ -23,6 +24,7 @@ enum {
     ESCAPED_ZERO = 0xff,
     TERMINATOR = 0x01,
     VALUE_KIND_MASK = 0x0f,
+    VALUE_EXPIRES = 0x40,
     VALUE_HAS_DELTA = 0x80,
     VARINT_SIZE_MAX = 10,
 };
@@ -106,46 +108,54 @@ enum status mvcc_key_decode(struct slice encoded, uint8_t *key_out, size_t *out_
     return st;
 }
 
-// The bytes before the user's; returns their number.
-static size_t value_head(enum mvcc_kind kind, struct hlc_ts ts, struct hlc_ts prepared,
-                         uint8_t *out) {
-    ASSERT(prepared.v <= ts.v);
-    uint64_t delta = ts.v - prepared.v;
+static size_t varint_encode(uint64_t v, uint8_t *out) {
     size_t size = 0;
-    out[size++] = (uint8_t)(kind | (delta > 0 ? VALUE_HAS_DELTA : 0));
-    if (delta == 0) { return size; }
-    while (delta >= 0x80) {
-        out[size++] = (uint8_t)(delta | 0x80);
-        delta >>= 7;
+    for (; v >= 0x80; v >>= 7) {
+        out[size++] = (uint8_t)(v | 0x80);
     }
-    out[size++] = (uint8_t)delta;
+    out[size++] = (uint8_t)v;
+    return size;
+}
+
+// The bytes before the user's; returns their number.
+static size_t value_head(const struct mvcc_version *version, uint8_t *out) {
+    ASSERT(version->prepared.v <= version->ts.v);
+    const uint64_t delta = version->ts.v - version->prepared.v;
+    const bool expires = version->expires.v != 0;
+    size_t size = 0;
+    out[size++] = (uint8_t)(version->kind | (delta > 0 ? VALUE_HAS_DELTA : 0) |
+                            (expires ? VALUE_EXPIRES : 0));
+    if (delta > 0) { size += varint_encode(delta, out + size); }
+    if (expires) { size += varint_encode(version->expires.v - version->ts.v, out + size); }
     return size;
 }
 
 static void add(struct engine_batch *batch, struct slice key, const struct mvcc_version *version) {
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
-    uint8_t head[1 + VARINT_SIZE_MAX];
+    uint8_t head[1 + 2 * VARINT_SIZE_MAX];
     const size_t size = mvcc_key_encode(key, version->ts, encoded);
-    const size_t head_size = value_head(version->kind, version->ts, version->prepared, head);
+    const size_t head_size = value_head(version, head);
     engine_put_parts(batch, ENGINE_VERSION, slice_make(encoded, size), slice_make(head, head_size),
                      version->value);
 }
 
 void mvcc_put(struct engine_batch *batch, struct slice key, struct hlc_ts ts,
               struct hlc_ts prepared, struct slice value) {
-    add(batch, key, &(struct mvcc_version){value, ts, prepared, MVCC_PUT});
+    add(batch, key, &(struct mvcc_version){value, ts, prepared, .kind = MVCC_PUT});
 }
 
 void mvcc_put_version(struct engine_batch *batch, struct slice key,
                       const struct mvcc_version *version) {
     ASSERT(version->kind >= MVCC_PUT && version->kind < MVCC_KIND_COUNT);
     ASSERT(version->kind != MVCC_DELETE || version->value.size == 0);
+    ASSERT_IF(version->expires.v != 0,
+              version->kind != MVCC_DELETE && hlc_before(version->ts, version->expires));
     add(batch, key, version);
 }
 
 void mvcc_delete(struct engine_batch *batch, struct slice key, struct hlc_ts ts,
                  struct hlc_ts prepared) {
-    add(batch, key, &(struct mvcc_version){SLICE_EMPTY, ts, prepared, MVCC_DELETE});
+    add(batch, key, &(struct mvcc_version){SLICE_EMPTY, ts, prepared, .kind = MVCC_DELETE});
 }
 
 enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
@@ -155,9 +165,14 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
     const uint8_t first = codec_get_u8(&r);
     const uint8_t kind = first & VALUE_KIND_MASK;
     const uint64_t delta = (first & VALUE_HAS_DELTA) != 0 ? codec_get_varint(&r) : 0;
+    const bool expires = (first & VALUE_EXPIRES) != 0;
+    const uint64_t life = expires ? codec_get_varint(&r) : 0;
+    if (expires && (life == 0 || life > UINT64_MAX - ts.v || kind == MVCC_DELETE)) {
+        codec_fail(&r);
+    }
     const struct slice value = codec_get_raw(&r, codec_remaining(&r));
     if (codec_finish(&r) != STATUS_OK || delta > ts.v ||
-        (first & ~(VALUE_KIND_MASK | VALUE_HAS_DELTA)) != 0 || kind < MVCC_PUT ||
+        (first & ~(VALUE_KIND_MASK | VALUE_HAS_DELTA | VALUE_EXPIRES)) != 0 || kind < MVCC_PUT ||
         kind >= MVCC_KIND_COUNT || (kind == MVCC_DELETE && value.size > 0)) {
         return STATUS_CORRUPT;
     }
@@ -166,6 +181,7 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
         .ts = ts,
         .prepared = {ts.v - delta},
         .kind = (enum mvcc_kind)kind,
+        .expires = {expires ? ts.v + life : 0},
     };
     return STATUS_OK;
 }

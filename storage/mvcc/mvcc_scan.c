@@ -68,11 +68,13 @@ static void seek_current(struct walk *self, struct hlc_ts ts) {
     engine_cursor_seek(self->cursor, current_with(self, suffix, sizeof(suffix)));
 }
 
-// Shows a stored value as the visible version of the current key, unless it is a delete.
+// Shows a stored value as the visible version of the current key, unless it is a delete by now.
 static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts) {
     struct mvcc_version version;
     enum status st = mvcc_version_decode(stored, ts, &version);
-    if (st != STATUS_OK || version.kind == MVCC_DELETE) { return st; }
+    if (st != STATUS_OK) { return st; }
+    mvcc_expire(&version, self->scan->ts);
+    if (version.kind == MVCC_DELETE) { return STATUS_OK; }
     size_t size = 0;
     st = mvcc__prefix_decode(self->current, self->reader->decoded, &size);
     if (st != STATUS_OK) { return st; }

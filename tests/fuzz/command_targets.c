@@ -66,9 +66,10 @@ static void put_commit(struct codec_writer *w) {
     const struct command_condition conditions[] = {
         {COMMAND_VALUE_EQUALS, KEY(key_a), SLICE_LITERAL("v"), {0}},
         {COMMAND_VERSION_EQUALS, KEY(key_b), SLICE_EMPTY, {5}}};
-    const struct command_mutation mutations[] = {{COMMAND_PUT, KEY(key_a), SLICE_LITERAL("value")},
-                                                 {COMMAND_MERGE, KEY(key_b), buf_slice(&merge)},
-                                                 {COMMAND_DELETE, KEY(key_c), SLICE_EMPTY}};
+    const struct command_mutation mutations[] = {
+        {COMMAND_PUT, KEY(key_a), .value = SLICE_LITERAL("value")},
+        {COMMAND_MERGE, KEY(key_b), .value = buf_slice(&merge)},
+        {COMMAND_DELETE, KEY(key_c), .value = SLICE_EMPTY}};
     command_commit_encode(w, &(struct command_commit){.txn = {{1}},
                                                       .snapshot = {9},
                                                       .read_count = 1,
@@ -230,7 +231,7 @@ static void seed_read(const struct fuzz_seeds *seeds) {
                               SLICE_LITERAL("a transaction id\0\0\1\0\0\0\0\1p\1n\1v"));
     command_outbox_end_encode(&w, outbox.from);
     fuzz_seed_buf(seeds, &buf);
-    const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}, 0};
+    const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}, .type = 0};
     command_read_row_encode(&w, &row);
     fuzz_seed_buf(seeds, &buf);
     command_scan_row_encode(&w, &row);

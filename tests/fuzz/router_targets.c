@@ -80,7 +80,7 @@ static void put_request(struct buf *out, uint8_t kind, const struct world_call *
 
 static void put_emit(struct world_node *node, struct world_call *call) {
     const struct command_mutation emit = {COMMAND_EMIT, KEY("a"),
-                                          SLICE_LITERAL("\0\0\1\0\0\0\0\1v")};
+                                          .value = SLICE_LITERAL("\0\0\1\0\0\0\0\1v")};
     world_commit(node, call, 9, FAR_MS,
                  &(struct command_commit){.mutation_count = 1, .mutations = &emit});
 }

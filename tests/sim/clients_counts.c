@@ -17,7 +17,8 @@ static void ask_commit(struct sim_counts *self, const struct sim_world *world) {
     for (uint32_t shard = 0; shard < world->plan.shard_count; shard++) {
         if ((self->written >> shard & 1) == 0) { continue; }
         puts[commit.mutation_count++] = (struct command_mutation){
-            COMMAND_PUT, sim_load_key(world, shard, 'C', self->commits, keys[shard]), SLICE_EMPTY};
+            COMMAND_PUT, sim_load_key(world, shard, 'C', self->commits, keys[shard]),
+            .value = SLICE_EMPTY};
     }
     sim_call_set_commit(&self->actor.call, &commit);
 }

@@ -43,9 +43,10 @@ static bool ask_emit(struct sim_actor *actor) {
     codec_writer_init(&w, &value);
     command_emit_encode(&w, &(struct command_emit){.topic = TOPIC, .payload = {&number, 1}});
     const struct command_mutation mutations[] = {
-        {COMMAND_PUT, sim_load_key(world, mail->put_shard, 'O', number, keys[0]), SLICE_EMPTY},
+        {COMMAND_PUT, sim_load_key(world, mail->put_shard, 'O', number, keys[0]),
+         .value = SLICE_EMPTY},
         {COMMAND_EMIT, sim_load_key(world, mail->shard, 'M', mail->key, keys[1]),
-         buf_slice(&value)}};
+         .value = buf_slice(&value)}};
     sim_call_set_commit(&actor->call, &(struct command_commit){mail->txn, .mutation_count = 2,
                                                                .mutations = mutations});
     buf_deinit(&value);

@@ -60,7 +60,7 @@ static void encode_commit(struct sim_ids *self, uint32_t which) {
         if ((self->pairs[pair].shards[which] >> shard & 1) == 0) { continue; }
         const uint32_t at = commit.mutation_count++;
         const struct slice key = key_of(self, pair, which, shard, keys[at]);
-        puts[at] = (struct command_mutation){COMMAND_PUT, key, SLICE_LITERAL("id")};
+        puts[at] = (struct command_mutation){COMMAND_PUT, key, .value = SLICE_LITERAL("id")};
     }
     sim_call_set_commit(call, &commit);
 }

@@ -98,8 +98,10 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
         mvcc_read(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
     mvcc_forget_delete(&version, gc_of(reader));
     MARK("changes.read");
-    *out = (struct command_row){
-        .found = st == STATUS_OK, .value = version.value, .version = version.ts};
+    *out = (struct command_row){.found = st == STATUS_OK,
+                                .value = version.value,
+                                .version = version.ts,
+                                .expires = version.expires};
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 

@@ -15,6 +15,7 @@
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_expiry.h"
 #include "txn/command/command_kind.h"
 #include "txn/command/command_wait.h"
 
@@ -63,6 +64,7 @@ struct command_mutation {
     // put: the value; delete_range: the end key (exclusive, not empty); merge: an encoded
     // command_merge; emit, consume: see command_effect.h.
     struct slice value;
+    struct command_expiry expiry;  // put; from cluster version 10 on
 };
 bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b);
 
@@ -143,7 +145,7 @@ NODISCARD enum status command_commit_span(struct slice encoded, struct slice *ou
 
 // Names what a commit asks for: the same for its reads and mutations in whatever order, since a
 // client may keep them in a map. Conditions count in their order, for answers name them by their
-// place. The commit is verified.
+// place. A keyspace's default expiry does not count. The commit is verified.
 uint64_t command_commit_name(struct slice encoded);
 
 // The outcome, kept by transaction id and returned again to a repeat.
@@ -231,10 +233,11 @@ NODISCARD enum status command_snapshot_peek(struct slice encoded, struct command
 // goes:
 //   read: per key u8 found, u64 version timestamp, slice value. Of a key that is not found the
 //         version is that of its delete, or zero when it was never written: what VERSION_EQUALS
-//         compares with.
+//         compares with. A key that has expired was deleted at its expiry.
 //   scan: the count is unknown in advance: per row u8 1 + type, slice key, u64 version timestamp,
 //         slice value; then u8 0, u8 more, and when more: slice resume key (inclusive start of the
 //         next page, or exclusive end when reverse).
+// A row that expires has bit 7 set in its first byte, and u64 expiry behind its version.
 // A page also ends at the border of the shard: then more is true and the next page is asked of the
 // neighbour.
 struct command_row {
@@ -242,7 +245,8 @@ struct command_row {
     struct slice key;  // scans only
     struct slice value;
     struct hlc_ts version;
-    uint8_t type;  // scans with `types`: a command_merge_type, or 0 for a plain value
+    uint8_t type;           // scans with `types`: a command_merge_type, or 0 for a plain value
+    struct hlc_ts expires;  // of a row that is found: above its version; zero = never
 };
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row);
 NODISCARD enum status command_read_row_decode(struct codec_reader *r, struct command_row *out);
@@ -256,6 +260,8 @@ NODISCARD enum status command_scan_row_decode(struct codec_reader *r, struct com
 // Returns why a cluster below version 5 must not log the payload: its older replicas would not
 // decode it. NULL when they would, and for a payload that is corrupt anyway.
 const char *command_needs_version_5(enum command_kind kind, struct slice payload);
+// The same for version 10, which has brought expiry.
+const char *command_needs_version_10(enum command_kind kind, struct slice payload);
 
 // --- The envelope between gateway and replica ---
 enum command_method {

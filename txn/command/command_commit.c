@@ -3,7 +3,7 @@
 //   u8 format | 16 bytes transaction id | [varint reads | u64 snapshot] | varint conditions |
 //   varint mutations | [reads: slice start, slice end] |
 //   conditions: u8 kind, slice key [, slice value | u64 timestamp] | mutations: u8 kind, slice key
-//   [, slice value]
+//   [, slice value] [, expiry of a put: command_expiry.c]
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
 // A trace may stand in front of it (command_trace.c), which readers of operations pass over.
@@ -91,6 +91,10 @@ static enum status mutation_check(const struct command_mutation *self, uint32_t 
         return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown kind %u", position,
                        (unsigned)self->kind);
     }
+    if (self->kind != COMMAND_PUT && self->expiry.kind != COMMAND_EXPIRES_NEVER) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: only a put can expire",
+                       position);
+    }
     if (self->kind == COMMAND_DELETE_RANGE) {
         return command__range_check(self->key, self->value, field_mutation, position, err);
     }
@@ -104,7 +108,11 @@ static enum status mutation_check(const struct command_mutation *self, uint32_t 
         return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: value has %zu bytes, limit %d",
                        position, self->value.size, SHARD_VALUE_SIZE_MAX);
     }
-    return STATUS_OK;
+    return command_expiry_check(self->expiry, position, err);
+}
+
+static size_t expiry_size(struct command_expiry self) {
+    return self.kind == COMMAND_EXPIRES_NEVER ? 0 : 1 + varint_size(self.ttl_ms);
 }
 
 static size_t condition_size(const struct command_condition *self) {
@@ -116,7 +124,7 @@ static size_t condition_size(const struct command_condition *self) {
 
 static size_t mutation_size(const struct command_mutation *self) {
     const size_t rest = self->kind == COMMAND_DELETE ? 0 : slice_size(self->value);
-    return 1 + slice_size(self->key) + rest;
+    return 1 + slice_size(self->key) + rest + expiry_size(self->expiry);
 }
 
 // Sorts writes first, by key; then emits and consumes, equal ones side by side.
@@ -132,7 +140,8 @@ static int compare_mutations(const void *left, const void *right) {
 }
 
 bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b) {
-    return a->kind == b->kind && slice_equal(a->key, b->key) && slice_equal(a->value, b->value);
+    return a->kind == b->kind && slice_equal(a->key, b->key) && slice_equal(a->value, b->value) &&
+           a->expiry.kind == b->expiry.kind && a->expiry.ttl_ms == b->expiry.ttl_ms;
 }
 
 // In key order each mutation must lie beyond the one before it, and beyond the end of every range
@@ -253,6 +262,7 @@ static void mutation_encode(struct codec_writer *w, const struct command_mutatio
     codec_put_u8(w, (uint8_t)self->kind);
     codec_put_slice(w, self->key);
     if (self->kind != COMMAND_DELETE) { codec_put_slice(w, self->value); }
+    command__expiry_encode(w, self->expiry);
 }
 
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self) {
@@ -366,6 +376,7 @@ enum status command_commit_next_mutation(struct command_commit_reader *self,
     if (mutation.kind != COMMAND_DELETE) {
         mutation.value = codec_get_slice(r, COMMAND_MERGE_SIZE_MAX);
     }
+    if (mutation.kind == COMMAND_PUT) { mutation.expiry = command__get_expiry(r); }
     if (r->status == STATUS_OK && mutation_check(&mutation, 0, NULL) != STATUS_OK) {
         codec_fail(r);
     }
@@ -419,6 +430,26 @@ static uint64_t operation_hash(uint64_t kind, struct slice key, struct slice val
     return hash64_u64(hash64(value, hash64(key, kind) + key.size));
 }
 
+// Puts that never end keep the names that they had before expiry.
+static uint64_t mutation_kind_hash(const struct command_mutation *self) {
+    const struct command_expiry expiry = self->expiry;
+    if (expiry.kind == COMMAND_EXPIRES_NEVER || expiry.kind == COMMAND_EXPIRES_BY_DEFAULT) {
+        return (uint64_t)self->kind;
+    }
+    return hash64_u64(hash64_u64(expiry.ttl_ms) + (uint64_t)expiry.kind);
+}
+
+struct slice command__without_default(struct slice encoded) {
+    struct command_commit_reader reader;
+    struct command_mutation put;
+    const bool has_default = command_commit_open(&reader, encoded) == STATUS_OK &&
+                             reader.read_count + reader.condition_count == 0 &&
+                             reader.mutation_count == 1 &&
+                             command_commit_next_mutation(&reader, &put) == STATUS_OK &&
+                             put.expiry.kind == COMMAND_EXPIRES_BY_DEFAULT;
+    return has_default ? slice_make(encoded.data, encoded.size - expiry_size(put.expiry)) : encoded;
+}
+
 uint64_t command_commit_name(struct slice encoded) {
     enum { READS = 1 << 8, CONDITIONS = 1 << 16 };
     struct command_commit_reader reader;
@@ -442,7 +473,7 @@ uint64_t command_commit_name(struct slice encoded) {
             mutation.value.data += COMMAND_ORDINAL_SIZE;
             mutation.value.size -= COMMAND_ORDINAL_SIZE;
         }
-        sum += operation_hash((uint64_t)mutation.kind, mutation.key, mutation.value);
+        sum += operation_hash(mutation_kind_hash(&mutation), mutation.key, mutation.value);
     }
     ASSERT(st == STATUS_OK);
     return hash64_u64(sum);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds what version 5 of the cluster has added to entries of the log.
+// Finds what versions 5 and 10 of the cluster have added to entries of the log.
 #include "txn/command/command.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_merge.h"
@@ -70,4 +70,23 @@ const char *command_needs_version_5(enum command_kind kind, struct slice payload
     if (kind == COMMAND_COMMIT) { return of_commit(payload); }
     if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) { return of_prepare(payload); }
     return kind == COMMAND_ACTS ? of_acts(payload) : NULL;
+}
+
+static bool has_expiry(struct slice commit) {
+    if (command_commit_verify(commit) != STATUS_OK) { return false; }
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.expiry.kind != COMMAND_EXPIRES_NEVER) { return true; }
+    }
+    return false;
+}
+
+const char *command_needs_version_10(enum command_kind kind, struct slice payload) {
+    struct command_prepare_view prepare;
+    const bool prepares = kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE;
+    const bool expires = prepares ? command_prepare_decode(payload, &prepare) == STATUS_OK &&
+                                        has_expiry(prepare.part)
+                                  : kind == COMMAND_COMMIT && has_expiry(payload);
+    return expires ? "keys that expire need cluster version 10: run `lightcone cluster upgrade`"
+                   : NULL;
 }

@@ -18,6 +18,18 @@ uint8_t command__get_enum(struct codec_reader *r, uint8_t first, uint8_t count);
 // 0 or 1; anything else fails the reader.
 bool command__get_bool(struct codec_reader *r);
 
+// Writes nothing for a put that never ends.
+void command__expiry_encode(struct codec_writer *w, struct command_expiry self);
+// Takes the expiry behind a put, if one stands there. Its limits are not checked.
+struct command_expiry command__get_expiry(struct codec_reader *r);
+// Returns a commit without the keyspace's default, when its one operation is a put with that.
+struct slice command__without_default(struct slice encoded);
+
+// In the first byte of a row: an expiry follows the row's timestamp.
+enum { COMMAND_ROW_EXPIRES = 0x80 };
+// Takes that expiry if `first` announces one; it lies above the version, or the reader fails.
+struct hlc_ts command__get_expires(struct codec_reader *r, uint8_t first, struct hlc_ts version);
+
 // The snapshot at the head of every read; a decoded one passes command_snapshot_check.
 void command__snapshot_encode(struct codec_writer *w, const struct command_snapshot *self);
 void command__snapshot_decode(struct codec_reader *r, struct command_snapshot *out);

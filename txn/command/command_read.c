@@ -203,16 +203,28 @@ enum status command_scan_decode(struct slice encoded, struct command_scan *out) 
 
 // --- Rows ---
 
+struct hlc_ts command__get_expires(struct codec_reader *r, uint8_t first, struct hlc_ts version) {
+    if ((first & COMMAND_ROW_EXPIRES) == 0) { return HLC_ZERO; }
+    const struct hlc_ts expires = {codec_get_u64(r)};
+    if (!hlc_before(version, expires)) { codec_fail(r); }
+    return expires;
+}
+
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row) {
-    codec_put_u8(w, row->found ? 1 : 0);
+    const bool expires = row->found && row->expires.v != 0;
+    codec_put_u8(w, (uint8_t)((row->found ? 1 : 0) | (expires ? COMMAND_ROW_EXPIRES : 0)));
     codec_put_u64(w, row->version.v);
+    if (expires) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->found ? row->value : SLICE_EMPTY);
 }
 
 enum status command_read_row_decode(struct codec_reader *r, struct command_row *out) {
     struct command_row row = {0};
-    row.found = command__get_bool(r);
+    const uint8_t first = codec_get_u8(r);
+    row.found = first != 0;
+    if (row.found && (first & ~COMMAND_ROW_EXPIRES) != 1) { codec_fail(r); }
     row.version.v = codec_get_u64(r);
+    row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
     if (!row.found && row.value.size > 0) { codec_fail(r); }
     if (r->status == STATUS_OK) { *out = row; }
@@ -221,9 +233,10 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
 
 void command_scan_row_encode(struct codec_writer *w, const struct command_row *row) {
     ASSERT(row->found);
-    codec_put_u8(w, (uint8_t)(1 + row->type));
+    codec_put_u8(w, (uint8_t)((1 + row->type) | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0)));
     codec_put_slice(w, row->key);
     codec_put_u64(w, row->version.v);
+    if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->value);
 }
 
@@ -250,8 +263,10 @@ static enum status scan_end_decode(struct codec_reader *r, bool *out_more,
 enum status command_scan_row_decode(struct codec_reader *r, struct command_row *out_row,
                                     bool *out_more, struct slice *out_resume) {
     struct command_row row = {0};
-    const uint8_t lead = command__get_enum(r, 0, 1 + COMMAND_MERGE_TYPE_COUNT);
-    row.found = lead != 0;
+    const uint8_t first = codec_get_u8(r);
+    const uint8_t lead = first & (uint8_t)~COMMAND_ROW_EXPIRES;
+    row.found = first != 0;
+    if (row.found && (lead == 0 || lead > COMMAND_MERGE_TYPE_COUNT)) { codec_fail(r); }
     if (r->status == STATUS_OK && !row.found) {
         const enum status st = scan_end_decode(r, out_more, out_resume);
         if (st == STATUS_OK) { *out_row = row; }
@@ -260,6 +275,7 @@ enum status command_scan_row_decode(struct codec_reader *r, struct command_row *
     row.type = (uint8_t)(lead - 1);
     row.key = command__get_key(r);
     row.version.v = codec_get_u64(r);
+    row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
     if (r->status == STATUS_OK) { *out_row = row; }
     return r->status;

@@ -7,6 +7,7 @@
 #include "txn/command/command_trace.h"
 
 #include "dataplane/base/checksum.h"
+#include "txn/command/command_internal.h"
 
 #include <string.h>
 #include <strings.h>
@@ -106,7 +107,7 @@ struct slice command_trace_skip(struct slice commit) {
 }
 
 uint64_t command_commit_sent_hash(struct slice commit) {
-    return hash64(command_trace_skip(commit), 0);
+    return hash64(command__without_default(command_trace_skip(commit)), 0);
 }
 
 // --- With an effect ---

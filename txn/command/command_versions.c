@@ -51,9 +51,10 @@ enum status command_versions_decode(struct slice encoded, struct command_version
 
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row) {
     ASSERT(row->value.size <= row->size && row->prepared.v <= row->ts.v);
-    codec_put_u8(w, 1);
+    codec_put_u8(w, row->expires.v != 0 ? 1 | COMMAND_ROW_EXPIRES : 1);
     codec_put_u8(w, row->kind);
     codec_put_u64(w, row->ts.v);
+    if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_u64(w, row->prepared.v);
     codec_put_varint(w, row->size);
     codec_put_slice(w, row->value);
@@ -66,7 +67,8 @@ void command_version_end_encode(struct codec_writer *w, bool more) {
 
 enum status command_version_row_decode(struct codec_reader *r, struct command_version_row *out,
                                        bool *out_end, bool *out_more) {
-    if (!command__get_bool(r)) {
+    const uint8_t first = codec_get_u8(r);
+    if (first == 0) {
         const bool more = command__get_bool(r);
         const enum status st = codec_finish(r);
         if (st != STATUS_OK) { return st; }
@@ -75,7 +77,9 @@ enum status command_version_row_decode(struct codec_reader *r, struct command_ve
         return STATUS_OK;
     }
     struct command_version_row row = {.kind = codec_get_u8(r)};
+    if ((first & ~COMMAND_ROW_EXPIRES) != 1) { codec_fail(r); }
     row.ts.v = codec_get_u64(r);
+    row.expires = command__get_expires(r, first, row.ts);
     row.prepared.v = codec_get_u64(r);
     row.size = codec_get_varint(r);
     row.value = codec_get_slice(r, COMMAND_VERSIONS_VALUE_SIZE_MAX);

@@ -209,9 +209,9 @@ static enum status cut_range(struct interactive *self, uint32_t at, struct slice
             (self->entry_count - at - 1) * sizeof(self->entries[0]));
     self->entry_count--;
     self->bytes -= entry_size(&range->mutation);
-    struct command_mutation left = {COMMAND_DELETE_RANGE, range->mutation.key, key};
+    struct command_mutation left = {COMMAND_DELETE_RANGE, range->mutation.key, .value = key};
     struct command_mutation right = {COMMAND_DELETE_RANGE, interactive__successor(key, next),
-                                     range->mutation.value};
+                                     .value = range->mutation.value};
     enum status st = STATUS_OK;
     if (slice_compare(left.key, left.value) < 0) { st = insert(self, &left, range->order, out); }
     if (st == STATUS_OK && slice_compare(right.key, right.value) < 0) {
@@ -345,7 +345,7 @@ static enum status write_joined(struct interactive *self, struct slice key,
     command_merge_encode(&w, merge);
     enum status st = w.status;
     if (st == STATUS_OK) {
-        const struct command_mutation joined = {COMMAND_MERGE, key, buf_slice(&encoded)};
+        const struct command_mutation joined = {COMMAND_MERGE, key, .value = buf_slice(&encoded)};
         st = write_key(self, &joined, out);
     } else {
         st = interactive__no_memory(out);

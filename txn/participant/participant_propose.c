@@ -181,6 +181,9 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
     const char *too_new = env_has_version(self->participant->config.env, CLUSTER_VERSION_5)
                               ? NULL
                               : command_needs_version_5(self->kind, self->payload);
+    if (too_new == NULL && !env_has_version(self->participant->config.env, CLUSTER_VERSION_10)) {
+        too_new = command_needs_version_10(self->kind, self->payload);
+    }
     if (too_new != NULL) {
         participant__refuse(out, STATUS_INVALID_ARGUMENT, too_new);
         return true;

@@ -77,8 +77,8 @@ struct slice fixture_commit(struct fixture *self, struct txn_id id, const struct
             if (ops[i].kind >= COMMAND_MERGE) {
                 value = encoded_value(&self->payload, &ops[i], &emits, keys[i][1]);
             }
-            mutations[commit.mutation_count++] =
-                (struct command_mutation){(enum command_mutation_kind)ops[i].kind, key, value};
+            mutations[commit.mutation_count++] = (struct command_mutation){
+                (enum command_mutation_kind)ops[i].kind, key, .value = value};
         }
     }
     buf_reset(&self->payload);

@@ -45,7 +45,7 @@ static struct slice merge_commit(uint64_t id, const struct command_merge *merge)
     codec_writer_init(&w, &operation);
     command_merge_encode(&w, merge);
     const struct command_mutation mutation = {COMMAND_MERGE, SLICE_LITERAL("\0\0\0\1n"),
-                                              buf_slice(&operation)};
+                                              .value = buf_slice(&operation)};
     const struct command_commit commit = {
         .txn = fixture_id(id), .mutation_count = 1, .mutations = &mutation};
     buf_reset(&f.payload);

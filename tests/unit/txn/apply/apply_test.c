@@ -253,7 +253,7 @@ static void test_apply_delete_range_reaches_the_highest_keys(void **state) {
     assert_int_equal(engine_write(f.engine, batch, false), STATUS_OK);
     engine_batch_destroy(batch);
     const struct command_mutation range = {COMMAND_DELETE_RANGE, SLICE_LITERAL("\0\0\0\1"),
-                                           SLICE_LITERAL("\0\0\0\2")};
+                                           .value = SLICE_LITERAL("\0\0\0\2")};
     const struct command_commit commit = {
         .txn = fixture_id(1), .mutations = &range, .mutation_count = 1};
     assert_int_equal(command_commit_check(&commit, NULL), STATUS_OK);
@@ -463,7 +463,7 @@ static void test_apply_a_large_turn_is_written_in_parts(void **state) {
     uint8_t *value = mem_alloc(size);
     for (uint32_t i = 0; i < 10; i++) {
         const struct command_mutation put = {COMMAND_PUT, SLICE_LITERAL("\0\0\0\1k"),
-                                             slice_make(value, size)};
+                                             .value = slice_make(value, size)};
         const struct command_commit commit = {
             .txn = fixture_id(i + 1), .mutations = &put, .mutation_count = 1};
         buf_reset(&f.payload);

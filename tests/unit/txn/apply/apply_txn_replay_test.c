@@ -88,7 +88,8 @@ static struct slice random_reader(struct fixture *f, struct prng *prng, uint64_t
     keys[2][4] = (uint8_t)('a' + prng_below(prng, KEYS));
     struct command_span read = {.start = slice_make(keys[0], 5)};
     if (prng_chance(prng, 1, 2)) { read.end = slice_make(keys[1], 5); }
-    const struct command_mutation put = {COMMAND_PUT, slice_make(keys[2], 5), SLICE_LITERAL("r")};
+    const struct command_mutation put = {COMMAND_PUT, slice_make(keys[2], 5),
+                                         .value = SLICE_LITERAL("r")};
     const struct command_commit commit = {.txn = fixture_id(id),
                                           .snapshot = {f->clock.v - prng_below(prng, 200)},
                                           .read_count = 1,

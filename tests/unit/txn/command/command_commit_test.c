@@ -263,9 +263,9 @@ static void assert_overlap(const struct command_mutation *mutations, uint32_t co
 
 static void test_command_commit_a_key_twice_is_refused(void **state) {
     (void)state;
-    const struct command_mutation pair[] = {{COMMAND_PUT, KEY("a"), SLICE_EMPTY},
-                                            {COMMAND_PUT, KEY("b"), SLICE_EMPTY},
-                                            {COMMAND_DELETE, KEY("a"), SLICE_EMPTY}};
+    const struct command_mutation pair[] = {{COMMAND_PUT, KEY("a"), .value = SLICE_EMPTY},
+                                            {COMMAND_PUT, KEY("b"), .value = SLICE_EMPTY},
+                                            {COMMAND_DELETE, KEY("a"), .value = SLICE_EMPTY}};
     assert_overlap(pair, 3, "mutation 2: same key as mutation 0; a commit may change a key once");
     // Also among so many that they are sorted outside the stack.
     uint8_t *keys = mem_alloc((size_t)8 * COMMAND_OPS_MAX);
@@ -279,20 +279,20 @@ static void test_command_commit_a_key_twice_is_refused(void **state) {
 
 static void test_command_commit_a_key_in_a_deleted_range_is_refused(void **state) {
     (void)state;
-    struct command_mutation pair[] = {{COMMAND_PUT, KEY("c"), SLICE_EMPTY},
-                                      {COMMAND_DELETE_RANGE, KEY("b"), KEY("d")}};
+    struct command_mutation pair[] = {{COMMAND_PUT, KEY("c"), .value = SLICE_EMPTY},
+                                      {COMMAND_DELETE_RANGE, KEY("b"), .value = KEY("d")}};
     assert_overlap(pair, 2, "mutation 0: its key lies in the delete_range of mutation 1");
     pair[0].key = KEY("b");
     assert_overlap(pair, 2, "mutation 1: same key as mutation 0; a commit may change a key once");
     pair[0].kind = COMMAND_DELETE;
     pair[0].key = KEY("cc");
     assert_overlap(pair, 2, "mutation 0: its key lies in the delete_range of mutation 1");
-    pair[0] = (struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), KEY("bb")};
+    pair[0] = (struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("bb")};
     assert_overlap(pair, 2, "mutation 1: its key lies in the delete_range of mutation 0");
     const struct command_commit commit = commit_of(pair, 2);
     pair[0].value = KEY("b");
     assert_accepted(&commit);
-    pair[0] = (struct command_mutation){COMMAND_PUT, KEY("d"), SLICE_EMPTY};
+    pair[0] = (struct command_mutation){COMMAND_PUT, KEY("d"), .value = SLICE_EMPTY};
     assert_accepted(&commit);
     pair[0].key = KEY("a");
     assert_accepted(&commit);
@@ -307,9 +307,9 @@ static void test_command_commit_decodes_to_what_was_encoded(void **state) {
         {COMMAND_VERSION_EQUALS, KEY("h"), SLICE_EMPTY, {77}},
         {COMMAND_TIMESTAMP_AT_MOST, KEY("z"), SLICE_EMPTY, {UINT64_MAX}}};
     const struct command_mutation mutations[] = {
-        {COMMAND_PUT, KEY("m"), SLICE_LITERAL("value\0with")},
-        {COMMAND_DELETE, KEY("n"), SLICE_EMPTY},
-        {COMMAND_DELETE_RANGE, KEY("a"), KEY("c")}};
+        {COMMAND_PUT, KEY("m"), .value = SLICE_LITERAL("value\0with")},
+        {COMMAND_DELETE, KEY("n"), .value = SLICE_EMPTY},
+        {COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("c")}};
     const struct command_commit commit = {.txn = id_one,
                                           .condition_count = 5,
                                           .mutation_count = 3,
@@ -348,7 +348,7 @@ static void test_command_commit_decodes_to_what_was_encoded(void **state) {
 
 static void test_command_commit_span_counts_the_end_of_a_range(void **state) {
     (void)state;
-    const struct command_mutation range = {COMMAND_DELETE_RANGE, KEY("b"), KEY("x")};
+    const struct command_mutation range = {COMMAND_DELETE_RANGE, KEY("b"), .value = KEY("x")};
     const struct command_commit commit = commit_of(&range, 1);
     struct buf buf;
     buf_init(&buf, 4096);
@@ -366,7 +366,7 @@ static void test_command_commit_truncated_or_longer_is_corrupt(void **state) {
     (void)state;
     const struct command_condition condition = {COMMAND_VALUE_EQUALS, KEY("g"), SLICE_LITERAL("v"),
                                                 HLC_ZERO};
-    const struct command_mutation put = {COMMAND_PUT, KEY("m"), SLICE_LITERAL("value")};
+    const struct command_mutation put = {COMMAND_PUT, KEY("m"), .value = SLICE_LITERAL("value")};
     const struct command_commit commit = {.txn = id_one,
                                           .condition_count = 1,
                                           .mutation_count = 1,
@@ -458,7 +458,7 @@ static void assert_round_trip(struct slice bytes) {
 static void test_command_commit_reads_travel_with_their_snapshot(void **state) {
     (void)state;
     const struct command_span reads[] = {{KEY("b"), SLICE_EMPTY}, {KEY("c"), KEY("d")}};
-    const struct command_mutation put = {COMMAND_PUT, KEY("m"), SLICE_LITERAL("v")};
+    const struct command_mutation put = {COMMAND_PUT, KEY("m"), .value = SLICE_LITERAL("v")};
     struct command_commit commit = {.txn = id_one,
                                     .snapshot = {77},
                                     .read_count = 2,
@@ -508,8 +508,9 @@ static void test_command_commit_bad_reads_are_named(void **state) {
 static void test_command_commit_mutated_bytes_never_crash(void **state) {
     (void)state;
     const struct command_condition condition = {COMMAND_VERSION_EQUALS, KEY("g"), SLICE_EMPTY, {5}};
-    const struct command_mutation mutations[] = {{COMMAND_PUT, KEY("m"), SLICE_LITERAL("value")},
-                                                 {COMMAND_DELETE_RANGE, KEY("a"), KEY("c")}};
+    const struct command_mutation mutations[] = {
+        {COMMAND_PUT, KEY("m"), .value = SLICE_LITERAL("value")},
+        {COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("c")}};
     const struct command_commit commit = {.txn = id_one,
                                           .condition_count = 1,
                                           .mutation_count = 2,

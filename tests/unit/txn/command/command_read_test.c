@@ -180,8 +180,8 @@ static void test_command_scan_decodes_to_what_was_encoded(void **state) {
 
 static void test_command_rows_decode_to_what_was_encoded(void **state) {
     (void)state;
-    const struct command_row found = {true, KEY("a"), SLICE_LITERAL("v"), {7}, 0};
-    const struct command_row absent = {false, SLICE_EMPTY, SLICE_EMPTY, {8}, 0};
+    const struct command_row found = {true, KEY("a"), SLICE_LITERAL("v"), {7}, .type = 0};
+    const struct command_row absent = {false, SLICE_EMPTY, SLICE_EMPTY, {8}, .type = 0};
     command_read_row_encode(&w, &found);
     command_read_row_encode(&w, &absent);
     struct codec_reader r;
@@ -196,7 +196,7 @@ static void test_command_rows_decode_to_what_was_encoded(void **state) {
 
 static void test_command_scan_rows_end_with_a_resume_key(void **state) {
     (void)state;
-    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"), {7}, 0};
+    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"), {7}, .type = 0};
     command_scan_row_encode(&w, &row);
     command_scan_end_encode(&w, true, KEY("b"));
     struct codec_reader r;

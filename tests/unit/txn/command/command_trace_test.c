@@ -86,7 +86,7 @@ static void encode(struct buf *out, const char *trace, const struct command_muta
 
 static void test_command_trace_is_in_neither_hash(void **state) {
     struct command_mutation mutation = {COMMAND_EMIT, SLICE_LITERAL("\0\0\0\1k"),
-                                        SLICE_LITERAL("\0\0\1\0\0\0\0\0")};
+                                        .value = SLICE_LITERAL("\0\0\1\0\0\0\0\0")};
     struct buf plain;
     struct buf traced;
     (void)state;

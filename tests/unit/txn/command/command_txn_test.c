@@ -16,7 +16,7 @@ static const struct txn_id id_one = {.v = {1}};
 static const struct txn_id id_two = {.v = {2}};
 
 static void encode_part(struct buf *out, struct txn_id txn) {
-    const struct command_mutation put = {COMMAND_PUT, KEY("m"), SLICE_LITERAL("v")};
+    const struct command_mutation put = {COMMAND_PUT, KEY("m"), .value = SLICE_LITERAL("v")};
     const struct command_commit commit = {.txn = txn, .mutation_count = 1, .mutations = &put};
     struct codec_writer w;
     codec_writer_init(&w, out);

@@ -96,7 +96,7 @@ static enum status emit_in(struct slice key, const char *letter, uint64_t ms) {
     codec_writer_init(&w, &value);
     command_emit_encode(&w,
                         &(struct command_emit){0, 1, due, .payload = slice_from_string(letter)});
-    const struct command_mutation mutation = {COMMAND_EMIT, key, buf_slice(&value)};
+    const struct command_mutation mutation = {COMMAND_EMIT, key, .value = buf_slice(&value)};
     world_commit(node, &call, ++commits, 3000,
                  &(struct command_commit){.mutation_count = 1, .mutations = &mutation});
     buf_deinit(&value);

@@ -162,8 +162,9 @@ static void test_begin_of_the_first_try_reaches_the_prepare(void **state) {
     (void)state;
     struct client client;
     struct command_prepare_view prepare;
-    const struct command_mutation mutations[] = {{COMMAND_PUT, KEY("a"), SLICE_LITERAL("1")},
-                                                 {COMMAND_PUT, KEY("h"), SLICE_LITERAL("2")}};
+    const struct command_mutation mutations[] = {
+        {COMMAND_PUT, KEY("a"), .value = SLICE_LITERAL("1")},
+        {COMMAND_PUT, KEY("h"), .value = SLICE_LITERAL("2")}};
     const struct command_commit commit = {
         .txn = {{9}}, .mutation_count = 2, .mutations = mutations};
     const struct hlc_ts first = hlc_from_wall(UINT64_C(1699999999000000));

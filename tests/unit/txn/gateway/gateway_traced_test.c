@@ -17,7 +17,7 @@ static void test_gateway_leaves_the_trace_out_before_version_5(void **state) {
     client_init(&client);
     const struct command_trace trace = {.present = true, .id = {1}, .parent = {2}};
     const struct command_mutation emit = {COMMAND_EMIT, KEY("a"),
-                                          SLICE_LITERAL("\0\0\1\0\0\0\0\0")};
+                                          .value = SLICE_LITERAL("\0\0\1\0\0\0\0\0")};
     const struct command_commit commit = {.txn = {{1}}, .mutation_count = 1, .mutations = &emit};
     struct codec_writer w;
     client_commit(world, &client, 1, 100, &commit);

@@ -51,7 +51,7 @@ static struct slice key(const char *text) {
 }
 
 static enum status apply(enum command_mutation_kind kind, struct slice at, struct slice value) {
-    const struct command_mutation mutation = {kind, at, value};
+    const struct command_mutation mutation = {kind, at, .value = value};
     const enum status st = interactive_write(&txn, &mutation, &why);
     if (interactive_mutations(&txn) < NAMES) { interactive_check(&txn); }
     return st;

@@ -486,7 +486,7 @@ static void test_locks_a_read_that_is_not_the_newest_ends_the_commit(void **stat
     const struct hlc_ts first = put(1, KEY("a"), "old");
     const struct hlc_ts second = put(2, KEY("a"), "newer");
     const struct command_span span = {.start = KEY("a")};
-    const struct command_mutation mutation = {COMMAND_PUT, KEY("b"), SLICE_LITERAL("x")};
+    const struct command_mutation mutation = {COMMAND_PUT, KEY("b"), .value = SLICE_LITERAL("x")};
     const struct command_commit commit = {.snapshot = first,
                                           .reads = &span,
                                           .read_count = 1,

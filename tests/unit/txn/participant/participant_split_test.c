@@ -71,8 +71,8 @@ static void on_done(struct router_call *done, const struct router_result *result
 
 // Commits puts of two keys, in that order, through the gateway.
 static void commit_both(uint64_t id, struct slice first, struct slice second, uint64_t ms) {
-    const struct command_mutation puts[] = {{COMMAND_PUT, first, SLICE_LITERAL("v")},
-                                            {COMMAND_PUT, second, SLICE_LITERAL("v")}};
+    const struct command_mutation puts[] = {{COMMAND_PUT, first, .value = SLICE_LITERAL("v")},
+                                            {COMMAND_PUT, second, .value = SLICE_LITERAL("v")}};
     struct codec_writer w;
     world_call_deinit(&call);
     call = (struct world_call){
@@ -226,9 +226,9 @@ static bool note_anchor(void *ctx, const struct gateway_view *view) {
 
 static void test_the_home_is_named_by_the_first_key(void **state) {
     (void)state;
-    const struct command_mutation puts[] = {{COMMAND_PUT, KEY("g"), SLICE_EMPTY},
-                                            {COMMAND_PUT, KEY("a"), SLICE_EMPTY},
-                                            {COMMAND_PUT, KEY("x"), SLICE_EMPTY}};
+    const struct command_mutation puts[] = {{COMMAND_PUT, KEY("g"), .value = SLICE_EMPTY},
+                                            {COMMAND_PUT, KEY("a"), .value = SLICE_EMPTY},
+                                            {COMMAND_PUT, KEY("x"), .value = SLICE_EMPTY}};
     struct codec_writer w;
     buf_init(&call.payload, 1 << 10);
     codec_writer_init(&w, &call.payload);

@@ -32,7 +32,7 @@ static int teardown(void **state) {
 }
 
 static void begin_put(struct scene *self, uint32_t gateway, uint64_t deadline_ms) {
-    const struct command_mutation put = {COMMAND_PUT, KEY("a"), SLICE_LITERAL("v")};
+    const struct command_mutation put = {COMMAND_PUT, KEY("a"), .value = SLICE_LITERAL("v")};
     self->began_ns = self->world->now_ns;
     self->story = (struct story){.since_ns = self->began_ns};
     self->world->next_story = &self->story;

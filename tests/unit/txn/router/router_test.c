@@ -230,8 +230,8 @@ static void test_router_catalogue_commands_pass_through(void **state) {
 
 static void test_router_refuses_keys_of_several_shards(void **state) {
     (void)state;
-    const struct command_mutation puts[] = {{COMMAND_PUT, KEY("a"), SLICE_EMPTY},
-                                            {COMMAND_PUT, KEY("z"), SLICE_EMPTY}};
+    const struct command_mutation puts[] = {{COMMAND_PUT, KEY("a"), .value = SLICE_EMPTY},
+                                            {COMMAND_PUT, KEY("z"), .value = SLICE_EMPTY}};
     const struct command_commit commit = {.mutations = puts, .mutation_count = 2};
     struct world_call call;
     world_commit(world_node(world, 4), &call, 1, 1000, &commit);
@@ -245,7 +245,7 @@ static void test_router_a_range_up_to_the_border_is_one_shard(void **state) {
     (void)state;
     put(1, 1, KEY("k"), SLICE_LITERAL("1"));
     put(1, 2, KEY("m"), SLICE_LITERAL("1"));
-    struct command_mutation range = {COMMAND_DELETE_RANGE, KEY("j"), KEY("m")};
+    struct command_mutation range = {COMMAND_DELETE_RANGE, KEY("j"), .value = KEY("m")};
     const struct command_commit commit = {.mutations = &range, .mutation_count = 1};
     struct world_call call;
     world_commit(world_node(world, 4), &call, 3, 1000, &commit);

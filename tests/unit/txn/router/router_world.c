@@ -473,7 +473,7 @@ void world_commit(struct world_node *node, struct world_call *call, uint64_t id,
 
 void world_put(struct world_node *node, struct world_call *call, uint64_t id, struct slice key,
                struct slice value) {
-    const struct command_mutation put = {COMMAND_PUT, key, value};
+    const struct command_mutation put = {COMMAND_PUT, key, .value = value};
     const struct command_commit commit = {.mutations = &put, .mutation_count = 1};
     world_commit(node, call, id, DEADLINE_MS, &commit);
 }
@@ -481,7 +481,7 @@ void world_put(struct world_node *node, struct world_call *call, uint64_t id, st
 void world_create_key(struct world_node *node, struct world_call *call, uint64_t id,
                       struct slice key, uint64_t ms) {
     const struct command_condition absent = {.kind = COMMAND_ABSENT, .key = key};
-    const struct command_mutation put = {COMMAND_PUT, key, SLICE_LITERAL("created")};
+    const struct command_mutation put = {COMMAND_PUT, key, .value = SLICE_LITERAL("created")};
     const struct command_commit commit = {
         .conditions = &absent, .condition_count = 1, .mutations = &put, .mutation_count = 1};
     world_commit(node, call, id, ms, &commit);
@@ -524,7 +524,7 @@ void world_prepare(struct world_node *node, struct world_call *call, const struc
                    uint64_t ms) {
     struct codec_writer w =
         prepare(node, call, part->alone ? COMMAND_PREPARE_ALONE : COMMAND_PREPARE, ms);
-    const struct command_mutation put = {COMMAND_PUT, part->key, part->value};
+    const struct command_mutation put = {COMMAND_PUT, part->key, .value = part->value};
     const struct command_span read = {.start = part->key};
     const struct command_commit commit = {.txn = world_txn_id(part->id),
                                           .snapshot = part->snapshot,

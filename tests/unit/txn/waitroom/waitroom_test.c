@@ -140,7 +140,7 @@ static void hold(uint32_t at, uint8_t n, const char *key, uint64_t age_us) {
     uint8_t full[16] = {0, 0, 0, 1};
     memcpy(full + 4, key, strlen(key));
     const struct slice name = slice_make(full, 4 + strlen(key));
-    const struct command_mutation put = {COMMAND_PUT, name, SLICE_LITERAL("v")};
+    const struct command_mutation put = {COMMAND_PUT, name, .value = SLICE_LITERAL("v")};
     const struct command_commit commit = {.txn = id_of(n), .mutations = &put, .mutation_count = 1};
     codec_writer_init(&w, &part);
     command_commit_encode(&w, &commit);

@@ -72,7 +72,7 @@ static uint64_t mutate(struct command_mutation mutation) {
 }
 
 static uint64_t put(struct slice key, const char *letter) {
-    return mutate((struct command_mutation){COMMAND_PUT, key, slice_make(letter, 1)});
+    return mutate((struct command_mutation){COMMAND_PUT, key, .value = slice_make(letter, 1)});
 }
 
 static enum peer_message_type lost_type;
@@ -145,7 +145,7 @@ static void test_a_commit_of_several_pages_is_resolved_behind_the_last(void **st
         (void)put(slice_make((uint8_t[]){0, 0, 0, 1, letter}, 5), (char *)&letter);
     }
     open_at(4, 0);
-    (void)mutate((struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), KEY("l")});
+    (void)mutate((struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("l")});
     assert_string_equal(within(100), "-b-c-d-e-f-g-h-i-j");
 }
 

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// An expiry follows its put: u8 MARK + kind | varint. No mutation begins with such a byte, so a
+// node of an older release calls the commit corrupt and never keeps the key for ever. Cut off, it
+// leaves the bytes of the plain put.
+#include "txn/command/command_expiry.h"
+
+#include "txn/command/command_internal.h"
+
+enum { EXPIRY_MARK = 0x40, US_PER_MS = 1000 };
+
+enum status command_expiry_check(struct command_expiry self, uint32_t position, struct err *err) {
+    if ((unsigned)self.kind >= COMMAND_EXPIRY_KIND_COUNT) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown kind of expiry %u",
+                       position, (unsigned)self.kind);
+    }
+    if (self.kind == COMMAND_EXPIRES_AT) {
+        if (self.at.v != 0 && !hlc_equal(self.at, HLC_MAX)) { return STATUS_OK; }
+        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: expires_at %llu is no timestamp",
+                       position, (unsigned long long)self.at.v);
+    }
+    if (self.kind != COMMAND_EXPIRES_NEVER &&
+        (self.ttl_ms == 0 || self.ttl_ms > COMMAND_TTL_MS_MAX)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "mutation %u: ttl_ms is %llu, it is 1 to %llu (3660 days)", position,
+                       (unsigned long long)self.ttl_ms, (unsigned long long)COMMAND_TTL_MS_MAX);
+    }
+    return STATUS_OK;
+}
+
+struct hlc_ts command_expiry_time(struct command_expiry self, struct hlc_ts commit) {
+    if (self.kind == COMMAND_EXPIRES_NEVER) { return HLC_ZERO; }
+    return self.kind == COMMAND_EXPIRES_AT ? self.at : hlc_add_us(commit, self.ttl_ms * US_PER_MS);
+}
+
+void command__expiry_encode(struct codec_writer *w, struct command_expiry self) {
+    if (self.kind == COMMAND_EXPIRES_NEVER) { return; }
+    codec_put_u8(w, (uint8_t)(EXPIRY_MARK + self.kind));
+    codec_put_varint(w, self.ttl_ms);
+}
+
+struct command_expiry command__get_expiry(struct codec_reader *r) {
+    struct codec_reader ahead = *r;
+    const uint8_t first = codec_get_u8(&ahead);
+    if (first <= EXPIRY_MARK || first >= EXPIRY_MARK + COMMAND_EXPIRY_KIND_COUNT) {
+        return (struct command_expiry){.kind = COMMAND_EXPIRES_NEVER};
+    }
+    *r = ahead;
+    return (struct command_expiry){.kind = (enum command_expiry_kind)(first - EXPIRY_MARK),
+                                   .ttl_ms = codec_get_varint(r)};
+}
