@@ -128,6 +128,8 @@ static void options_from(const struct node_config *config, struct daemon_options
                          .fail_ns = config->disk_stop_ms * 1000000,
                          .recover_ns = config->disk_recover_ms * 1000000},
                 .disk_reserve_size = config->disk_reserve_mb << 20,
+                .read_threads = (uint32_t)config->read_threads,
+                .read_waiting_max = (uint32_t)config->read_waiting_max,
                 .calls_max = (uint32_t)config->max_inflight_calls,
                 .shard_bytes_max = config->max_inflight_bytes,
             },

@@ -149,6 +149,7 @@ lightcone_cc_library(
         "node_metrics.c",
         "node_peers.c",
         "node_roster.c",
+        "node_reads.c",
         "node_sweep.c",
     ],
     hdrs = [

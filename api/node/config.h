@@ -65,6 +65,10 @@ struct node_config {
     uint64_t cache_mb;
     // limits.write_buffer_mb: one memtable, 64.
     uint64_t write_buffer_mb;
+    // read.threads: for reads that miss the cache, 4. Half as many more make long walks.
+    uint64_t read_threads;
+    // read.waiting_max: short reads that may wait for those threads, and as many long ones, 4096.
+    uint64_t read_waiting_max;
     // support_duration_ms: how long a node's support for another holds without renewal, 700.
     uint64_t support_duration_ms;
     // election_timeout_ms: the least silence before an election, 150.

@@ -226,6 +226,7 @@ static void on_stop(void *ctx) {
     }
     if (self->transport != NULL) { transport_turn(self->transport); }
     self->stopping = true;
+    if (self->reads.pool != NULL) { pool_stop(self->reads.pool); }
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
     if (self->data_engine != NULL) { rocksdb_engine_stop_compacting(self->data_engine); }
@@ -311,6 +312,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));
     }
+    config.jobs = pool_jobs(self->reads.pool);
     config.data = self->data_engine;
     config.log = self->log;
     config.log_engine = self->log_engine;
@@ -408,6 +410,8 @@ static enum status open_threads(struct node *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     struct worker_config flusher = {.name = "flusher", .jobs_max = 8};
     st = worker_create(&flusher, &self->flusher, err);
+    if (st != STATUS_OK) { return st; }
+    st = node__reads_open(self, err);
     if (st != STATUS_OK) { return st; }
     struct worker_config sweeper = {.name = "sweeper", .jobs_max = 1};
     return worker_create(&sweeper, &self->sweeper, err);
@@ -510,6 +514,7 @@ void node_destroy(struct node *self) {
     ASSERT(self->loop == NULL || self->stopping);
     node__sweep_end(self);
     if (self->core != NULL) { node_core_destroy(self->core); }
+    pool_destroy(self->reads.pool);
     if (self->log != NULL) { raftlog_destroy(self->log); }
     worker_destroy(self->log_writer);
     worker_destroy(self->flusher);

@@ -37,6 +37,8 @@ struct node_options {
     uint64_t election_ms_min;
     uint64_t clock_lead_ms_max;
     uint32_t calls_max;
+    uint32_t read_threads;
+    uint32_t read_waiting_max;
     struct node_watchdog_config disk;  // 0 = the defaults
     uint64_t disk_reserve_size;        // bytes that are kept free; 0 = no bound
     uint64_t shard_bytes_max;          // proposals in flight of one shard

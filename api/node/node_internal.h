@@ -12,6 +12,7 @@
 #include "api/node/node_origin.h"
 #include "api/node/node_room.h"
 #include "dataplane/loop/clock.h"
+#include "dataplane/loop/pool.h"
 #include "dataplane/loop/worker.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "txn/apply/apply_sweep.h"
@@ -119,6 +120,12 @@ struct node_roster {
     struct node_roster_item items[CATALOG_NODES_MAX];
 };
 
+struct node_reads {
+    struct pool *pool;
+    _Atomic uint64_t cached;  // blocks that short jobs found in the cache
+    _Atomic uint64_t read;    // and did not
+};
+
 struct node {
     struct node_options options;
     char data_dir[NODE_PATH_SIZE_MAX];
@@ -129,6 +136,7 @@ struct node {
     struct worker *log_writer;
     struct worker *flusher;
     struct worker *sweeper;
+    struct node_reads reads;
     struct transport *transport;
     struct engine *log_engine;
     struct engine *data_engine;
@@ -193,6 +201,11 @@ void node__peers_on_time(struct node *self, uint64_t now_ns);
 void node__tell_joined(const struct node *self);
 void node__tell_started(const struct node *self);
 void node__roster_turn(struct node *self);
+
+// node_reads.c
+NODISCARD enum status node__reads_open(struct node *self, struct err *err);
+// Sets the metrics of the pool; on any thread.
+void node__reads_measure(struct node *self);
 
 // node_sweep.c
 void node__sweep_on_time(struct node *self, uint64_t now_ns);

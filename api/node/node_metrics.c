@@ -91,8 +91,10 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     set_clock(node, now_ns);
     set_core(node);
     const struct rocksdb_engine_blocks blocks = rocksdb_engine_blocks();
-    set(METRIC_store_cache_requests_total, "hit", blocks.cached * TURNS_A_COUNTED_ONE);
-    set(METRIC_store_cache_requests_total, "miss", blocks.read * TURNS_A_COUNTED_ONE);
+    set(METRIC_store_cache_requests_total, "hit",
+        blocks.cached * TURNS_A_COUNTED_ONE + node->reads.cached);
+    set(METRIC_store_cache_requests_total, "miss",
+        blocks.read * TURNS_A_COUNTED_ONE + node->reads.read);
 }
 
 static void set_store(const char *name, struct engine *engine) {
@@ -111,6 +113,7 @@ void node_metrics_scrape(struct node *node) {
     loop_stats(node->loop, &loop);
     set(METRIC_loop_queue_tasks, NULL, loop.mailbox_count);
     set(METRIC_disk_reserve_bytes, NULL, node->options.disk_reserve_size);
+    node__reads_measure(node);
     set_store("data", node->data_engine);
     set_store("log", node->log_engine);
 }

@@ -31,6 +31,7 @@ struct node_splits {
     struct timer look_timer;
     struct node_split_call halving;
     struct shard_id shard;  // that is being halved
+    struct job *search;     // for its middle; may be NULL
     struct bytes *halved;   // the key; NULL = no call is under way
     uint32_t round;
     uint32_t position;  // in the table: the next look begins there
@@ -151,6 +152,25 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
            replica_may_split(replica, &err) == STATUS_OK;
 }
 
+static void halve(struct node_splits *self, struct bytes *key) {
+    self->halved = key;
+    self->halving = (struct node_split_call){
+        bytes_slice(key), .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_halved};
+    node_core_split(self->core, &self->halving);
+}
+
+static void on_middle(void *ctx, struct bytes *key) {
+    struct node_splits *self = ctx;
+    const struct replica *replica = replica_table_find(self->core->table, self->shard);
+    self->search = NULL;
+    if (key != NULL && replica != NULL && is_too_large(self, replica) &&
+        catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
+        halve(self, key);
+    } else {
+        bytes_unref(key);
+    }
+}
+
 // Looks at the shards in use, and at a share of the others: a flush changes their size, too.
 static void on_look(void *ctx) {
     struct node_splits *self = ctx;
@@ -159,7 +179,8 @@ static void on_look(void *ctx) {
     const uint32_t stride = count / LOOKS_MAX + 1;
     look_later(self);
     self->round++;
-    if (self->halved != NULL || !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
+    if (self->halved != NULL || self->search != NULL ||
+        !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
         return;
     }
@@ -170,12 +191,13 @@ static void on_look(void *ctx) {
             replica_is_in_use(replica) || self->position % stride == self->round % stride;
         if (!due || !is_too_large(self, replica)) { continue; }
         self->shard = replica_shard(replica);
-        self->halved = apply_middle_key(core->apply, self->shard);
-        if (self->halved == NULL) { continue; }
-        self->halving =
-            (struct node_split_call){bytes_slice(self->halved),
-                                     .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_halved};
-        node_core_split(core, &self->halving);
+        if (apply_jobs(core->apply) != NULL) {
+            self->search = apply_middle_start(core->apply, self->shard, on_middle, self);
+            return;
+        }
+        struct bytes *key = apply_middle_key(core->apply, self->shard);
+        if (key == NULL) { continue; }
+        halve(self, key);
         return;
     }
 }
@@ -260,6 +282,7 @@ void node_core__splits_destroy(struct node_core *self) {
     if (self->splits == NULL) { return; }
     timer_stop(&self->timers, &self->splits->look_timer);
     timer_stop(&self->timers, &self->splits->report_timer);
+    if (self->splits->search != NULL) { job_abandon(self->splits->search); }
     buf_deinit(&self->splits->payload);
     mem_free(self->splits);
 }

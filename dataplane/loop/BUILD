@@ -7,6 +7,7 @@ lightcone_cc_library(
         "clock.c",
         "loop.c",
         "mailbox.c",
+        "pool.c",
         "thread.c",
         "worker.c",
     ],
@@ -14,6 +15,7 @@ lightcone_cc_library(
         "clock.h",
         "loop.h",
         "mailbox.h",
+        "pool.h",
         "thread.h",
         "worker.h",
     ],
@@ -21,6 +23,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/obs",
+        "//dataplane/port",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:uv",
     ],

@@ -11,8 +11,10 @@
 
 #include <sched.h>
 #include <stdbool.h>
+#include <unistd.h>
 
 enum {
+    BACK_NICE = 10,
     MEAN_OF = 16,
     BURST_MAX = 64,  // what one turn may count for
     GATHER_FROM = 5 * MEAN_OF,
@@ -33,6 +35,12 @@ void thread_worked(uint32_t count) {
 static void set_policy(int from, int to) {
     const struct sched_param param = {0};
     if (sched_getscheduler(0) == from) { (void)sched_setscheduler(0, to, &param); }
+}
+
+// Linux keeps a nice value for each thread. SCHED_IDLE would starve a scan on a busy node.
+void thread_stands_back(void) {
+    set_policy(SCHED_OTHER, SCHED_BATCH);
+    (void)!nice(BACK_NICE);
 }
 
 void thread_rests(void) {

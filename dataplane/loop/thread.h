@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // thread.h - how a thread that works in bursts asks to be scheduled.
-// Invariants: the share of CPU that a thread gets stays the same; a policy that the operator gave
-//             stays.
+// Invariants: a policy that the operator gave stays; resting changes no share of CPU.
 // Ownership:  none; what is counted is the calling thread's.
 // Thread:     about the calling thread.
 // See:        dataplane/loop/README.md; docs/PERFORMANCE.md
@@ -17,3 +16,6 @@ void thread_worked(uint32_t count);
 // slice, and its next burst is longer and cheaper. While work comes singly it runs at once, whoever
 // else is busy.
 void thread_rests(void);
+
+// From now on the thread never interrupts another, and gets a tenth of the share of a busy one.
+void thread_stands_back(void);

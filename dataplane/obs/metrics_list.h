@@ -54,7 +54,10 @@ X(GAUGE, store_memtable_bytes, "Bytes that a store has not flushed.", "store")  
 X(GAUGE, store_pending_compaction_bytes, "Bytes that compactions have to rewrite.", "store")       \
 X(GAUGE, store_level0_files, "Files in level 0 of a store.", "store")                              \
 X(GAUGE, store_write_stopped, "1 while RocksDB holds writers back.", "store")                      \
-X(COUNTER, store_cache_requests_total, "Blocks that the shard loop asked for.", "result")          \
+X(COUNTER, store_cache_requests_total, "Blocks that the loop and short reads wanted.", "result")   \
+X(COUNTER, read_jobs_total, "Reads and walks that ran off the shard loop.", "rank")                \
+X(GAUGE, read_waiting_jobs, "Reads and walks that wait for a thread.", "rank")                     \
+X(COUNTER, read_refused_total, "Reads and walks refused by read.waiting_max.", "rank")             \
 X(HISTOGRAM, loop_turn_duration_seconds, "Time that turns of the shard loop took.", NULL)          \
 X(GAUGE, loop_queue_tasks, "Tasks that wait for the shard loop.", NULL)                            \
 X(GAUGE, cluster_version, "Version of the formats that this node writes.", NULL)                   \

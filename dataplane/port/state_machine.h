@@ -67,6 +67,7 @@ struct state_machine {
     struct state_export *(*export_open)(void *ctx, struct shard_id shard);
     // Appends the next chunk, of about size_max bytes, to the buffer;
     // *out_last tells that nothing follows. STATUS_CORRUPT, STATUS_IO: give the snapshot up.
+    // STATUS_NOT_CACHED: the chunk is being read off the loop; ask again.
     enum status (*export_next)(void *ctx, struct state_export *state, uint32_t size_max,
                                struct buf *out, bool *out_last);
     // Appends what tells whether a store holds the chunk that export_next gave last. NULL: the
@@ -127,6 +128,7 @@ struct state_machine {
     // Goes on for about size_max bytes of keys and values, where a record counts for more than its
     // bytes and no slice is empty. STATUS_CORRUPT, STATUS_IO; STATUS_FAILED_PRECONDITION when the
     // shard became another than the view shows. After an error, or the last slice: close.
+    // STATUS_NOT_CACHED is no error: the slice is being walked off the loop; ask again.
     enum status (*digest_next)(void *ctx, struct state_digest *state, uint32_t size_max,
                                struct state_digest_slice *out);
     void (*digest_close)(void *ctx, struct state_digest *state);

@@ -87,17 +87,17 @@ static void give_up(struct replica *self, enum status why) {
     replica__walk_drop(self);
 }
 
-// One slice of the walk whose turn it is; returns what it came to.
+// One slice of the walk whose turn it is; returns what it came to, 0 while a job walks it.
 static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
     struct replica_digest_walk *walk = table->walk_head;
     struct replica *self = walk->replica;
     struct state_digest_slice slice = {0};
     enum status st = self->machine->digest_next(self->machine->ctx, walk->state, size_max, &slice);
-    if (st != STATUS_OK) {
+    if (st != STATUS_OK && st != STATUS_NOT_CACHED) {
         give_up(self, st);
         return size_max;
     }
-    ASSERT(slice.size > 0);
+    ASSERT((slice.size > 0) == (st == STATUS_OK));
     walk->size += slice.size;
     if (slice.last) {
         replica__digest_done(self, walk, slice.digest);
@@ -114,12 +114,14 @@ void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
     table->walk_due_ns = now_ns + WALK_STEP_NS;
     uint32_t left = table->config.digest_slice_size;
     if (left == 0) { left = REPLICA_DIGEST_SLICE_SIZE; }
-    while (table->walk_head != NULL && left > 0) {
+    uint32_t unready = 0;
+    while (table->walk_head != NULL && left > 0 && unready < table->walk_count) {
         if (table->room != REPLICA_ROOM_ENOUGH) {
             give_up(table->walk_head->replica, STATUS_NO_SPACE);
             continue;
         }
         uint64_t size = go_on(table, left);
+        unready += size == 0 ? 1 : 0;
         left -= size < left ? (uint32_t)size : left;
     }
 }

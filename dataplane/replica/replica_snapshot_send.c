@@ -44,6 +44,7 @@
 #define RETRY_NS      UINT64_C(250000000)  // after a failure, or when the receiver had no place
 #define FILL_NS       UINT64_C(10000000)   // between two batches of empty entries
 #define CHUNK_WAY_NS  UINT64_C(4000000)    // what a chunk takes of a link of 32 MB/s
+#define UNREAD_NS     UINT64_C(2000000)  // a chunk that a job reads is asked for each turn, and then
 #define PACE_BURST_NS UINT64_C(50000000)
 enum {
     WHOLE_RUN_MAX = 4 * REPLICA_CHUNKS_MAX,
@@ -412,7 +413,7 @@ static void make_brief(struct replica_outgoing *out) {
     *place = bytes_copy(buf_slice(buf));
 }
 
-// Reads the next chunk into its place. False when the export is at its end or broke.
+// Reads the next chunk into its place. False when it is not there yet, or the export broke.
 static bool make_chunk(struct replica_outgoing *out) {
     const struct state_machine *machine = out->replica->machine;
     struct buf *buf = &out->replica->table->chunk;
@@ -420,6 +421,10 @@ static bool make_chunk(struct replica_outgoing *out) {
     buf_reset(buf);
     const uint32_t size = replica__chunk_size(out->replica->table);
     enum status st = machine->export_next(machine->ctx, out->export, size, buf, &last);
+    if (st == STATUS_NOT_CACHED) {
+        out->due_ns = replica__now(out->replica) + UNREAD_NS;
+        return false;
+    }
     if (st != STATUS_OK || buf->size > REPLICA_CHUNK_SIZE_MAX) {
         LOG_WARN("replica.snapshot.export", LOG_U64("shard", out->replica->descriptor.id.v),
                  LOG_STATUS("status", st), LOG_U64("size", buf->size));

@@ -1,6 +1,17 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
+    name = "fake_jobs",
+    testonly = True,
+    hdrs = ["fake_jobs.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/port",
+    ],
+)
+
+lightcone_cc_library(
     name = "fake_log",
     testonly = True,
     srcs = ["fake_log.c"],

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "apply_decided.c",
         "apply_digest.c",
         "apply_effect.c",
+        "apply_export.c",
         "apply_filter.c",
         "apply_internal.h",
         "apply_merge.c",

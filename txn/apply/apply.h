@@ -77,6 +77,11 @@ void apply_erase(struct apply *self, struct slice start, struct slice end);
 uint64_t apply_size(struct apply *self, struct shard_id id);
 // Returns the key that halves the shard's size best; NULL when it has fewer than two keys.
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
+// The same in a job, where there are jobs. `tell` gets the key, or NULL, unless the caller abandons
+// the job before. Returns NULL when the job is refused.
+typedef void (*apply_middle_fn)(void *ctx, struct bytes *key);
+struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn tell,
+                               void *ctx);
 // Reader of the same store, refreshed to include everything applied (also what the turn in progress
 // has gathered: that is written out first). Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);

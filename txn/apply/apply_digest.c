@@ -6,6 +6,7 @@
 // What decides which old outcomes count is the shard's timestamp at that index, kept with the view.
 // A slice is bounded by bytes; a record counts for some more than it has, and a search for a span's
 // beginning for more again, so that many small records, or many small shards, fill a slice too.
+// Where there are jobs, one walks the next slice before it is asked for.
 //
 // LIMIT: removed records that the store has not forgotten yet are skipped inside the store, where
 // nobody counts them.
@@ -22,15 +23,22 @@ enum {
 };
 
 struct state_digest {
+    struct job job;  // first
     struct apply_shard *shard;
+    bool stale;
+    bool running;
+    bool ready;  // the job has walked a slice that was not asked for since
+    // The job's, while it runs:
     struct apply__spans spans;  // points into itself: not to be copied
     struct engine_cursor *cursors[APPLY_SPAN_COUNT];
-    struct hlc_ts timestamp;
+    struct apply__age age;
     struct mvcc_sieve sieve;
     uint32_t span;
     bool sought;  // the cursor stands in the span
-    bool stale;
     uint64_t digest;
+    uint32_t size_max;
+    enum status status;
+    struct state_digest_slice slice;
 };
 
 // Zero without a frontier and pins, as programs of before version 8 have it.
@@ -55,14 +63,10 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     ASSERT(shard->digest == NULL);
     shard->digest = state;
     state->shard = shard;
-    state->timestamp = shard->timestamp;
-    state->cursors[APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME);
-    state->cursors[APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN);
-    for (uint32_t i = 0; i < state->spans.count; i++) {
-        const struct snapshot_span *span = &state->spans.items[i];
-        if (state->cursors[i] != NULL) { continue; }
-        state->cursors[i] = engine_cursor_create_below(self->engine, span->family, span->end);
-    }
+    state->age = apply__age_of(self, shard, shard->timestamp);
+    (void)bytes_ref(state->age.start);
+    (void)bytes_ref(state->age.end);
+    apply__span_cursors(self, shard, &state->spans, state->cursors);
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
     state->digest += held_digest(&shard->held);
     if (!MUTANT(RAW_DIGEST)) { state->sieve.gc = shard->held.gc; }
@@ -74,17 +78,14 @@ void apply__digest_stale(struct state_digest *state) {
 }
 
 // Each replica removes what does not count when it has time.
-static bool counts(const struct apply *self, struct state_digest *state, struct slice key,
-                   struct slice value) {
+static bool counts(struct state_digest *state, struct slice key, struct slice value) {
     if (state->span == APPLY_SPAN_EFFECTS) { return true; }
     if (state->span == APPLY_SPAN_VERSIONS) { return mvcc_sieve_counts(&state->sieve, key, value); }
-    const struct apply__age age = apply__age_of(self, state->shard, state->timestamp);
-    return !apply__is_forgotten(&age, key.data[0], value);
+    return !apply__is_forgotten(&state->age, key.data[0], value);
 }
 
-static void add(const struct apply *self, struct state_digest *state, struct slice key,
-                struct slice value) {
-    if (!counts(self, state, key, value)) { return; }
+static void add(struct state_digest *state, struct slice key, struct slice value) {
+    if (!counts(state, key, value)) { return; }
     // The sizes keep (ab, c) and (a, bc) apart, the place a version from a prepared write.
     state->digest = hash64_u64(hash64(key, state->digest + state->span) + key.size);
     state->digest = hash64(value, state->digest);
@@ -100,8 +101,7 @@ static void forget_moment(struct engine_cursor *cursor) {
 }
 
 // Walks the present span until it ends or the slice is full.
-static enum status walk(const struct apply *self, struct state_digest *state, uint32_t size_max,
-                        uint64_t *size) {
+static enum status walk(struct state_digest *state, uint32_t size_max, uint64_t *size) {
     const struct snapshot_span *span = &state->spans.items[state->span];
     struct engine_cursor *cursor = state->cursors[state->span];
     if (!state->sought) {
@@ -116,7 +116,7 @@ static enum status walk(const struct apply *self, struct state_digest *state, ui
         if (slice_compare(key, span->end) >= 0) { break; }
         if (*size >= size_max) { return STATUS_OK; }
         *size += key.size + value.size + RECORD_SIZE;
-        add(self, state, key, value);
+        add(state, key, value);
         engine_cursor_next(cursor);
     }
     const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
@@ -125,28 +125,72 @@ static enum status walk(const struct apply *self, struct state_digest *state, ui
     return st;
 }
 
+static void walk_slice(struct job *job) {
+    struct state_digest *state = (struct state_digest *)(void *)job;
+    struct state_digest_slice *slice = &state->slice;
+    *slice = (struct state_digest_slice){0};
+    do {
+        state->status = walk(state, state->size_max, &slice->size);
+        if (state->status != STATUS_OK) { return; }
+        slice->last = state->span == state->spans.count;
+    } while (!slice->last && slice->size < state->size_max);
+    slice->digest = state->digest;
+}
+
+static void state_free(struct state_digest *state) {
+    for (uint32_t i = 0; i < state->spans.count; i++) {
+        engine_cursor_destroy(state->cursors[i]);
+    }
+    bytes_unref(state->age.start);
+    bytes_unref(state->age.end);
+    mem_free(state);
+}
+
+static void slice_done(struct job *job) {
+    struct state_digest *state = (struct state_digest *)(void *)job;
+    state->running = false;
+    state->ready = true;
+    if (job_is_abandoned(job)) { state_free(state); }
+}
+
+// A job that is refused is submitted again when its slice is asked for.
+static void walk_ahead(const struct jobs *jobs, struct state_digest *state, uint32_t size_max) {
+    if (state->running) { return; }
+    state->job.run = walk_slice;
+    state->job.done = slice_done;
+    state->job.rank = JOB_LONG;
+    state->size_max = size_max;
+    state->running = jobs_submit(jobs, &state->job) == STATUS_OK;
+}
+
 static enum status port_digest_next(void *ctx, struct state_digest *state, uint32_t size_max,
                                     struct state_digest_slice *out) {
-    const struct apply *self = ctx;
+    const struct jobs *jobs = apply_jobs(ctx);
     *out = (struct state_digest_slice){0};
     if (state->stale) { return STATUS_FAILED_PRECONDITION; }
-    do {
-        const enum status st = walk(self, state, size_max, &out->size);
-        if (st != STATUS_OK) { return st; }
-        out->last = state->span == state->spans.count;
-    } while (!out->last && out->size < size_max);
-    out->digest = state->digest;
-    return STATUS_OK;
+    if (jobs == NULL) {
+        state->size_max = size_max;
+        walk_slice(&state->job);
+    } else if (!state->ready) {
+        walk_ahead(jobs, state, size_max);
+        return STATUS_NOT_CACHED;
+    }
+    state->ready = false;
+    *out = state->slice;
+    const enum status st = state->status;
+    if (jobs != NULL && st == STATUS_OK && !out->last) { walk_ahead(jobs, state, size_max); }
+    return st;
 }
 
 static void port_digest_close(void *ctx, struct state_digest *state) {
     (void)ctx;
     ASSERT(state->shard->digest == state);
     state->shard->digest = NULL;
-    for (uint32_t i = 0; i < state->spans.count; i++) {
-        engine_cursor_destroy(state->cursors[i]);
+    if (state->running) {
+        job_abandon(&state->job);
+    } else {
+        state_free(state);
     }
-    mem_free(state);
 }
 
 void apply__digest_port(struct state_machine *port) {

@@ -5,6 +5,7 @@
 // which leave out what is not flushed. Each bound is moved to a key that exists, so a long common
 // prefix costs no steps.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -130,16 +131,67 @@ static bool find_middle(const struct search *self, struct key *out) {
     return take(self, &last) && bisect(self, &first, &last, out);
 }
 
+static bool middle_of(struct engine *engine, const struct apply__spans *spans, struct key *out) {
+    if (spans->count < APPLY_SPAN_COUNT) { return false; }
+    const struct snapshot_span *span = &spans->items[APPLY_SPAN_VERSIONS];
+    const struct search search = {engine, engine_cursor_create(engine, ENGINE_VERSION), span->start,
+                                  span->end};
+    const bool found = find_middle(&search, out);
+    engine_cursor_destroy(search.cursor);
+    return found;
+}
+
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id) {
     struct apply__spans spans;
+    struct key key;
     apply__write(self);
     apply__spans(apply__shard(self, id), &spans);
-    if (spans.count < APPLY_SPAN_COUNT) { return NULL; }
-    const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
-    const struct search search = {self->engine, engine_cursor_create(self->engine, ENGINE_VERSION),
-                                  span->start, span->end};
+    return middle_of(self->engine, &spans, &key) ? bytes_copy(view(&key)) : NULL;
+}
+
+// --- The same in a job ---
+
+struct middle_job {
+    struct job job;  // first
+    struct apply *apply;
+    struct shard_id shard;
+    uint64_t life;
+    apply_middle_fn tell;
+    void *ctx;
+    struct engine *engine;
+    struct apply__spans spans;  // points into itself
     struct key key;
-    const bool found = find_middle(&search, &key);
-    engine_cursor_destroy(search.cursor);
-    return found ? bytes_copy(view(&key)) : NULL;
+    bool found;
+};
+
+static void middle_run(struct job *job) {
+    struct middle_job *self = (struct middle_job *)(void *)job;
+    self->found = middle_of(self->engine, &self->spans, &self->key);
+}
+
+static void middle_done(struct job *job) {
+    struct middle_job *self = (struct middle_job *)(void *)job;
+    if (!job_is_abandoned(job)) {
+        const bool counts = self->found && apply_life(self->apply, self->shard) == self->life;
+        self->tell(self->ctx, counts ? bytes_copy(view(&self->key)) : NULL);
+    }
+    mem_free(self);
+}
+
+struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn tell,
+                               void *ctx) {
+    struct middle_job *job = mem_alloc(sizeof(*job));
+    job->job.run = middle_run;
+    job->job.done = middle_done;
+    job->job.rank = JOB_SHORT;
+    job->apply = self;
+    job->shard = id;
+    job->life = apply_life(self, id);
+    job->tell = tell;
+    job->ctx = ctx;
+    job->engine = apply_store(self);
+    apply__spans(apply__shard(self, id), &job->spans);
+    if (jobs_submit(self->jobs, &job->job) == STATUS_OK) { return &job->job; }
+    mem_free(job);
+    return NULL;
 }

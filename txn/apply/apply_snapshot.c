@@ -157,6 +157,19 @@ struct apply_shard *apply__ranged_shard(struct apply *self, struct shard_id id,
 
 // --- Out ---
 
+void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
+                         const struct apply__spans *spans, struct engine_cursor **out) {
+    out[APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME);
+    out[APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN);
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct snapshot_span *span = &spans->items[i];
+        if (out[i] == NULL) {
+            out[i] = engine_cursor_create_below(self->engine, span->family, span->end);
+        }
+        if (self->jobs != NULL) { engine_cursor_reach(out[i], ENGINE_REACH_BULK); }
+    }
+}
+
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
     const bool holds =
         (shard->held.gc.v != 0 || shard->held.pin_count > 0) && !MUTANT(FRONTIER_NOT_SENT);
@@ -183,31 +196,14 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
         spans.count--;
     }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
-    struct engine_cursor *const cursors[APPLY_SPAN_COUNT] = {
-        [APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME),
-        [APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN)};
+    struct engine_cursor *cursors[APPLY_SPAN_COUNT] = {0};
+    apply__span_cursors(self, shard, &spans, cursors);
     struct buf meta;
     meta_encode(shard, &meta);
     struct state_export *state = snapshot_export_open_with(&range, buf_slice(&meta), cursors);
     buf_deinit(&meta);
     snapshot_export_set_gc(state, shard->held.gc);
-    return state;
-}
-
-static enum status port_export_next(void *ctx, struct state_export *state, uint32_t size_max,
-                                    struct buf *out, bool *out_last) {
-    (void)ctx;
-    return snapshot_export_next(state, size_max, out, out_last);
-}
-
-static enum status port_export_brief(void *ctx, const struct state_export *state, struct buf *out) {
-    (void)ctx;
-    return snapshot_export_brief(state, out);
-}
-
-static void port_export_close(void *ctx, struct state_export *state) {
-    (void)ctx;
-    snapshot_export_close(state);
+    return apply__export_of(state);
 }
 
 // --- In ---
@@ -496,9 +492,7 @@ static bool port_hollow(void *ctx, struct shard_id id) {
 
 void apply__snapshot_port(struct state_machine *port) {
     port->export_open = port_export_open;
-    port->export_next = port_export_next;
-    port->export_brief = port_export_brief;
-    port->export_close = port_export_close;
+    apply__export_port(port);
     port->ingest_begin = port_ingest_begin;
     port->ingest_ready = port_ingest_ready;
     port->ingest = port_ingest;

@@ -191,6 +191,13 @@ static void merged_refresh(struct engine_cursor *cursor) {
     self->at = NULL;
 }
 
+static void merged_reach(struct engine_cursor *cursor, enum engine_reach reach) {
+    struct merged *self = (struct merged *)cursor;
+    for (uint32_t i = 0; i < self->count; i++) {
+        engine_cursor_reach(self->sources[i].cursor, reach);
+    }
+}
+
 static bool merged_valid(const struct engine_cursor *cursor) {
     return ((const struct merged *)cursor)->at != NULL;
 }
@@ -218,6 +225,7 @@ static void merged_destroy(struct engine_cursor *cursor) {
 struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
                                           uint8_t kind) {
     static const struct engine_cursor_ops ops = {.refresh = merged_refresh,
+                                                 .reach = merged_reach,
                                                  .seek = merged_seek,
                                                  .next = merged_next,
                                                  .valid = merged_valid,

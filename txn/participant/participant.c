@@ -47,6 +47,8 @@ void participant_destroy(struct participant *self) {
     ASSERT(!self->closing);
     self->closing = true;
     participant__park_destroy(self);
+    ASSERT(self->jobs == NULL);
+    participant__loop_reader_end(self);
     free_if_closed(self);
 }
 
@@ -73,6 +75,7 @@ uint64_t participant_deadline_ns(const struct participant *self) {
 void participant_on_time(struct participant *self) {
     const uint64_t now_ns = participant__now(self);
     waitroom_on_time(self->room, now_ns, hlc_from_wall(participant__wall(self)));
+    participant__jobs_on_time(self, now_ns);
 }
 
 void participant_on_leader(struct participant *self, struct shard_id shard, struct node_id leader) {
@@ -110,6 +113,7 @@ void participant_check(const struct participant *self) {
         pending += exec->pending ? 1 : 0;
         kept += exec->kept.size;
         ASSERT_IF(exec->waiter.room != NULL, !exec->pending && exec->kept.data != NULL);
+        ASSERT_IF(exec->job != NULL, !exec->pending && exec->waiter.room == NULL);
     }
     waitroom_check(self->room);
     ASSERT(kept == self->kept_bytes);

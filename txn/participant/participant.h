@@ -76,11 +76,13 @@ struct participant_peers {
 void participant_set_peers(struct participant *self, const struct participant_peers *peers);
 
 struct participant_exec;
+struct participant_job;
 typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
                                          const struct command_response *response);
 
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
-// (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning.
+// (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,
+// or a job reads its rows.
 // The caller sets the first four fields.
 struct participant_exec {
     struct participant *participant;
@@ -107,6 +109,8 @@ struct participant_exec {
     struct hlc_ts contact;             // of reads over several shards: this leader's first
     struct hlc_ts uncertain;
     struct hlc_ts gc;  // the shard's frontier when the read ran
+    struct participant_job *job;
+    uint64_t life;  // of the shard when the job began (apply_life)
     struct replica_read read;
     enum command_method method;  // of the read's certificate, if it needs no confirmation
     enum status read_status;     // what the rows say: OK or NOT_FOUND

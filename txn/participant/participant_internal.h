@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // participant_internal.h - the state of a participant, shared by its files.
-// Invariants: an execution is pending, or waits in the room, or neither.
+// Invariants: an execution is pending, or waits in the room, or has a job, or none of these.
 // Ownership:  the participant owns the requests that it serves for other nodes; they never move,
 //             because the table of replicas holds pointers into them.
 // Thread:     the shard loop.
@@ -8,9 +8,11 @@
 #pragma once
 
 #include "dataplane/replica/replica_room.h"
+#include "storage/engine/engine_view.h"
 #include "txn/participant/participant.h"
 #include "txn/participant/participant_claims.h"
 #include "txn/participant/participant_latch.h"
+#include "txn/participant/participant_walk.h"
 #include "txn/participant/participant_window.h"
 
 struct participant_served {
@@ -43,6 +45,10 @@ struct participant {
     struct participant_latches latches;
     struct participant_pause *pauses;  // of shards that are about to split
     size_t kept_bytes;                 // payloads of requests that wait
+    struct participant_job *jobs;      // that are not abandoned
+    struct engine_view cache;          // of the store, for reads on the loop
+    struct mvcc_reader *cache_reader;  // NULL until a read needs it
+    uint64_t chores_due_ns;
     bool closing;
     struct participant_stats stats;
 };
@@ -112,6 +118,26 @@ NODISCARD bool participant__waits_for_claim(struct participant_exec *self, struc
 NODISCARD bool participant__exec_read(struct participant_exec *self, struct replica *replica,
                                       struct command_response *out);
 
+// Goes on with a read whose job has made the walk, and may take its rows. Returns as above.
+NODISCARD bool participant__read_returned(struct participant_exec *self,
+                                          struct participant_walk *walk,
+                                          struct command_response *out);
+
+// --- participant_job.c: walks off the loop ---
+
+// Returns the reader for one walk on the loop, which shows everything applied. Where there are
+// jobs, it says STATUS_NOT_CACHED before it waits for the disk or walks far.
+struct mvcc_reader *participant__loop_reader(struct participant *self);
+void participant__loop_reader_end(struct participant *self);
+// Has a job make the walk that this reader could not, and gives it the walk's rows. True when there
+// is no room for one: *out says so.
+NODISCARD bool participant__job_start(struct participant_exec *self,
+                                      const struct participant_walk *walk,
+                                      struct command_response *out);
+// Abandons the job of an execution, if it has one.
+void participant__job_end(struct participant_exec *self);
+void participant__jobs_on_time(struct participant *self, uint64_t now_ns);
+
 // --- participant_park.c: requests that wait for their turn ---
 
 void participant__park_create(struct participant *self);
@@ -134,23 +160,14 @@ void participant__answer_later(const struct participant_exec *self, enum waitroo
                                struct command_response *out);
 // Ends a wait and gives back what it held.
 void participant__park_end(struct participant_exec *self);
+// Copies a payload that would go with this turn. False when there is no room for it.
+NODISCARD bool participant__keep(struct participant_exec *self);
 // The room was left, but what is kept is still wanted.
 void participant__unkeep(struct participant_exec *self);
 
 // --- participant_rows.c ---
 
-// Rows of a read or scan at the snapshot of exec->read, into exec->rows. STATUS_OK; otherwise the
-// request is refused with *out_detail.
-NODISCARD enum status participant__read_rows(struct participant_exec *self,
-                                             const struct shard_descriptor *descriptor,
-                                             const char **out_detail);
-NODISCARD enum status participant__scan_rows(struct participant_exec *self,
-                                             const struct shard_descriptor *descriptor,
-                                             const char **out_detail);
 // participant_versions.c
-NODISCARD enum status participant__version_rows(struct participant_exec *self,
-                                                const struct shard_descriptor *descriptor,
-                                                const char **out_detail);
 bool participant__versions_blocked(const struct participant_exec *self,
                                    const struct lock_table *locks, struct hlc_ts limit,
                                    struct lock_conflict *out);

@@ -93,11 +93,11 @@ void participant__unkeep(struct participant_exec *self) {
 
 void participant__park_end(struct participant_exec *self) {
     waitroom_leave(&self->waiter);
+    participant__job_end(self);
     if (!self->pending) { participant__unkeep(self); }
 }
 
-// The message in which the request came goes with this turn.
-static bool keep(struct participant_exec *self) {
+bool participant__keep(struct participant_exec *self) {
     struct participant *participant = self->participant;
     if (self->lasting || self->kept.data != NULL) { return true; }
     if (participant->kept_bytes + self->payload.size > PARTICIPANT_KEPT_BYTES_MAX) { return false; }
@@ -143,7 +143,7 @@ static void on_wake(struct waitroom_waiter *waiter, enum waitroom_wake why) {
 
 static enum status wait_until(struct participant_exec *self, enum waitroom_line line,
                               struct txn_id holder, uint64_t again_ns) {
-    if (!keep(self)) { return STATUS_OVERLOADED; }
+    if (!participant__keep(self)) { return STATUS_OVERLOADED; }
     self->waiter.shard = self->shard;
     self->waiter.holder = holder;
     self->waiter.line = line;

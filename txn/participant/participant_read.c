@@ -11,6 +11,9 @@
 // At any replica: at or below closed nothing more commits and nothing is prepared; the rows are the
 // answer. A replica that is a little behind waits for its closed timestamp, then sends the call to
 // the leader, which serves it by its own rules: a bounded read as a strong one.
+//
+// Rows that a job has read keep their snapshot and its certificate. They count if the replica is
+// still the one that the job began with; otherwise the read begins anew.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -129,38 +132,6 @@ static enum status check_frontier(struct participant_exec *self, const char **ou
     return STATUS_SNAPSHOT_TOO_OLD;
 }
 
-static enum status read_execute(struct participant_exec *self,
-                                const struct shard_descriptor *descriptor,
-                                const char **out_detail) {
-    self->read_status = STATUS_OK;
-    self->uncertain = HLC_ZERO;
-    *out_detail = "";
-    self->rows = participant__buf_take(self->participant);
-    enum status st = check_frontier(self, out_detail);
-    if (st != STATUS_OK || self->uncertain.v != 0) { return st; }
-    switch (command_traits(self->kind).subject) {
-    case COMMAND_OF_KEYS:
-        st = participant__read_rows(self, descriptor, out_detail);
-        break;
-    case COMMAND_OF_RANGE:
-        st = participant__scan_rows(self, descriptor, out_detail);
-        break;
-    case COMMAND_OF_HISTORY:
-        st = participant__version_rows(self, descriptor, out_detail);
-        break;
-    case COMMAND_OF_EFFECTS:
-        st = participant__effect_rows(self, descriptor, out_detail);
-        break;
-    case COMMAND_OF_OUTCOME:
-        st = txn_status_rows(self);
-        break;
-    case COMMAND_NO_READ:
-        ASSERT(false);
-    }
-    if (st == STATUS_OK && self->uncertain.v != 0) { buf_reset(&self->rows); }
-    return st;
-}
-
 static void answer_read(const struct participant_exec *self, struct command_response *out) {
     const struct replica *replica = participant__replica(self);
     ASSERT(replica != NULL);
@@ -181,8 +152,6 @@ static void answer_read(const struct participant_exec *self, struct command_resp
         .closed = self->read.closed,
     };
 }
-
-// --- At the leader ---
 
 static void on_confirmed(struct replica_read *read, enum status status) {
     struct participant_exec *self = exec_of_read(read);
@@ -213,6 +182,91 @@ static bool read_confirm(struct participant_exec *self, struct replica *replica,
     story_blame(self->story, COMMAND_WAIT_REPLICATION);
     return false;
 }
+
+// The read has run, on the loop or off it.
+static bool read_ended(struct participant_exec *self, struct replica *replica,
+                       struct command_response *out) {
+    if (self->uncertain.v != 0) { buf_reset(&self->rows); }
+    if (self->method == COMMAND_METHOD_NONE) { return read_confirm(self, replica, out); }
+    answer_read(self, out);
+    return true;
+}
+
+// Takes over what a walk has found. True when the read is refused.
+static bool take_walk(struct participant_exec *self, struct participant_walk *walk,
+                      struct command_response *out) {
+    self->rows = walk->rows;
+    walk->rows = (struct buf){0};
+    self->uncertain = walk->uncertain;
+    if (walk->status != STATUS_OK) { participant__refuse(out, walk->status, walk->detail); }
+    return walk->status != STATUS_OK;
+}
+
+static bool read_versions(struct participant_exec *self, struct replica *replica,
+                          struct command_response *out) {
+    struct participant_walk walk = {.kind = self->kind,
+                                    .payload = self->payload,
+                                    .descriptor = replica_descriptor(replica),
+                                    .reader = participant__loop_reader(self->participant),
+                                    .timestamp = self->read.timestamp,
+                                    .contact = self->contact,
+                                    .gc = self->gc,
+                                    .rows = participant__buf_take(self->participant)};
+    participant__walk(&walk);
+    if (walk.status == STATUS_NOT_CACHED) { return participant__job_start(self, &walk, out); }
+    return take_walk(self, &walk, out) || read_ended(self, replica, out);
+}
+
+// LIMIT: outcomes and effects are read on the loop, cached or not.
+static bool read_execute(struct participant_exec *self, struct replica *replica,
+                         struct command_response *out) {
+    const enum command_subject subject = command_traits(self->kind).subject;
+    ASSERT(subject != COMMAND_NO_READ);
+    self->read_status = STATUS_OK;
+    self->uncertain = HLC_ZERO;
+    const char *detail = "";
+    enum status st = check_frontier(self, &detail);
+    if (subject == COMMAND_OF_EFFECTS || subject == COMMAND_OF_OUTCOME) {
+        self->rows = participant__buf_take(self->participant);
+        st = subject == COMMAND_OF_OUTCOME
+                 ? txn_status_rows(self)
+                 : participant__effect_rows(self, replica_descriptor(replica), &detail);
+    } else if (st == STATUS_OK && self->uncertain.v == 0) {
+        return read_versions(self, replica, out);
+    }
+    if (st == STATUS_OK) { return read_ended(self, replica, out); }
+    participant__refuse(out, st, detail);
+    return true;
+}
+
+// Tells whether the store has held all that counts at the snapshot for as long as the job had it.
+// A history ends at the frontier, so any move of that may have left a gap in it.
+static bool still_holds(const struct participant_exec *self, const struct replica *replica) {
+    struct apply *apply = self->participant->config.apply;
+    if (replica == NULL || replica_descriptor(replica)->epoch != self->epoch) { return false; }
+    const bool emptied =
+        replica_health(replica) != RAFT_WHOLE || apply_life(apply, self->shard) != self->life;
+    if (emptied && !MUTANT(EMPTIED_MEANWHILE)) { return false; }
+    const struct hlc_ts gc = apply_gc(apply, self->shard);
+    return MUTANT(CHECKED_BEFORE) || hlc_equal(gc, self->gc) ||
+           (command_traits(self->kind).subject != COMMAND_OF_HISTORY &&
+            !hlc_before(self->read.timestamp, gc));
+}
+
+bool participant__read_returned(struct participant_exec *self, struct participant_walk *walk,
+                                struct command_response *out) {
+    struct replica *replica = participant__replica(self);
+    if (!still_holds(self, replica)) {
+        MARK("participant.job_outdated");
+        return participant__exec_again(self, out);
+    }
+    if (MUTANT(CONFIRMED_BEFORE) && self->method == COMMAND_METHOD_NONE && !self->read.read_index) {
+        self->method = COMMAND_METHOD_LEASE;
+    }
+    return take_walk(self, walk, out) || read_ended(self, replica, out);
+}
+
+// --- At the leader ---
 
 // A question for the outcome of a transaction that is prepared here: it has none yet. Whoever
 // recovers it is told, and the question waits.
@@ -251,7 +305,7 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
     struct participant *participant = self->participant;
     self->method = COMMAND_METHOD_NONE;
-    enum status st = replica_read_begin(replica, &self->read);
+    const enum status st = replica_read_begin(replica, &self->read);
     if (st != STATUS_OK) {
         const bool soon =
             st == STATUS_UNAVAILABLE &&
@@ -267,13 +321,7 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
     }
     struct txn_id holder;
     if (is_blocked(self, replica, &holder)) { return participant__park(self, holder, out); }
-    const char *detail = "";
-    st = read_execute(self, replica_descriptor(replica), &detail);
-    if (st != STATUS_OK) {
-        participant__refuse(out, st, detail);
-        return true;
-    }
-    return read_confirm(self, replica, out);
+    return read_execute(self, replica, out);
 }
 
 // --- At any replica ---
@@ -304,14 +352,7 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
         check_closed(self);
         self->method = self->snapshot.consistency == COMMAND_ANY ? COMMAND_METHOD_APPLIED
                                                                  : COMMAND_METHOD_CLOSED;
-        const char *detail = "";
-        const enum status st = read_execute(self, replica_descriptor(replica), &detail);
-        if (st != STATUS_OK) {
-            participant__refuse(out, st, detail);
-        } else {
-            answer_read(self, out);
-        }
-        return true;
+        return read_execute(self, replica, out);
     }
     if (replica_is_leader(replica)) {
         // What is proved to be the present is not too old, whatever its timestamp: no need to wait

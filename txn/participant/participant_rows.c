@@ -22,15 +22,15 @@ enum { ROW_OVERHEAD = 24 };  // of a row of a scan, encoded here or for a client
 // A version above the snapshot that was prepared here by the time of first contact may have been
 // acknowledged before the read began.
 static bool uncertain_visit(void *ctx, const struct mvcc_version *version) {
-    struct participant_exec *self = ctx;
-    const struct hlc_ts limit = hlc_larger(self->contact, self->read.timestamp);
+    struct participant_walk *self = ctx;
+    const struct hlc_ts limit = hlc_larger(self->contact, self->timestamp);
     const struct hlc_ts known = MUTANT(UNCERTAIN_BY_COMMIT) ? version->ts : version->prepared;
     if (!hlc_before(limit, known)) { self->uncertain = hlc_larger(self->uncertain, version->ts); }
     return true;
 }
 
 // Over [start, end), or start alone, of a read over several shards (which has a first contact).
-static enum status note_uncertain(struct participant_exec *self, struct slice start,
+static enum status note_uncertain(struct participant_walk *self, struct slice start,
                                   struct slice end, bool alone) {
     if (self->contact.v == 0 || hlc_equal(self->contact, COMMAND_CONTACT_EXACT)) {
         return STATUS_OK;
@@ -38,10 +38,10 @@ static enum status note_uncertain(struct participant_exec *self, struct slice st
     const struct mvcc_above above = {.start = start,
                                      .end = end,
                                      .alone = alone,
-                                     .ts = self->read.timestamp,
+                                     .ts = self->timestamp,
                                      .visit = uncertain_visit,
                                      .ctx = self};
-    return mvcc_above(apply_reader(self->participant->config.apply), &above);
+    return mvcc_above(self->reader, &above);
 }
 
 // --- Keys ---
@@ -52,10 +52,10 @@ static bool row_fits(const struct codec_writer *w) {
 
 // The version at the snapshot, and what above it makes the snapshot uncertain. Most keys have
 // nothing above it: then the newest is the answer to both, for one search.
-static enum status read_version(struct participant_exec *self, struct slice key,
+static enum status read_version(struct participant_walk *self, struct slice key,
                                 struct mvcc_version *out, bool *out_newest) {
-    struct mvcc_reader *reader = apply_reader(self->participant->config.apply);
-    const struct hlc_ts snapshot = self->read.timestamp;
+    struct mvcc_reader *reader = self->reader;
+    const struct hlc_ts snapshot = self->timestamp;
     if (self->contact.v != 0) {
         const enum status st = mvcc_read(reader, key, HLC_MAX, out);
         *out_newest = !hlc_before(snapshot, out->ts);
@@ -64,7 +64,7 @@ static enum status read_version(struct participant_exec *self, struct slice key,
     return mvcc_read(reader, key, snapshot, out);
 }
 
-static enum status read_one(struct participant_exec *self, struct slice key, struct codec_writer *w,
+static enum status read_one(struct participant_walk *self, struct slice key, struct codec_writer *w,
                             const char **out_detail) {
     struct mvcc_version version;
     bool newest = false;
@@ -85,9 +85,8 @@ static enum status read_one(struct participant_exec *self, struct slice key, str
     return newest ? STATUS_OK : note_uncertain(self, key, SLICE_EMPTY, true);
 }
 
-enum status participant__read_rows(struct participant_exec *self,
-                                   const struct shard_descriptor *descriptor,
-                                   const char **out_detail) {
+static enum status read_rows(struct participant_walk *self,
+                             const struct shard_descriptor *descriptor, const char **out_detail) {
     struct command_read_reader reader;
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
@@ -173,7 +172,7 @@ static void page_end(struct page *self, const struct mvcc_scan *part) {
 }
 
 // What the page covers: up to where the next one begins.
-static enum status scan_uncertain(struct participant_exec *self, const struct page *page,
+static enum status scan_uncertain(struct participant_walk *self, const struct page *page,
                                   const struct mvcc_scan *part) {
     const bool reverse = page->scan->reverse;
     const struct slice start = page->full && reverse ? page->resume : part->start;
@@ -186,9 +185,8 @@ static void scan_bound(struct command_scan *scan, uint8_t next[SHARD_KEYSPACE_PR
     if (scan->end.size == 0) { scan->end = command_keyspace_end(scan->start, next); }
 }
 
-enum status participant__scan_rows(struct participant_exec *self,
-                                   const struct shard_descriptor *descriptor,
-                                   const char **out_detail) {
+static enum status scan_rows(struct participant_walk *self,
+                             const struct shard_descriptor *descriptor, const char **out_detail) {
     struct command_scan scan;
     *out_detail = "the scan does not decode";
     if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
@@ -197,12 +195,12 @@ enum status participant__scan_rows(struct participant_exec *self,
     struct page page = {.scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
     codec_writer_init(&page.w, &self->rows);
     struct mvcc_scan part = {
-        .ts = self->read.timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
+        .ts = self->timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
     if (!clamp(&scan, descriptor, &part)) {
         *out_detail = "the scan begins outside the shard";
         return STATUS_INVALID_ARGUMENT;
     }
-    enum status st = mvcc_scan(apply_reader(self->participant->config.apply), &part);
+    enum status st = mvcc_scan(self->reader, &part);
     if (st != STATUS_OK) {
         *out_detail = "the store cannot be read";
         return st;
@@ -217,6 +215,20 @@ enum status participant__scan_rows(struct participant_exec *self,
     ASSERT(page.w.status == STATUS_OK || page.w.status == STATUS_RESOURCE_EXHAUSTED);
     *out_detail = "no memory for the rows";
     return page.w.status;
+}
+
+void participant__walk(struct participant_walk *self) {
+    const enum command_subject subject = command_traits(self->kind).subject;
+    buf_reset(&self->rows);
+    self->uncertain = HLC_ZERO;
+    if (subject == COMMAND_OF_KEYS) {
+        self->status = read_rows(self, self->descriptor, &self->detail);
+    } else if (subject == COMMAND_OF_RANGE) {
+        self->status = scan_rows(self, self->descriptor, &self->detail);
+    } else {
+        ASSERT(subject == COMMAND_OF_HISTORY);
+        self->status = participant__version_rows(self, self->descriptor, &self->detail);
+    }
 }
 
 // --- What has to be waited for ---

@@ -34,7 +34,7 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     return !last && self->w.status == STATUS_OK;
 }
 
-enum status participant__version_rows(struct participant_exec *self,
+enum status participant__version_rows(struct participant_walk *self,
                                       const struct shard_descriptor *descriptor,
                                       const char **out_detail) {
     struct command_versions versions;
@@ -44,7 +44,7 @@ enum status participant__version_rows(struct participant_exec *self,
     }
     *out_detail = "the key lies outside the shard";
     if (!shard_descriptor_contains(descriptor, versions.key)) { return STATUS_INVALID_ARGUMENT; }
-    struct walk walk = {.snapshot = self->read.timestamp,
+    struct walk walk = {.snapshot = self->timestamp,
                         .gc = self->gc,
                         .left = versions.limit,
                         .value_size_max = versions.value_size_max};
@@ -52,7 +52,7 @@ enum status participant__version_rows(struct participant_exec *self,
     const struct mvcc_above above = {
         .start = versions.key, .alone = true, .visit = add_version, .ctx = &walk};
     *out_detail = "the store cannot be read";
-    const enum status st = mvcc_above(apply_reader(self->participant->config.apply), &above);
+    const enum status st = mvcc_above(self->reader, &above);
     if (st != STATUS_OK) { return st; }
     command_version_end_encode(&walk.w, walk.more);
     *out_detail = "no memory for the rows";

@@ -11,6 +11,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 ) for name in [
     "loop_test",
     "mailbox_test",
+    "pool_test",
     "thread_test",
     "worker_test",
 ]]

@@ -2,6 +2,7 @@
 // Rows removed by range, and blocks that cannot be read at the border of two files: no cursor may
 // take either for the end, or for the other.
 #include "dataplane/base/mem.h"
+#include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
@@ -462,6 +463,77 @@ static void test_rocksdb_ranges_beside_damage_are_left(void **state) {
     engine_close(engine);
 }
 
+// --- Cursors of a shorter reach ---
+
+static void assert_not_cached(struct engine *engine) {
+    for (int forward = 0; forward < 2; forward++) {
+        enum status st = STATUS_OK;
+        assert_true(scan(engine, ENGINE_LOCAL, forward == 1, &st) < ROWS);
+        assert_int_equal(st, STATUS_NOT_CACHED);
+    }
+}
+
+// Goal: wherever the cached rows end, also at the border of two files, a cursor on the cache alone
+// says so. A bulk walk leaves the cache as it was.
+static void test_rocksdb_cursor_on_the_cache_never_ends_early(void **state) {
+    struct fixture *f = *state;
+    make_store(f, ROCKSDB_ENGINE_DATA);
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_view cache;
+    struct engine_view bulk;
+    engine_view_init(&cache, engine, ENGINE_REACH_CACHE);
+    engine_view_init(&bulk, engine, ENGINE_REACH_BULK);
+    assert_rows(&bulk.base, ENGINE_LOCAL, ROWS);
+    struct engine_cursor *warms = engine_cursor_create(engine, ENGINE_LOCAL);
+    engine_cursor_seek(warms, SLICE_EMPTY);
+    for (int i = 0; i < ROWS - 200; i++, engine_cursor_next(warms)) {
+        if (i % 10 == 0) { assert_not_cached(&cache.base); }
+    }
+    engine_cursor_destroy(warms);
+    assert_rows(engine, ENGINE_LOCAL, ROWS);
+    assert_rows(&cache.base, ENGINE_LOCAL, ROWS);
+    assert_false(cache.spent);
+    engine_close(engine);
+}
+
+// Goal: rows that were removed by range do not come back to a cursor on the cache alone.
+static void test_rocksdb_cursor_on_the_cache_shows_no_removed_rows(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_view view;
+    put_rows(engine, ENGINE_LOCAL, 0, ROWS);
+    remove_rows(engine, ENGINE_LOCAL, 0, 100);
+    engine_view_init(&view, engine, ENGINE_REACH_CACHE);
+    enum status st = STATUS_OK;
+    const int rows = scan(&view.base, ENGINE_LOCAL, true, &st);
+    // The store's thread may have compacted the range away already.
+    assert_int_equal(rows, st == STATUS_NOT_CACHED ? 0 : ROWS - 100);
+    engine_view_init(&view, engine, ENGINE_REACH_BULK);
+    assert_rows(&view.base, ENGINE_LOCAL, ROWS - 100);
+    engine_close(engine);
+}
+
+// Goal: a view stops its cursors after so many steps or bytes, and when it is told to.
+static void test_view_ends_with_its_allowance(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_view view;
+    enum status st = STATUS_OK;
+    put_rows(engine, ENGINE_LOCAL, 0, ROWS);
+    engine_view_init(&view, engine, ENGINE_REACH_DISK);
+    view.steps = 7;
+    assert_int_equal(scan(&view.base, ENGINE_LOCAL, true, &st), 7);
+    assert_true(st == STATUS_NOT_CACHED && view.spent);
+    view.steps = ROWS;
+    view.bytes = 250;
+    assert_int_equal(scan(&view.base, ENGINE_LOCAL, false, &st), 3);
+    engine_view_init(&view, engine, ENGINE_REACH_DISK);
+    const atomic_bool stop = true;
+    view.stop = &stop;
+    assert_not_cached(&view.base);
+    engine_close(engine);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -478,6 +550,9 @@ int main(void) {
         TEST(test_rocksdb_ranges_removed_by_another_program_are_seen),
         TEST(test_rocksdb_ranges_over_damage_are_left),
         TEST(test_rocksdb_ranges_beside_damage_are_left),
+        TEST(test_rocksdb_cursor_on_the_cache_never_ends_early),
+        TEST(test_rocksdb_cursor_on_the_cache_shows_no_removed_rows),
+        TEST(test_view_ends_with_its_allowance),
         TEST(test_rocksdb_stores_have_threads_and_count_files),
     };
     return cmocka_run_group_tests_name("rocksdb_ranges", tests, NULL, NULL);

@@ -42,6 +42,15 @@ lightcone_cc_library(
 ]]
 
 lightcone_cc_test(
+    name = "apply_job_test",
+    srcs = ["apply_job_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//tests/lib:fake_jobs",
+    ],
+)
+
+lightcone_cc_test(
     name = "apply_effect_test",
     srcs = ["apply_effect_test.c"],
     deps = [

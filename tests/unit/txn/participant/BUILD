@@ -7,6 +7,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     deps = [
         "//dataplane/base",
         "//dataplane/replica",
+        "//tests/lib:fake_jobs",
         "//tests/unit/txn/router:router_world",
         "//txn/command",
         "//txn/participant",
@@ -15,6 +16,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "participant_claim_test",
     "participant_claims_test",
     "participant_follower_test",
+    "participant_job_test",
     "participant_latch_test",
     "participant_locks_test",
     "participant_versions_test",

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// Design: a mutex, a condition and a list for each rank. Jobs that have run gather in one more
+// list, and one task takes them all to the loop.
+//
+// Long jobs have threads of their own because a thread without privileges cannot raise its priority
+// again. The loop must not wait for a lock that such a thread holds while it is off the processor,
+// so the lock of a rank covers a few pointers, and the list of finished jobs has none.
+#include "dataplane/loop/pool.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/loop/thread.h"
+
+#include <pthread.h>
+#include <string.h>
+
+struct pool_queue {
+    pthread_mutex_t mu;  // a leaf; guards all of the queue, and `job` of its threads
+    pthread_cond_t work;
+    struct job *first;
+    struct job *last;
+    struct pool_stats stats;
+    bool stopping;
+};
+
+struct pool_thread {
+    struct pool *pool;
+    enum job_rank rank;
+    pthread_t thread;
+    struct job *job;  // that it runs
+};
+
+struct pool {
+    struct loop_task task;  // first; posted by the thread that makes `finished` non-empty
+    struct pool_config config;
+    struct jobs port;
+    struct pool_queue queues[JOB_RANK_COUNT];
+    _Atomic(struct job *) finished;  // the newest first
+    struct pool_thread *threads;
+    uint32_t thread_count;
+    bool stopped;
+};
+
+// pthread calls fail only when used wrongly here: each failure is a bug.
+static void check(int rc) {
+    ASSERT(rc == 0);
+}
+
+static void call_done(struct job *job) {
+    while (job != NULL) {
+        struct job *next = job->next;  // read first: done may free the job, or submit it again
+        job->done(job);
+        job = next;
+    }
+}
+
+static void deliver(struct loop_task *task) {
+    struct pool *self = (struct pool *)(void *)task;
+    if (self->stopped) { return; }
+    struct job *oldest = NULL;
+    for (struct job *job = atomic_exchange(&self->finished, NULL); job != NULL;) {
+        struct job *next = job->next;
+        job->next = oldest;
+        oldest = job;
+        job = next;
+    }
+    call_done(oldest);
+}
+
+static void finish(struct pool *self, struct job *job) {
+    struct job *before = atomic_load(&self->finished);
+    do {
+        job->next = before;
+    } while (!atomic_compare_exchange_weak(&self->finished, &before, job));
+    if (before == NULL) { loop_post_completion(self->config.loop, &self->task); }
+}
+
+// Waits for a job; NULL when the pool stops.
+static struct job *take(struct pool_thread *self, struct pool_queue *queue) {
+    check(pthread_mutex_lock(&queue->mu));
+    while (queue->first == NULL && !queue->stopping) {
+        check(pthread_cond_wait(&queue->work, &queue->mu));
+    }
+    struct job *job = queue->stopping ? NULL : queue->first;
+    if (job != NULL) {
+        queue->first = job->next;
+        queue->stats.waiting--;
+        queue->stats.jobs++;
+    }
+    self->job = job;
+    check(pthread_mutex_unlock(&queue->mu));
+    return job;
+}
+
+static void *thread_main(void *arg) {
+    struct pool_thread *self = arg;
+    const struct pool_config *config = &self->pool->config;
+    struct pool_queue *queue = &self->pool->queues[self->rank];
+    (void)pthread_setname_np(pthread_self(), self->rank == JOB_LONG ? "walker" : "reader");
+    if (self->rank == JOB_LONG) { thread_stands_back(); }
+    for (struct job *job = NULL; (job = take(self, queue)) != NULL;) {
+        if (!job_is_abandoned(job)) {
+            config->run != NULL ? config->run(config->ctx, job) : job->run(job);
+        }
+        check(pthread_mutex_lock(&queue->mu));
+        self->job = NULL;
+        check(pthread_mutex_unlock(&queue->mu));
+        finish(self->pool, job);
+    }
+    return NULL;
+}
+
+static enum status submit(void *ctx, struct job *job) {
+    struct pool *self = ctx;
+    struct pool_queue *queue = &self->queues[job->rank];
+    check(pthread_mutex_lock(&queue->mu));
+    const bool full = queue->stats.waiting >= self->config.waiting_max;
+    if (full) {
+        queue->stats.refused++;
+    } else {
+        job->next = NULL;
+        *(queue->first == NULL ? &queue->first : &queue->last->next) = job;
+        queue->last = job;
+        queue->stats.waiting++;
+    }
+    check(pthread_mutex_unlock(&queue->mu));
+    if (full) { return STATUS_OVERLOADED; }
+    check(pthread_cond_signal(&queue->work));
+    return STATUS_OK;
+}
+
+static int start_threads(struct pool *self, enum job_rank rank) {
+    for (uint32_t i = 0; i < self->config.threads[rank]; i++) {
+        struct pool_thread *thread = &self->threads[self->thread_count];
+        *thread = (struct pool_thread){.pool = self, .rank = rank};
+        const int rc = pthread_create(&thread->thread, NULL, thread_main, thread);
+        if (rc != 0) { return rc; }
+        self->thread_count++;
+    }
+    return 0;
+}
+
+enum status pool_create(const struct pool_config *config, struct pool **out, struct err *err) {
+    ASSERT(config->loop != NULL && config->waiting_max > 0);
+    struct pool *self = mem_alloc(sizeof(*self));
+    self->task.run = deliver;
+    self->config = *config;
+    self->port = (struct jobs){self, submit};
+    uint32_t count = 0;
+    for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
+        ASSERT(config->threads[rank] > 0 && config->threads[rank] <= POOL_THREADS_MAX);
+        count += config->threads[rank];
+        check(pthread_mutex_init(&self->queues[rank].mu, NULL));
+        check(pthread_cond_init(&self->queues[rank].work, NULL));
+    }
+    self->threads = mem_alloc_array(count, sizeof(self->threads[0]));
+    int rc = start_threads(self, JOB_SHORT);
+    if (rc == 0) { rc = start_threads(self, JOB_LONG); }
+    if (rc != 0) {
+        pool_stop(self);
+        pool_destroy(self);
+        return err_set(err, STATUS_IO, "a thread for reads (read.threads): %s", strerror(rc));
+    }
+    *out = self;
+    return STATUS_OK;
+}
+
+const struct jobs *pool_jobs(struct pool *self) {
+    return &self->port;
+}
+
+void pool_stop(struct pool *self) {
+    ASSERT(!self->stopped);
+    self->stopped = true;
+    for (uint32_t i = 0; i < self->thread_count; i++) {
+        struct pool_thread *thread = &self->threads[i];
+        struct pool_queue *queue = &self->queues[thread->rank];
+        check(pthread_mutex_lock(&queue->mu));
+        queue->stopping = true;
+        if (thread->job != NULL) { job_abandon(thread->job); }
+        check(pthread_mutex_unlock(&queue->mu));
+        check(pthread_cond_broadcast(&queue->work));
+    }
+    for (uint32_t i = 0; i < self->thread_count; i++) {
+        check(pthread_join(self->threads[i].thread, NULL));
+    }
+}
+
+void pool_destroy(struct pool *self) {
+    if (self == NULL) { return; }
+    ASSERT(self->stopped);
+    call_done(atomic_load(&self->finished));
+    for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
+        call_done(self->queues[rank].first);
+        check(pthread_cond_destroy(&self->queues[rank].work));
+        check(pthread_mutex_destroy(&self->queues[rank].mu));
+    }
+    mem_free(self->threads);
+    mem_free(self);
+}
+
+struct pool_stats pool_stats(struct pool *self, enum job_rank rank) {
+    struct pool_queue *queue = &self->queues[rank];
+    check(pthread_mutex_lock(&queue->mu));
+    const struct pool_stats stats = queue->stats;
+    check(pthread_mutex_unlock(&queue->mu));
+    return stats;
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// Digests, snapshots and middles that jobs read: the same as on the loop, and safe to give up.
+#include "tests/lib/fake_jobs.h"
+#include "tests/unit/txn/apply/apply_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define ONE ((struct shard_id){1})
+
+static struct fixture f;
+static struct fake_jobs jobs;
+static const struct state_machine *m;
+
+static void put(int number) {
+    char key[16];
+    (void)snprintf(key, sizeof(key), "k%03d", number);
+    (void)fixture_run(&f, 1, OPS(PUT(key, "value")));
+    m->end(m->ctx);
+}
+
+static int setup(void **state) {
+    (void)state;
+    fixture_open(&f, sim_engine_create(&(struct sim_engine_options){0}));
+    fake_jobs_init(&jobs);
+    m = f.machine;
+    apply_set_range(f.apply, ONE, SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\0\0\2"));
+    for (int i = 0; i < 100; i++) {
+        put(i);
+    }
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fixture_close(&f);
+    while (jobs.count > 0) {
+        assert_true(job_is_abandoned(jobs.items[0]));
+        fake_jobs_done(&jobs);
+    }
+    engine_close(f.engine);
+    return 0;
+}
+
+static void test_digest_of_jobs_is_that_of_its_moment(void **state) {
+    (void)state;
+    uint64_t expected = 0;
+    assert_int_equal(fixture_digest_shard(&f, ONE, &expected), STATUS_OK);
+    apply_set_jobs(f.apply, &jobs.port);
+    struct state_digest *view = m->digest_open(m->ctx, ONE);
+    struct state_digest_slice slice = {0};
+    for (int i = 0; !slice.last; i++) {
+        assert_int_equal(m->digest_next(m->ctx, view, 2000, &slice), STATUS_NOT_CACHED);
+        put(i);
+        fake_jobs_finish(&jobs);
+        jobs.refuses = i % 3 == 0;
+        assert_int_equal(m->digest_next(m->ctx, view, 2000, &slice), STATUS_OK);
+        jobs.refuses = false;
+    }
+    m->digest_close(m->ctx, view);
+    assert_int_equal(slice.digest, expected);
+    assert_true(jobs.accepted[JOB_LONG] > 10);
+}
+
+// Appends all chunks, each followed by its brief.
+static void export_all(struct buf *out) {
+    struct state_export *export = m->export_open(m->ctx, ONE);
+    buf_init(out, 1 << 20);
+    for (bool last = false; !last;) {
+        const enum status st = m->export_next(m->ctx, export, 500, out, &last);
+        fake_jobs_finish(&jobs);  // the next chunk must not change this one's brief
+        if (st == STATUS_NOT_CACHED) { continue; }
+        assert_int_equal(st, STATUS_OK);
+        assert_int_equal(m->export_brief(m->ctx, export, out), STATUS_OK);
+    }
+    m->export_close(m->ctx, export);
+}
+
+static void test_snapshot_of_jobs_has_the_same_bytes(void **state) {
+    (void)state;
+    struct buf expected;
+    struct buf got;
+    export_all(&expected);
+    apply_set_jobs(f.apply, &jobs.port);
+    export_all(&got);
+    assert_true(slice_equal(buf_slice(&got), buf_slice(&expected)));
+    assert_true(jobs.accepted[JOB_SHORT] > 10);
+    buf_deinit(&expected);
+    buf_deinit(&got);
+}
+
+static void test_walks_may_be_closed_under_their_jobs(void **state) {
+    (void)state;
+    struct state_digest_slice slice;
+    struct buf chunk = {0};
+    bool last = false;
+    apply_set_jobs(f.apply, &jobs.port);
+    struct state_digest *view = m->digest_open(m->ctx, ONE);
+    struct state_export *export = m->export_open(m->ctx, ONE);
+    assert_int_equal(m->digest_next(m->ctx, view, 1 << 20, &slice), STATUS_NOT_CACHED);
+    assert_int_equal(m->export_next(m->ctx, export, 500, &chunk, &last), STATUS_NOT_CACHED);
+    m->digest_close(m->ctx, view);
+    m->export_close(m->ctx, export);
+    m->remove(m->ctx, ONE);
+    assert_true(job_is_abandoned(jobs.items[0]) && job_is_abandoned(jobs.items[1]));
+    fake_jobs_finish(&jobs);
+}
+
+static void keep_middle(void *ctx, struct bytes *key) {
+    *(struct bytes **)ctx = key;
+}
+
+static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
+    (void)state;
+    struct bytes *expected = apply_middle_key(f.apply, ONE);
+    struct bytes *got = NULL;
+    apply_set_jobs(f.apply, &jobs.port);
+    assert_non_null(apply_middle_start(f.apply, ONE, keep_middle, &got));
+    fake_jobs_finish(&jobs);
+    assert_true(slice_equal(bytes_slice(got), bytes_slice(expected)));
+    bytes_unref(got);
+    bytes_unref(expected);
+    assert_non_null(apply_middle_start(f.apply, ONE, keep_middle, &got));
+    apply_set_range(f.apply, ONE, SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\0\0\1k010"));
+    fake_jobs_finish(&jobs);
+    assert_null(got);
+    job_abandon(apply_middle_start(f.apply, ONE, NULL, NULL));
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_digest_of_jobs_is_that_of_its_moment),
+        TEST(test_snapshot_of_jobs_has_the_same_bytes),
+        TEST(test_walks_may_be_closed_under_their_jobs),
+        TEST(test_middle_of_a_job_counts_while_the_range_stays),
+    };
+    return cmocka_run_group_tests_name("apply_job", tests, NULL, NULL);
+}

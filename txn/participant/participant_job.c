@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where a walk runs: on the loop while that costs little, otherwise in a job.
+//
+//   on the loop, cache alone --not cached--> short job --allowance spent--> long job
+//               '-------------------allowance spent--------------------------^
+//
+// Each stage begins anew, which wastes one allowance at most. Only short jobs fill the cache, so a
+// page that asks for many rows skips that stage. Keys are never a long job: a request bounds them.
+//
+// A job has copies of all that it reads but the store. An execution that ends before its job just
+// abandons it, so cancelling, removing a replica and stopping never wait for a thread.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "txn/participant/participant_internal.h"
+
+#define CHORES_NS UINT64_C(100000000)
+
+enum { SHORT_STEPS = 1024, SHORT_BYTES = 256 << 10, SHORT_ROWS = 1000 };
+
+struct participant_job {
+    struct job job;                 // first
+    struct participant_exec *exec;  // unless it is abandoned
+    struct participant_job *next;   // of the participant
+    struct participant_job **link;
+    struct engine *store;
+    struct bytes *payload;
+    struct shard_descriptor range;  // start and end alone
+    struct participant_walk walk;
+};
+
+static void allow_little(struct engine_view *view) {
+    view->steps = SHORT_STEPS;
+    view->bytes = SHORT_BYTES;
+    view->spent = false;
+}
+
+// --- Off the loop ---
+
+// The cursors are made now: they show all that was applied when the snapshot was picked.
+static void run(struct job *job) {
+    struct participant_job *self = (struct participant_job *)(void *)job;
+    const bool is_long = job->rank == JOB_LONG;
+    struct engine_view view;
+    engine_view_init(&view, self->store, is_long ? ENGINE_REACH_BULK : ENGINE_REACH_DISK);
+    view.stop = &job->abandoned;
+    if (!is_long && command_traits(self->walk.kind).subject != COMMAND_OF_KEYS) {
+        allow_little(&view);
+    }
+    self->walk.reader = mvcc_reader_create(&view.base);
+    participant__walk(&self->walk);
+    mvcc_reader_destroy(self->walk.reader);
+}
+
+// --- On the loop ---
+
+static void job_free(struct participant_job *self) {
+    buf_deinit(&self->walk.rows);
+    bytes_unref(self->payload);
+    bytes_unref(self->range.start);
+    bytes_unref(self->range.end);
+    mem_free(self);
+}
+
+static void detach(struct participant_job *self) {
+    self->exec->job = NULL;
+    *self->link = self->next;
+    if (self->next != NULL) { self->next->link = self->link; }
+}
+
+static void refuse_overloaded(struct command_response *out) {
+    MARK("participant.jobs_overloaded");
+    participant__refuse(out, STATUS_OVERLOADED,
+                        "too many reads wait for the disk of this node (read.waiting_max)");
+}
+
+static void done(struct job *job) {
+    struct participant_job *self = (struct participant_job *)(void *)job;
+    if (job_is_abandoned(job)) {
+        job_free(self);
+        return;
+    }
+    struct participant_exec *exec = self->exec;
+    const bool too_long = self->walk.status == STATUS_NOT_CACHED;
+    if (too_long) {
+        ASSERT(job->rank == JOB_SHORT);
+        job->rank = JOB_LONG;
+        if (jobs_submit(apply_jobs(exec->participant->config.apply), job) == STATUS_OK) { return; }
+    }
+    detach(self);
+    story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_NODE);
+    struct command_response response = {0};
+    if (too_long) { refuse_overloaded(&response); }
+    const bool ended = too_long || participant__read_returned(exec, &self->walk, &response);
+    job_free(self);
+    if (ended) { participant__exec_answer(exec, &response); }
+}
+
+static enum job_rank rank_of(const struct participant_walk *walk, bool spent) {
+    const enum command_subject subject = command_traits(walk->kind).subject;
+    if (subject == COMMAND_OF_KEYS) { return JOB_SHORT; }
+    struct command_scan scan;
+    const bool many = subject == COMMAND_OF_RANGE &&
+                      command_scan_decode(walk->payload, &scan) == STATUS_OK &&
+                      scan.row_limit > SHORT_ROWS;
+    return spent || many ? JOB_LONG : JOB_SHORT;
+}
+
+bool participant__job_start(struct participant_exec *self, const struct participant_walk *walk,
+                            struct command_response *out) {
+    struct participant *participant = self->participant;
+    struct apply *apply = participant->config.apply;
+    struct participant_job *job = mem_alloc(sizeof(*job));
+    job->job.run = run;
+    job->job.done = done;
+    job->job.rank = rank_of(walk, participant->cache.spent);
+    job->exec = self;
+    job->store = apply_store(apply);
+    job->payload = bytes_copy(walk->payload);
+    job->range.start = bytes_copy(bytes_slice(walk->descriptor->start));
+    job->range.end = bytes_copy(bytes_slice(walk->descriptor->end));
+    job->walk = *walk;
+    job->walk.payload = bytes_slice(job->payload);
+    job->walk.descriptor = &job->range;
+    if (!participant__keep(self) || jobs_submit(apply_jobs(apply), &job->job) != STATUS_OK) {
+        job_free(job);
+        refuse_overloaded(out);
+        return true;
+    }
+    MARK("participant.job");
+    self->job = job;
+    self->life = apply_life(apply, self->shard);
+    job->next = participant->jobs;
+    job->link = &participant->jobs;
+    if (job->next != NULL) { job->next->link = &job->next; }
+    participant->jobs = job;
+    story_turn(self->story, participant__now(participant), COMMAND_WAIT_DISK);
+    return false;
+}
+
+void participant__job_end(struct participant_exec *self) {
+    struct participant_job *job = self->job;
+    if (job == NULL) { return; }
+    MARK("participant.job_abandoned");
+    detach(job);
+    job_abandon(&job->job);
+}
+
+struct mvcc_reader *participant__loop_reader(struct participant *self) {
+    if (apply_jobs(self->config.apply) == NULL) { return apply_reader(self->config.apply); }
+    struct engine *store = apply_store(self->config.apply);
+    if (self->cache_reader == NULL) {
+        engine_view_init(&self->cache, store, ENGINE_REACH_CACHE);
+        self->cache_reader = mvcc_reader_create(&self->cache.base);
+    }
+    allow_little(&self->cache);
+    mvcc_reader_refresh(self->cache_reader);
+    return self->cache_reader;
+}
+
+void participant__loop_reader_end(struct participant *self) {
+    mvcc_reader_destroy(self->cache_reader);
+    self->cache_reader = NULL;
+}
+
+void participant__jobs_on_time(struct participant *self, uint64_t now_ns) {
+    if (now_ns < self->chores_due_ns) { return; }
+    self->chores_due_ns = now_ns + CHORES_NS;
+    // Its cursors would keep compacted files, and look for their blocks, which no job brings.
+    participant__loop_reader_end(self);
+    // The router ends the calls of this node. Answering a served request ends no other job.
+    for (struct participant_job *job = self->jobs, *next = NULL; job != NULL; job = next) {
+        next = job->next;
+        struct participant_exec *exec = job->exec;
+        if (exec->lasting || now_ns < exec->deadline_ns) { continue; }
+        participant__job_end(exec);
+        struct command_response response = {0};
+        participant__refuse(&response, STATUS_UNAVAILABLE, "the store was not read in time");
+        participant__exec_answer(exec, &response);
+    }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// participant_walk.h - the part of a read that looks at versions: from a request and its snapshot
+// to encoded rows.
+// Invariants: a walk uses nothing but its own fields, so it gives the same rows on any thread.
+// Ownership:  the caller owns the rows, and lends all else.
+// Thread:     any, one at a time.
+// See:        txn/participant/README.md; tests/unit/txn/participant/participant_job_test.c
+#pragma once
+
+#include "storage/mvcc/mvcc.h"
+#include "txn/command/command.h"
+
+struct participant_walk {
+    enum command_kind kind;
+    struct slice payload;
+    const struct shard_descriptor *descriptor;  // only its start and end are looked at
+    struct mvcc_reader *reader;
+    struct hlc_ts timestamp;  // the snapshot
+    struct hlc_ts contact;    // see participant_exec
+    struct hlc_ts gc;
+    // What the walk has found.
+    struct buf rows;
+    struct hlc_ts uncertain;
+    enum status status;  // not OK: the request is refused with `detail`
+    const char *detail;
+};
+
+// Walks from the beginning, whatever an earlier walk has found.
+void participant__walk(struct participant_walk *self);
+// participant_versions.c
+NODISCARD enum status participant__version_rows(struct participant_walk *self,
+                                                const struct shard_descriptor *descriptor,
+                                                const char **out_detail);
