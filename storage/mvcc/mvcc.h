@@ -36,6 +36,8 @@ size_t mvcc_key_encode(struct slice key, struct hlc_ts ts, uint8_t *out);
 // does not produce.
 NODISCARD enum status mvcc_key_decode(struct slice encoded, uint8_t *key_out, size_t *out_key_size,
                                       struct hlc_ts *out_ts);
+// Returns the timestamp of an encoded key, which has at least ENGINE_VERSION_SUFFIX_SIZE bytes.
+struct hlc_ts mvcc_key_ts(struct slice encoded);
 
 // Adds one version to a batch. prepared <= ts is the local prepare timestamp (equal to ts for
 // one-shard commits).
@@ -51,6 +53,11 @@ struct mvcc_version {
     enum mvcc_kind kind;
     struct hlc_ts expires;  // zero = never; else above ts, and the version is no delete
 };
+
+// Returns the earlier of two expiries, where zero is "never".
+static inline struct hlc_ts mvcc_sooner(struct hlc_ts a, struct hlc_ts b) {
+    return a.v == 0 || b.v == 0 ? hlc_larger(a, b) : hlc_smaller(a, b);
+}
 
 // Turns a version that has expired at `now` into what it is from then on: a delete at its expiry.
 static inline void mvcc_expire(struct mvcc_version *version, struct hlc_ts now) {
@@ -85,6 +92,9 @@ NODISCARD enum status mvcc_read(struct mvcc_reader *self, struct slice key, stru
 // The same of the key's newest version, also when that lies above `now`: only expiry goes by `now`.
 NODISCARD enum status mvcc_read_newest(struct mvcc_reader *self, struct slice key,
                                        struct hlc_ts now, struct mvcc_version *out_version);
+// The newest version at or below ts as it is stored: found also when it has expired.
+NODISCARD enum status mvcc_read_stored(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
+                                       struct mvcc_version *out_version);
 
 // Visits the visible keys of [start, end) at ts in order (or backwards); an empty end is unbounded.
 // Stops when visit returns false. The key view is the decoded key, valid during the visit; visit
@@ -110,6 +120,8 @@ struct mvcc_above {
     struct hlc_ts ts;
     bool (*visit)(void *ctx, const struct mvcc_version *version);
     void *ctx;
+    // Unless NULL, lowered to each expiry of what a read at ts shows of the keys that are passed.
+    struct hlc_ts *soonest;
 };
 // STATUS_OK also when visit stopped it; STATUS_CORRUPT, STATUS_IO.
 NODISCARD enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above);

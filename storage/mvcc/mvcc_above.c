@@ -48,6 +48,18 @@ static void leave_key(struct climb *self, struct slice prefix) {
     }
 }
 
+// The cursor is at the version that a read at the timestamp finds.
+static enum status note_expiry(const struct climb *self, struct hlc_ts ts) {
+    struct hlc_ts *soonest = self->above->soonest;
+    struct mvcc_version version;
+    if (soonest == NULL) { return STATUS_OK; }
+    const enum status st = mvcc_version_decode(engine_cursor_value(self->cursor), ts, &version);
+    if (st == STATUS_OK && hlc_before(self->above->ts, version.expires)) {
+        *soonest = mvcc_sooner(*soonest, version.expires);
+    }
+    return st;
+}
+
 // One step; *out_ended when the walk is over.
 static enum status climb_step(struct climb *self, bool *out_ended) {
     const struct slice key = engine_cursor_key(self->cursor);
@@ -61,8 +73,9 @@ static enum status climb_step(struct climb *self, bool *out_ended) {
     }
     const struct hlc_ts ts = mvcc__ts_decode(key.data + prefix.size);
     if (ts.v <= self->above->ts.v) {
+        const enum status noted = note_expiry(self, ts);
         leave_key(self, prefix);
-        return STATUS_OK;
+        return noted;
     }
     struct mvcc_version version;
     const enum status st = mvcc_version_decode(engine_cursor_value(self->cursor), ts, &version);

@@ -98,6 +98,11 @@ size_t mvcc_key_encode(struct slice key, struct hlc_ts ts, uint8_t *out) {
     return size + ENGINE_VERSION_SUFFIX_SIZE;
 }
 
+struct hlc_ts mvcc_key_ts(struct slice encoded) {
+    ASSERT(encoded.size >= ENGINE_VERSION_SUFFIX_SIZE);
+    return mvcc__ts_decode(encoded.data + encoded.size - ENGINE_VERSION_SUFFIX_SIZE);
+}
+
 enum status mvcc_key_decode(struct slice encoded, uint8_t *key_out, size_t *out_key_size,
                             struct hlc_ts *out_ts) {
     if (encoded.size < ENGINE_VERSION_SUFFIX_SIZE) { return STATUS_CORRUPT; }

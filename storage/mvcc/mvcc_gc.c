@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A delete goes last: while an older version lies in some other file, the delete has to hide it. A
-// key that is deleted thus goes in two compactions.
+// key that is deleted thus goes in two compactions. A version that has expired at gc is a delete.
 #include "storage/mvcc/mvcc_gc.h"
 
 #include "dataplane/base/mark.h"
@@ -9,13 +9,9 @@
 
 #include <string.h>
 
-static struct hlc_ts ts_of(struct slice key) {
-    return mvcc__ts_decode(key.data + key.size - ENGINE_VERSION_SUFFIX_SIZE);
-}
-
 static bool is_behind(const struct mvcc_sieve *self, struct slice key) {
     return key.size > ENGINE_VERSION_SUFFIX_SIZE && key.size <= sizeof(self->first) &&
-           self->gc.v != 0 && !hlc_before(self->gc, ts_of(key));
+           self->gc.v != 0 && !hlc_before(self->gc, mvcc_key_ts(key));
 }
 
 static bool is_same_key(const struct mvcc_sieve *self, struct slice key) {
@@ -23,10 +19,11 @@ static bool is_same_key(const struct mvcc_sieve *self, struct slice key) {
            memcmp(key.data, self->first, key.size - ENGINE_VERSION_SUFFIX_SIZE) == 0;
 }
 
-static bool is_delete(struct slice key, struct slice value) {
+static bool is_delete(struct slice key, struct slice value, struct hlc_ts at) {
     struct mvcc_version version;
-    return mvcc_version_decode(value, ts_of(key), &version) == STATUS_OK &&
-           version.kind == MVCC_DELETE;
+    if (mvcc_version_decode(value, mvcc_key_ts(key), &version) != STATUS_OK) { return false; }
+    mvcc_expire(&version, at);
+    return version.kind == MVCC_DELETE;
 }
 
 bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice value) {
@@ -35,7 +32,8 @@ bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice v
         memcpy(self->first, key.data, key.size);
         self->size = key.size;
     }
-    return slice_equal(key, slice_make(self->first, self->size)) && !is_delete(key, value);
+    return slice_equal(key, slice_make(self->first, self->size)) &&
+           !is_delete(key, value, self->gc);
 }
 
 // What cannot be read counts as an older version.
@@ -49,8 +47,8 @@ static void look(struct mvcc_dropper *self, struct slice key) {
     self->only_delete = false;
     if (!engine_cursor_valid(self->view)) { return; }
     const struct slice found = engine_cursor_key(self->view);
-    self->newest = ts_of(found);
-    if (!is_delete(found, engine_cursor_value(self->view))) { return; }
+    self->newest = mvcc_key_ts(found);
+    if (!is_delete(found, engine_cursor_value(self->view), self->sieve.gc)) { return; }
     engine_cursor_next(self->view);
     self->only_delete =
         (!engine_cursor_valid(self->view) && engine_cursor_status(self->view) == STATUS_OK) ||
@@ -60,11 +58,13 @@ static void look(struct mvcc_dropper *self, struct slice key) {
 bool mvcc_dropper_drops(struct mvcc_dropper *self, struct slice key, struct slice value) {
     if (!is_behind(&self->sieve, key)) { return false; }
     if (!is_same_key(&self->sieve, key)) { self->looked = false; }
-    if (mvcc_sieve_counts(&self->sieve, key, value)) { return false; }
-    if (MUTANT(HIDDEN_SHADOWS) && !is_delete(key, value)) { return true; }
+    if (mvcc_sieve_counts(&self->sieve, key, value)) {
+        return MUTANT(EXPIRED_TOO_EARLY) && is_delete(key, value, self->now);
+    }
+    if (MUTANT(HIDDEN_SHADOWS) && !is_delete(key, value, self->sieve.gc)) { return true; }
     if (!self->looked) { look(self, key); }
-    if (hlc_before(ts_of(key), self->newest)) { return true; }
-    if (!hlc_equal(ts_of(key), self->newest) || MUTANT(DELETE_STAYS)) { return false; }
+    if (hlc_before(mvcc_key_ts(key), self->newest)) { return true; }
+    if (!hlc_equal(mvcc_key_ts(key), self->newest) || MUTANT(DELETE_STAYS)) { return false; }
     if (!self->only_delete) { MARK("mvcc.delete_hides_older"); }
     return self->only_delete;
 }

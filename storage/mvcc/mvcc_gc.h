@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // mvcc_gc.h - which versions count under a frontier `gc`, and which a compaction may drop.
 // Invariants: of a key, all versions above gc count, and the newest at or below it unless that is a
-//             delete. What does not count under one frontier counts under no later one.
+//             delete or has expired at gc. What does not count under one frontier counts under no
+//             later one.
 // Ownership:  the caller owns the structs and the cursor.
 // Thread:     each struct is confined to one.
 // See:        docs/protocols/retention.md; tests/unit/storage/mvcc/mvcc_gc_test.c
@@ -32,6 +33,7 @@ bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice v
 struct mvcc_dropper {
     struct mvcc_sieve sieve;  // its gc may change between two keys
     struct engine_cursor *view;
+    struct hlc_ts now;  // of the shard; only a mutant goes by it
     // Private: what the view shows of the key of sieve.first.
     bool looked;
     struct hlc_ts newest;  // at or below gc; zero = none

@@ -36,8 +36,8 @@ void mvcc_reader_renew(struct mvcc_reader *self) {
     if (self->scan != NULL) { engine_cursor_refresh(self->scan); }
 }
 
-static enum status read_as_of(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
-                              struct hlc_ts now, struct mvcc_version *out_version) {
+enum status mvcc_read_stored(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
+                             struct mvcc_version *out_version) {
     ASSERT(key.size <= SHARD_KEY_SIZE_MAX);
     if (self->point_stale) {
         engine_cursor_refresh(self->point);
@@ -58,16 +58,21 @@ static enum status read_as_of(struct mvcc_reader *self, struct slice key, struct
     const enum status st =
         mvcc_version_decode(engine_cursor_value(self->point), found_ts, out_version);
     if (st != STATUS_OK) { return st; }
-    mvcc_expire(out_version, now);
     return out_version->kind != MVCC_DELETE ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
+static enum status as_of(enum status found, struct hlc_ts now, struct mvcc_version *version) {
+    if (found != STATUS_OK) { return found; }
+    mvcc_expire(version, now);
+    return version->kind != MVCC_DELETE ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
 enum status mvcc_read(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,
                       struct mvcc_version *out_version) {
-    return read_as_of(self, key, ts, ts, out_version);
+    return as_of(mvcc_read_stored(self, key, ts, out_version), ts, out_version);
 }
 
 enum status mvcc_read_newest(struct mvcc_reader *self, struct slice key, struct hlc_ts now,
                              struct mvcc_version *out_version) {
-    return read_as_of(self, key, HLC_MAX, now, out_version);
+    return as_of(mvcc_read_stored(self, key, HLC_MAX, out_version), now, out_version);
 }

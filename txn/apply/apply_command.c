@@ -24,7 +24,8 @@ static void note_written(struct apply *self, struct slice key, struct hlc_ts ts)
     }
 }
 
-// The keys of one range delete: counted first, deleted in a second pass over the same view.
+// The keys of one range delete: counted first, deleted in a second pass over the same view. No
+// version of them lies above the timestamp, and what has expired by then needs no delete.
 struct range_pass {
     struct apply *apply;
     struct hlc_ts timestamp;
@@ -46,8 +47,11 @@ static bool range_visit(void *ctx, struct slice key, const struct mvcc_version *
 
 static void range_run(struct range_pass *pass, const struct command_mutation *range) {
     ASSERT(range->kind == COMMAND_DELETE_RANGE);
-    const struct mvcc_scan scan = {
-        .start = range->key, .end = range->value, .ts = HLC_MAX, .visit = range_visit, .ctx = pass};
+    const struct mvcc_scan scan = {.start = range->key,
+                                   .end = range->value,
+                                   .ts = pass->timestamp,
+                                   .visit = range_visit,
+                                   .ctx = pass};
     const enum status st = mvcc_scan(pass->apply->reader, &scan);
     if (st != STATUS_OK) { FATAL("the data store cannot be scanned: %s", status_text(st)); }
 }
@@ -65,15 +69,31 @@ static void show_key(struct apply *self, struct slice key, bool merges) {
     }
 }
 
-static bool condition_holds(struct apply *self, struct hlc_ts gc,
-                            const struct command_condition *condition) {
-    show_key(self, condition->key, false);
+// One commit, or one part of a transaction, that is being judged at the timestamp of its entry.
+struct evaluation {
+    struct apply *apply;
+    const struct apply_shard *shard;
+    struct hlc_ts now;
+    struct apply__verdict *verdict;
+};
+
+// Returns the key's newest version as it is now, a delete for none. The verdict holds only until
+// that expires.
+static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
     struct mvcc_version newest;
-    const enum status st = mvcc_read(self->reader, condition->key, HLC_MAX, &newest);
+    show_key(self->apply, key, false);
+    const enum status st = mvcc_read_newest(self->apply->reader, key, self->now, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("the data store cannot be read: %s", status_text(st));
     }
-    const bool found = st == STATUS_OK;
+    self->verdict->until = mvcc_sooner(self->verdict->until, newest.expires);
+    return newest;
+}
+
+static bool condition_holds(struct evaluation *self, const struct command_condition *condition) {
+    const struct hlc_ts gc = self->shard->held.gc;
+    struct mvcc_version newest = rely_on(self, condition->key);
+    const bool found = newest.kind != MVCC_DELETE;
     if (!MUTANT(RAW_APPLY)) { mvcc_forget_delete(&newest, gc); }
     switch (condition->kind) {
     case COMMAND_EXISTS:
@@ -96,48 +116,42 @@ static bool condition_holds(struct apply *self, struct hlc_ts gc,
 }
 
 // The first version found above the snapshot suffices.
-struct newer_pass {
-    bool found;
-    struct hlc_ts ts;
-};
-
 static bool newer_visit(void *ctx, const struct mvcc_version *version) {
-    struct newer_pass *pass = ctx;
-    pass->found = true;
-    pass->ts = version->ts;
+    *(struct hlc_ts *)ctx = version->ts;
     return false;
 }
 
-// Whether a span has a version above the snapshot, and the newest of the first such key.
-static bool has_newer(struct apply *self, const struct command_span *read, struct hlc_ts snapshot,
-                      struct hlc_ts *out) {
-    struct newer_pass pass = {0};
-    const struct mvcc_above above = {
-        .start = read->start, .end = read->end, .ts = snapshot, .visit = newer_visit, .ctx = &pass};
+// Whether a span has a version above the snapshot, and the newest of the first such key. An expiry
+// between the snapshot and now is such a version.
+static bool has_newer(struct evaluation *self, const struct command_span *read,
+                      struct hlc_ts snapshot, struct hlc_ts *out) {
+    struct hlc_ts newer = HLC_ZERO;
+    struct hlc_ts soonest = HLC_ZERO;
+    const struct mvcc_above above = {.start = read->start,
+                                     .end = read->end,
+                                     .ts = snapshot,
+                                     .visit = newer_visit,
+                                     .ctx = &newer,
+                                     .soonest = &soonest};
     // A span may hold any gathered key.
-    (void)apply_reader(self);
-    const enum status st = mvcc_above(self->reader, &above);
+    const enum status st = mvcc_above(apply_reader(self->apply), &above);
     if (st != STATUS_OK) { FATAL("the data store cannot be read: %s", status_text(st)); }
-    *out = pass.ts;
-    return pass.found;
+    self->verdict->until = mvcc_sooner(self->verdict->until, soonest);
+    *out = newer.v == 0 && !hlc_before(self->now, soonest) ? soonest : newer;
+    return out->v != 0;
 }
 
 // The same of one key: its newest version, a delete as well, is a search of its own.
-static bool key_has_newer(struct apply *self, struct slice key, struct hlc_ts snapshot,
+static bool key_has_newer(struct evaluation *self, struct slice key, struct hlc_ts snapshot,
                           struct hlc_ts *out) {
-    struct mvcc_version newest;
-    show_key(self, key, false);
-    const enum status st = mvcc_read(self->reader, key, HLC_MAX, &newest);
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("the data store cannot be read: %s", status_text(st));
-    }
-    *out = newest.ts;
-    return hlc_before(snapshot, newest.ts);
+    *out = rely_on(self, key).ts;
+    return hlc_before(snapshot, *out);
 }
 
 // Below the frontier, the delete that stands against a read may be gone.
-static void check_reads(struct apply *self, struct hlc_ts gc, struct command_commit_reader *reader,
-                        struct apply__verdict *verdict) {
+static void check_reads(struct evaluation *self, struct command_commit_reader *reader) {
+    struct apply__verdict *verdict = self->verdict;
+    const struct hlc_ts gc = self->shard->held.gc;
     for (uint32_t i = 0; i < reader->read_count; i++) {
         struct command_span read;
         const enum status st = command_commit_next_read(reader, &read);
@@ -157,13 +171,13 @@ static void check_reads(struct apply *self, struct hlc_ts gc, struct command_com
     }
 }
 
-static void check_conditions(struct apply *self, struct hlc_ts gc,
-                             struct command_commit_reader *reader, struct apply__verdict *verdict) {
+static void check_conditions(struct evaluation *self, struct command_commit_reader *reader) {
+    struct apply__verdict *verdict = self->verdict;
     for (uint32_t i = 0; i < reader->condition_count; i++) {
         struct command_condition condition;
         const enum status st = command_commit_next_condition(reader, &condition);
         ASSERT(st == STATUS_OK);
-        if (verdict->status == STATUS_OK && !condition_holds(self, gc, &condition)) {
+        if (verdict->status == STATUS_OK && !condition_holds(self, &condition)) {
             verdict->status = STATUS_CONDITION_FAILED;
             verdict->failed_condition = i;
         }
@@ -172,9 +186,8 @@ static void check_conditions(struct apply *self, struct hlc_ts gc,
 
 // Counts what the range deletes would delete. The reader's copy is walked: the mutations are taken
 // again afterwards.
-static void check_ranges(struct apply *self, struct command_commit_reader reader,
-                         struct apply__verdict *verdict) {
-    struct range_pass pass = {.apply = self};
+static void check_ranges(struct evaluation *self, struct command_commit_reader reader) {
+    struct range_pass pass = {.apply = self->apply, .timestamp = self->now};
     bool ready = false;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
@@ -182,32 +195,33 @@ static void check_ranges(struct apply *self, struct command_commit_reader reader
         ASSERT(st == STATUS_OK);
         if (mutation.kind != COMMAND_DELETE_RANGE) { continue; }
         // A range may hold any gathered key: write them all, once, and look at the result.
-        if (!ready) { (void)apply_reader(self); }
+        if (!ready) { (void)apply_reader(self->apply); }
         ready = true;
         range_run(&pass, &mutation);
         if (pass.count > COMMAND_OPS_MAX) {
-            verdict->status = STATUS_RESOURCE_EXHAUSTED;
+            self->verdict->status = STATUS_RESOURCE_EXHAUSTED;
             return;
         }
     }
 }
 
 // Merges look at the value that they change, consumes at their effect. The reader's copy is walked.
-static void check_mutations(struct apply *self, const struct apply_shard *shard,
-                            struct command_commit_reader reader, struct apply__verdict *verdict) {
+static void check_mutations(struct evaluation *self, struct command_commit_reader reader) {
+    struct apply__verdict *verdict = self->verdict;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
-        if (mutation.kind == COMMAND_CONSUME && !apply__has_effect(self, &mutation)) {
+        if (mutation.kind == COMMAND_CONSUME && !apply__has_effect(self->apply, &mutation)) {
             *verdict = (struct apply__verdict){.status = STATUS_CONDITION_FAILED,
                                                .failed_condition = reader.condition_count + i,
                                                .key = mutation.key};
             return;
         }
         if (mutation.kind != COMMAND_MERGE) { continue; }
-        show_key(self, mutation.key, true);
-        const enum apply__merge_verdict merge = apply__merge_check(self, shard, &mutation);
+        show_key(self->apply, mutation.key, true);
+        const enum apply__merge_verdict merge =
+            apply__merge_check(self->apply, self->shard, &mutation, self->now);
         if (merge == APPLY_MERGE_STANDS) { continue; }
         verdict->key = mutation.key;
         verdict->status = STATUS_FAILED_PRECONDITION;
@@ -219,17 +233,32 @@ static void check_mutations(struct apply *self, const struct apply_shard *shard,
     }
 }
 
+// Returns what a put or a delete writes. A put that has expired by its commit is a delete there.
+static struct mvcc_version version_of(const struct command_mutation *mutation, struct hlc_ts ts,
+                                      struct hlc_ts prepared) {
+    const struct hlc_ts expires = command_expiry_time(mutation->expiry, ts);
+    if (mutation->kind == COMMAND_PUT && (expires.v == 0 || hlc_before(ts, expires))) {
+        return (struct mvcc_version){mutation->value, ts, prepared, MVCC_PUT, expires};
+    }
+    if (expires.v != 0) {
+        MARK("apply.born_expired");
+        if (MUTANT(BORN_EXPIRED)) { ts = prepared = expires; }
+    }
+    return (struct mvcc_version){.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
+}
+
 static void mutate(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                    struct hlc_ts prepared) {
+    const struct mvcc_version version = version_of(mutation, ts, prepared);
     switch (mutation->kind) {
     case COMMAND_PUT:
         // How entries are grouped into turns differs from node to node.
         if (MUTANT(APPLY_LOCAL) && engine_batch_count(self->batch) > 2) { return; }
-        mvcc_put(self->batch, mutation->key, ts, prepared, mutation->value);
+        mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE:
         if (MUTANT(UNKNOWN_ENTRY_IGNORED) && mutant_old_release) { return; }
-        mvcc_delete(self->batch, mutation->key, ts, prepared);
+        mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE_RANGE: {
         struct range_pass pass = {
@@ -250,11 +279,6 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     note_written(self, mutation->key, ts);
     // Merges that follow in this turn look there, not in the store.
     if (mutation->kind != COMMAND_MERGE && apply_merged_has(&self->merged, mutation->key)) {
-        const struct mvcc_version version = {
-            .value = mutation->kind == COMMAND_PUT ? mutation->value : SLICE_EMPTY,
-            .ts = ts,
-            .prepared = prepared,
-            .kind = mutation->kind == COMMAND_PUT ? MVCC_PUT : MVCC_DELETE};
         apply_merged_put(&self->merged, mutation->key, &version, false);
     }
 }
@@ -271,15 +295,16 @@ void apply__make_ready(struct apply *self, struct slice commit) {
 }
 
 void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct slice commit,
-                     struct apply__verdict *out) {
+                     struct hlc_ts now, struct apply__verdict *out) {
     struct command_commit_reader reader;
     const enum status st = command_commit_open(&reader, commit);
     ASSERT(st == STATUS_OK);
     *out = (struct apply__verdict){.status = STATUS_OK};
-    check_reads(self, shard->held.gc, &reader, out);
-    check_conditions(self, shard->held.gc, &reader, out);
-    if (out->status == STATUS_OK) { check_ranges(self, reader, out); }
-    if (out->status == STATUS_OK) { check_mutations(self, shard, reader, out); }
+    struct evaluation evaluation = {self, shard, now, out};
+    check_reads(&evaluation, &reader);
+    check_conditions(&evaluation, &reader);
+    if (out->status == STATUS_OK) { check_ranges(&evaluation, reader); }
+    if (out->status == STATUS_OK) { check_mutations(&evaluation, reader); }
 }
 
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
@@ -402,7 +427,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         return;
     }
     struct apply__verdict verdict;
-    apply__evaluate(self, shard, request.commit, &verdict);
+    apply__evaluate(self, shard, request.commit, entry->timestamp, &verdict);
     if (verdict.status == STATUS_ABORTED_RETRY) {
         MARK("apply.commit_stale");
         const struct command_txn_answer answer = {.state = COMMAND_TXN_NONE,

@@ -19,8 +19,8 @@
 struct row {
     struct bytes *low;
     struct bytes *high;
-    struct hlc_ts gc;       // of versions
-    struct apply__age age;  // of outcomes or records
+    struct apply_horizon horizon;  // of versions
+    struct apply__age age;         // of outcomes or records
     atomic_bool revoked;
 };
 
@@ -137,7 +137,8 @@ static bool drops(struct engine_filter *base, enum engine_family family, struct 
         family == ENGINE_VERSION || family == ENGINE_LOCAL ? row_of(self, family, key) : NULL;
     if (row == NULL) { return false; }
     if (family == ENGINE_LOCAL) { return apply__is_forgotten(&row->age, key.data[0], value); }
-    self->dropper.sieve.gc = row->gc;
+    self->dropper.sieve.gc = row->horizon.gc;
+    self->dropper.now = row->horizon.timestamp;
     return mvcc_dropper_drops(&self->dropper, key, value);
 }
 
@@ -191,7 +192,7 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     struct apply__spans spans;
     apply__spans(shard, &spans);
     const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
-    add_row(&table->versions, span->start, span->end)->gc = horizon.gc;
+    add_row(&table->versions, span->start, span->end)->horizon = horizon;
 }
 
 static void publish(struct apply *self, struct apply_filters *table) {

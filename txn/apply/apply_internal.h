@@ -101,6 +101,10 @@ struct apply_garbage {
     // The next sweep is due when gc, or the age of outcomes, passes these; zero = none is.
     struct hlc_ts versions_due;
     struct hlc_ts outcomes_due;
+    // What the latest sweep has found of keys that expire above its frontier: when another sweep
+    // is worth it, and the last expiry. Zero = there are none.
+    struct hlc_ts expiry_due;
+    struct hlc_ts expiry_last;
     struct command_census census;
 };
 
@@ -287,7 +291,7 @@ void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                     struct apply_result *out);
 // Evaluates conditions, validates reads and counts what range deletes would delete, as the store
-// stands now: OK, ABORTED_RETRY (*out_key: the read that is stale, *out_ts: by which version),
+// stands, at the timestamp `now`: OK, ABORTED_RETRY (*out_key: the read that is stale, *out_ts: by which version),
 // CONDITION_FAILED (*out_failed; behind the conditions: a bound or a consume does not hold),
 // RESOURCE_EXHAUSTED, FAILED_PRECONDITION (*out_key: a merge met a value that it cannot change).
 struct apply__verdict {
@@ -295,9 +299,10 @@ struct apply__verdict {
     uint32_t failed_condition;
     struct slice key;
     struct hlc_ts newer;
+    struct hlc_ts until;  // OK: the first expiry among what was read or required; zero = none
 };
 void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct slice commit,
-                     struct apply__verdict *out);
+                     struct hlc_ts now, struct apply__verdict *out);
 // The writes of a commit, into the batch, as versions at ts that were prepared here at `prepared`.
 // A range delete looks at the store as the reader shows it: apply__evaluate has brought that up to
 // date, and whoever comes without it calls apply_reader first, before the entry has any effect.
@@ -337,7 +342,8 @@ enum apply__merge_verdict {
     APPLY_MERGE_OUT_OF_BOUNDS
 };
 enum apply__merge_verdict apply__merge_check(struct apply *self, const struct apply_shard *shard,
-                                             const struct command_mutation *mutation);
+                                             const struct command_mutation *mutation,
+                                             struct hlc_ts now);
 void apply__merge(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                   struct hlc_ts prepared);
 
@@ -350,6 +356,7 @@ struct apply_record {
     struct txn_attempt attempt;
     struct hlc_ts begin;
     struct hlc_ts prepared;
+    struct hlc_ts until;  // PREPARED: it commits only below this; zero = at any time
     struct hlc_ts commit;
     struct hlc_ts ended;   // timestamp of the entry that resolved it
     bool forgotten;        // every participant has resolved it

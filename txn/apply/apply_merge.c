@@ -25,20 +25,21 @@ static enum mvcc_kind kind_of(enum command_merge_type type) {
     return (enum mvcc_kind)(MVCC_COUNTER + (int)type - (int)COMMAND_MERGE_COUNTER);
 }
 
-// The newest at or below ts, in the store or gathered. False when there is none, or a delete.
-static bool value_at(struct apply *self, struct slice key, struct hlc_ts ts,
+// The newest at or below ts, in the store or gathered. False when there is none, or a delete, or it
+// has expired at `now`.
+static bool value_at(struct apply *self, struct slice key, struct hlc_ts ts, struct hlc_ts now,
                      struct mvcc_version *out) {
     struct mvcc_version gathered;
-    const enum status st = mvcc_read(self->reader, key, ts, out);
+    const enum status st = mvcc_read_stored(self->reader, key, ts, out);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("the data store cannot be read: %s", status_text(st));
     }
     // What is gathered is above what the store shows, or stands in its place.
     if (apply_merged_at(&self->merged, key, ts, &gathered) && !hlc_before(gathered.ts, out->ts)) {
         *out = gathered;
-        return gathered.kind != MVCC_DELETE;
     }
-    return st == STATUS_OK;
+    mvcc_expire(out, now);
+    return out->kind != MVCC_DELETE;
 }
 
 // --- Bounds ---
@@ -92,13 +93,14 @@ static bool keeps_bounds(const struct apply_shard *shard, const struct command_m
 // --- Evaluation ---
 
 enum apply__merge_verdict apply__merge_check(struct apply *self, const struct apply_shard *shard,
-                                             const struct command_mutation *mutation) {
+                                             const struct command_mutation *mutation,
+                                             struct hlc_ts now) {
     struct command_merge merge;
     struct mvcc_version newest;
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
-    const bool found = value_at(self, mutation->key, HLC_MAX, &newest);
+    const bool found = value_at(self, mutation->key, HLC_MAX, now, &newest);
     if (found && newest.kind != kind_of(merge.type)) {
         MARK("apply.merge_of_another_type");
         return APPLY_MERGE_OF_ANOTHER_TYPE;
@@ -183,7 +185,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     const enum status st = command_merge_decode(mutation->value, &folding.merge);
     ASSERT(st == STATUS_OK);
     const enum mvcc_kind kind = kind_of(folding.merge.type);
-    const bool found = value_at(self, folding.key, ts, &version);
+    const bool found = value_at(self, folding.key, ts, ts, &version);
     struct mvcc_version own = {.ts = ts, .prepared = prepared};
     if (found && hlc_equal(version.ts, ts)) {
         own.prepared = hlc_smaller(prepared, version.prepared);

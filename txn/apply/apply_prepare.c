@@ -28,7 +28,8 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
                                            .reason = COMMAND_REASON_SUPERSEDED};
         if (order == 0) {
             *out = (struct command_txn_answer){.state = COMMAND_TXN_PREPARED,
-                                               .timestamp = holder->prepared};
+                                               .timestamp = holder->prepared,
+                                               .until = holder->until};
         } else if (order < 0) {
             MARK("apply.prepare_busy");
             *out = (struct command_txn_answer){.state = COMMAND_TXN_BUSY, .holder = holder->txn};
@@ -88,9 +89,10 @@ static bool is_bound(const struct command_prepare_view *prepare,
            verdict->failed_condition >= reader.condition_count;
 }
 
-// Whether the operations may stand. True when *out is the refusal.
+// Whether the operations may stand at `now`: *out is PREPARED, or the refusal. True for a refusal.
 static bool refused(struct apply *self, struct apply_shard *shard,
-                    const struct command_prepare_view *prepare, struct command_txn_answer *out) {
+                    const struct command_prepare_view *prepare, struct hlc_ts now,
+                    struct command_txn_answer *out) {
     struct lock_conflict conflict;
     *out = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED};
     if (lock_table_conflicts(shard->locks, prepare->txn, prepare->part, &conflict)) {
@@ -101,8 +103,12 @@ static bool refused(struct apply *self, struct apply_shard *shard,
         return true;
     }
     struct apply__verdict verdict;
-    apply__evaluate(self, shard, prepare->part, &verdict);
-    if (verdict.status == STATUS_OK) { return false; }
+    apply__evaluate(self, shard, prepare->part, now, &verdict);
+    if (verdict.status == STATUS_OK) {
+        *out = (struct command_txn_answer){
+            .state = COMMAND_TXN_PREPARED, .timestamp = now, .until = verdict.until};
+        return false;
+    }
     if (verdict.status == STATUS_ABORTED_RETRY) {
         MARK("apply.prepare_stale");
         out->reason = COMMAND_REASON_READ;
@@ -138,7 +144,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
                          const struct command_prepare_view *prepare, const struct log_entry *entry,
                          struct command_txn_answer *out) {
     struct apply_record record = {.attempt = prepare->attempt, .begin = prepare->begin};
-    if (refused(self, shard, prepare, out)) {
+    if (refused(self, shard, prepare, entry->timestamp, out)) {
         record.state = COMMAND_TXN_ABORTED;
         record.ended = entry->timestamp;
         apply__record_put(self, shard, prepare->txn, &record);
@@ -147,16 +153,16 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
     if (MUTANT(SEND_PREPARED)) { emit_early(self, shard, prepare->part, entry->timestamp); }
     record.state = COMMAND_TXN_PREPARED;
     record.prepared = entry->timestamp;
+    record.until = out->until;
     record.prepare = entry->payload;
     apply__record_put(self, shard, prepare->txn, &record);
     const struct lock_holder holder = {.txn = prepare->txn,
                                        .attempt = prepare->attempt,
                                        .begin = prepare->begin,
                                        .prepared = entry->timestamp,
+                                       .until = out->until,
                                        .prepare = entry->payload};
     lock_table_add(shard->locks, &holder);
-    *out =
-        (struct command_txn_answer){.state = COMMAND_TXN_PREPARED, .timestamp = entry->timestamp};
 }
 
 void apply__prepare(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

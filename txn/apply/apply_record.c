@@ -2,7 +2,7 @@
 // Records of transactions over several shards: one per id and shard, of the latest attempt.
 //
 //   u8 format | u8 state | u64 number, u32 tag | u64 begin | u64 p | u64 c | u64 ended
-//   | u8 forgotten | the encoded prepare, while PREPARED; or the anchor (struct apply_record)
+//   | u8 flags | [u64 until] | the encoded prepare, while PREPARED; or the anchor (apply_record)
 //
 // A prepare is one record, not one lock per key in the store: its keys come out of it, and the lock
 // table in memory is made of the records (decisions/0009). So preparing writes once, resolving once
@@ -16,6 +16,7 @@
 #include <string.h>
 
 enum { SPACE_RECORD = 3, RECORD_HEAD_SIZE_MAX = 64 };
+enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2 };
 
 enum status apply__record_decode(struct slice value, struct apply_record *out) {
     struct codec_reader r;
@@ -30,7 +31,14 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
     record.prepared.v = codec_get_u64(&r);
     record.commit.v = codec_get_u64(&r);
     record.ended.v = codec_get_u64(&r);
-    record.forgotten = codec_get_u8(&r) != 0;
+    const uint8_t flags = codec_get_u8(&r);
+    record.forgotten = (flags & FLAG_FORGOTTEN) != 0;
+    if ((flags & FLAG_UNTIL) != 0) {
+        record.until.v = codec_get_u64(&r);
+        if (state != COMMAND_TXN_PREPARED || !hlc_before(record.prepared, record.until)) {
+            codec_fail(&r);
+        }
+    }
     record.prepare = codec_get_raw(&r, codec_remaining(&r));
     if (r.status != STATUS_OK) { return STATUS_CORRUPT; }
     if (state == COMMAND_TXN_COMMITTED && !record.forgotten &&
@@ -144,7 +152,9 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
     codec_put_u64(&w, record->prepared.v);
     codec_put_u64(&w, record->commit.v);
     codec_put_u64(&w, record->ended.v);
-    codec_put_u8(&w, record->forgotten ? 1 : 0);
+    codec_put_u8(&w, (uint8_t)((record->forgotten ? FLAG_FORGOTTEN : 0) |
+                               (record->until.v != 0 ? FLAG_UNTIL : 0)));
+    if (record->until.v != 0) { codec_put_u64(&w, record->until.v); }
     ASSERT(w.status == STATUS_OK);
     engine_put_parts(
         self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
@@ -171,6 +181,7 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
     struct lock_holder holder = {.attempt = record.attempt,
                                  .begin = record.begin,
                                  .prepared = record.prepared,
+                                 .until = record.until,
                                  .prepare = record.prepare};
     memcpy(holder.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(holder.txn.v));
     lock_table_add(shard->locks, &holder);

@@ -159,6 +159,7 @@ static void on_abort_of_prepared(struct resolving *self, bool probe) {
     } else if (probe) {
         tell(self, COMMAND_TXN_PREPARED, COMMAND_REASON_NONE);
         self->answer.timestamp = self->holder->prepared;
+        self->answer.until = self->holder->until;
     } else {
         tell(self, COMMAND_TXN_ABORTED, COMMAND_REASON_SUPERSEDED);
         end_prepared(self, COMMAND_TXN_ABORTED, HLC_ZERO);

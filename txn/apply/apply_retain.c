@@ -212,16 +212,28 @@ static uint64_t step_us(uint64_t retention_us) {
     return step < least ? least : step > STEP_US_MAX ? STEP_US_MAX : step;
 }
 
-// The frontier never has to pass the newest write. So a silent shard still answers at the old
-// timestamp at which it stands.
+// Returns how far the frontier has to go to leave expired keys behind; zero while none are due.
+static struct hlc_ts expiry_wanted(const struct apply_shard *shard, struct hlc_ts horizon,
+                                   struct hlc_ts now) {
+    const struct apply_garbage *garbage = &shard->garbage;
+    const struct hlc_ts want = hlc_smaller(horizon, garbage->expiry_last);
+    const bool due = hlc_before(shard->held.gc, garbage->expiry_due) &&
+                     !hlc_before(below_pins(&shard->held, want, now), garbage->expiry_due);
+    return due ? want : HLC_ZERO;
+}
+
+// The frontier never has to pass the newest write or the last expiry. So a silent shard still
+// answers at the old timestamp at which it stands.
 bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us,
                         uint64_t retention_us, struct hlc_ts *out_want) {
     const struct apply_shard *shard = apply__shard(self, id);
     const struct apply_garbage *garbage = &shard->garbage;
     const struct hlc_ts now = hlc_from_wall(wall_us);
     const bool keeps_all = retention_us == 0 || retention_us > wall_us;
-    *out_want =
-        keeps_all ? HLC_ZERO : hlc_smaller(hlc_from_wall(wall_us - retention_us), garbage->newest);
+    const struct hlc_ts horizon = keeps_all ? HLC_ZERO : hlc_from_wall(wall_us - retention_us);
+    *out_want = expiry_wanted(shard, horizon, now);
+    if (out_want->v != 0) { return true; }
+    *out_want = hlc_smaller(horizon, garbage->newest);
     const bool silent = hlc_equal(*out_want, garbage->newest);
     if (garbage->newest.v == 0 || (silent && MUTANT(SILENT_FOR_EVER))) { return false; }
     const struct hlc_ts reach = below_pins(&shard->held, *out_want, now);

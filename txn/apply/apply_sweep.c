@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A shard is swept when its horizon has passed something written: at most four times in one
 // retention, and once more behind its last write. The same holds for outcomes and their day.
+//
+// A sweep also notes the expiries that lie ahead of its frontier. They make further sweeps due, as
+// seldom, and keep the frontier of a silent shard moving (apply_frontier_due).
 #include "txn/apply/apply_sweep.h"
 
 #include "dataplane/base/assert.h"
@@ -30,6 +33,9 @@ struct apply_sweep {
     uint32_t span;
     struct bytes *next;  // NULL = the start of the span
     struct buf row;      // the latest version's key, without its timestamp
+    bool row_expired;    // that version had expired at the frontier
+    struct hlc_ts expiry_first;
+    struct hlc_ts expiry_last;
     struct command_census census;
 };
 
@@ -40,7 +46,9 @@ static bool has_passed(struct hlc_ts horizon, struct hlc_ts due) {
 }
 
 static bool versions_are_due(const struct apply_shard *shard) {
-    return has_passed(shard->garbage.flushed.gc, shard->garbage.versions_due);
+    const struct apply_garbage *garbage = &shard->garbage;
+    return has_passed(garbage->flushed.gc, garbage->versions_due) ||
+           has_passed(garbage->flushed.gc, garbage->expiry_due);
 }
 
 static bool outcomes_are_due(const struct apply *self, const struct apply_shard *shard) {
@@ -99,11 +107,34 @@ struct apply_sweep *apply_sweep_begin(struct apply *self) {
     return NULL;
 }
 
+static void keep_expiries(const struct apply_sweep *sweep, struct apply_garbage *garbage) {
+    const struct hlc_ts gc = sweep->census.gc;
+    const struct hlc_ts rested = {gc.v + (sweep->age.now.v - gc.v) / SWEEPS_PER_PERIOD};
+    garbage->expiry_last = sweep->expiry_last;
+    garbage->expiry_due = hlc_smaller(hlc_larger(sweep->expiry_first, rested), sweep->expiry_last);
+}
+
+// The shard was split under the sweep: each piece may hold what it has found.
+static void share_expiries(struct apply *self, const struct apply_sweep *sweep) {
+    const struct slice end = bytes_slice(sweep->age.end);
+    for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        if (it->range_start == NULL) { continue; }
+        const struct slice start = bytes_slice(it->range_start);
+        if (slice_compare(start, bytes_slice(sweep->age.start)) >= 0 &&
+            (end.size == 0 || slice_compare(start, end) < 0)) {
+            keep_expiries(sweep, &it->garbage);
+        }
+    }
+}
+
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
-    if (apply_sweep_is_over(sweep) && sweep->census.gc.v != 0 &&
-        shard->range_end == sweep->age.end) {
+    const bool whole = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
+    if (whole && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
+        keep_expiries(sweep, &shard->garbage);
+    } else if (whole && sweep->expiry_last.v != 0) {
+        share_expiries(self, sweep);
     }
     bytes_unref(sweep->age.start);
     bytes_unref(sweep->age.end);
@@ -130,18 +161,28 @@ static void keep_key(struct buf *out, struct slice key) {
 
 static bool version_counts(struct apply_sweep *self, struct stretch *stretch, struct slice key,
                            struct slice value) {
-    struct mvcc_version version;
+    struct mvcc_version version = {0};
     if (key.size <= ENGINE_VERSION_SUFFIX_SIZE) { return true; }
     const struct slice row = slice_make(key.data, key.size - ENGINE_VERSION_SUFFIX_SIZE);
     const bool newest = !slice_equal(row, buf_slice(&self->row));
-    const bool deletes =
-        mvcc_version_decode(value, HLC_MAX, &version) == STATUS_OK && version.kind == MVCC_DELETE;
-    if (newest) { keep_key(&self->row, row); }
+    const bool deletes = mvcc_version_decode(value, mvcc_key_ts(key), &version) == STATUS_OK &&
+                         version.kind == MVCC_DELETE;
+    if (newest) {
+        keep_key(&self->row, row);
+        self->row_expired = false;
+    }
     if (!mvcc_sieve_counts(&self->sieve, key, value)) {
-        stretch->has_delete = stretch->has_delete || deletes;
+        // An expired version that hides no other goes in the first pass.
+        stretch->has_delete = stretch->has_delete || deletes || self->row_expired;
+        self->row_expired = has_passed(self->sieve.gc, version.expires);
         return false;
     }
-    *(newest && !deletes ? &self->census.alive : &self->census.history) += key.size + value.size;
+    if (newest) {
+        self->expiry_first = mvcc_sooner(self->expiry_first, version.expires);
+        self->expiry_last = hlc_larger(self->expiry_last, version.expires);
+    }
+    const bool alive = newest && !deletes && !has_passed(self->age.now, version.expires);
+    *(alive ? &self->census.alive : &self->census.history) += key.size + value.size;
     return true;
 }
 

@@ -9,7 +9,7 @@
 //   resolution: 16 bytes id | attempt | u64 begin | u8 decision | u64 c | u8 outcome |
 //             u32 failed condition | u64 request hash
 //   answer:   u8 state | u8 reason | u64 timestamp | u32 failed condition | 16 bytes holder |
-//             slice key | u8 has outcome [| outcome]
+//             slice key | u8 flags [| u64 until] [| outcome]
 //   attempt:  u64 number | u32 tag
 //
 // The part comes last and without its size: a prepare is one copy of it behind a head. Formats are
@@ -29,6 +29,7 @@ enum {
     PREPARE_FORMAT_RELAYS = 0x25,  // known_everywhere and relays; 0x24 is that of acts
     ANCHOR_SIZE_MIN = 2,           // its length and a byte
 };
+enum { ANSWER_HAS_OUTCOME = 1, ANSWER_HAS_UNTIL = 2, ANSWER_FLAGS = 3 };
 #define RESOLUTION_SIZE (16 + 12 + 8 + 1 + 8 + 1 + 4 + 8)
 
 bool txn_is_older(struct hlc_ts begin, struct txn_id txn, struct hlc_ts than_begin,
@@ -242,7 +243,9 @@ void command_txn_answer_encode(struct codec_writer *w, const struct command_txn_
     codec_put_u32(w, self->failed_condition);
     put_id(w, self->holder);
     codec_put_slice(w, self->key);
-    codec_put_u8(w, self->has_outcome ? 1 : 0);
+    codec_put_u8(w, (uint8_t)((self->has_outcome ? ANSWER_HAS_OUTCOME : 0) |
+                              (self->until.v != 0 ? ANSWER_HAS_UNTIL : 0)));
+    if (self->until.v != 0) { codec_put_u64(w, self->until.v); }
     if (self->has_outcome) { command_outcome_encode(w, &self->outcome); }
 }
 
@@ -255,7 +258,14 @@ enum status command_txn_answer_decode(struct codec_reader *r, struct command_txn
     if (answer.failed_condition > COMMAND_OPS_MAX) { codec_fail(r); }  // a bound's counts from 1
     answer.holder = get_id(r);
     answer.key = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
-    answer.has_outcome = command__get_bool(r);
+    const uint8_t flags = command__get_enum(r, 0, ANSWER_FLAGS + 1);
+    answer.has_outcome = (flags & ANSWER_HAS_OUTCOME) != 0;
+    if ((flags & ANSWER_HAS_UNTIL) != 0) {
+        answer.until.v = codec_get_u64(r);
+        if (answer.state != COMMAND_TXN_PREPARED || !hlc_before(answer.timestamp, answer.until)) {
+            codec_fail(r);
+        }
+    }
     if (r->status != STATUS_OK) { return r->status; }
     if (answer.has_outcome && command_outcome_decode(r, &answer.outcome) != STATUS_OK) {
         return STATUS_CORRUPT;

@@ -149,7 +149,9 @@ enum command_txn_reason {
 struct command_txn_answer {
     enum command_txn_state state;
     enum command_txn_reason reason;
-    struct hlc_ts timestamp;    // p, c, or of the newer version (READ)
+    struct hlc_ts timestamp;  // p, c, or of the newer version (READ)
+    // PREPARED: the first expiry among what the part has read or required, above p; zero = none.
+    struct hlc_ts until;
     uint32_t failed_condition;  // CONDITION, TYPE
     struct txn_id holder;       // LOCKED, BUSY: whom to resolve
     struct slice key;           // LOCKED, READ: a view

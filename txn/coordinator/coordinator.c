@@ -8,6 +8,9 @@
 //       |                                                                                   ^
 //       +---- one ABORTED ----> ABORTING ---- all resolved ---------------------------------+
 //
+// All PREPARED aborts as well, when something that was read or required has expired by c. Neither p
+// nor `until` of a record ever changes, so each recoverer comes to the same end.
+//
 // One request per participant is under way. Whoever wants the next one sooner (an ABORT while a
 // PREPARE waits for a lock) ends the first and reports silence.
 //
@@ -23,8 +26,11 @@
 void coordinator_init(struct coordinator *self, struct coordinator_participant *participants,
                       uint32_t count, bool recovering) {
     ASSERT(count >= 1 && count <= COMMAND_PARTICIPANTS_MAX);
-    *self = (struct coordinator){
-        .recovering = recovering, .first = count, .count = count, .participants = participants};
+    *self = (struct coordinator){.recovering = recovering,
+                                 .first = count,
+                                 .count = count,
+                                 .until = HLC_MAX,
+                                 .participants = participants};
     for (uint32_t i = 0; i < count; i++) {
         participants[i] = (struct coordinator_participant){0};
     }
@@ -110,7 +116,15 @@ static void commit_if_all_prepared(struct coordinator *self) {
         if (self->participants[i].state != COMMAND_TXN_PREPARED) { return; }
         commit = hlc_larger(commit, self->participants[i].prepared);
     }
-    decide_commit(self, commit);
+    if (hlc_before(commit, self->until) || MUTANT(COMMIT_PAST_EXPIRY)) {
+        decide_commit(self, commit);
+        return;
+    }
+    MARK("coordinator.too_late");
+    self->phase = COORDINATOR_ABORTING;
+    self->too_late = true;
+    self->why = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
+                                            .reason = COMMAND_REASON_SUPERSEDED};
 }
 
 // The home's refusal counts once it is a record: below the horizon it refuses without one, and a
@@ -195,6 +209,7 @@ static void on_answer_preparing(struct coordinator *self, uint32_t i, enum coord
     case COMMAND_TXN_PREPARED:
         p->state = COMMAND_TXN_PREPARED;
         p->prepared = answer->timestamp;
+        if (answer->until.v != 0) { self->until = hlc_smaller(self->until, answer->until); }
         commit_if_all_prepared(self);
         return;
     case COMMAND_TXN_COMMITTED:

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // coordinator.h - one attempt of one transaction over several shards, driven to its end: sans-IO.
-// Invariants: told COMMITTED only when every participant answered PREPARED (or one COMMITTED);
-//             ABORTED only when some participant is durably aborted and the home holds a record of
-//             this attempt or a higher one; never both; silence is no answer.
+// Invariants: told COMMITTED only when every participant answered PREPARED and c lies below each
+//             `until`, or one answered COMMITTED; ABORTED only when some participant is durably
+//             aborted and the home holds a record of this attempt or a higher one; never both;
+//             silence is no answer.
 // Ownership:  the caller owns the struct and its participants; no memory is allocated.
 // Thread:     pure.
 // See:        docs/protocols/transactions.md "The coordinator"; txn/coordinator/README.md;
@@ -57,6 +58,8 @@ struct coordinator {
     // home (a higher attempt is there) has become SUPERSEDED once the client may be told.
     struct command_txn_answer why;
     uint32_t why_participant;
+    struct hlc_ts until;  // the smallest that a participant has named; HLC_MAX = none
+    bool too_late;        // all were prepared, but c did not lie below `until`: as SUPERSEDED
     // A participant knows how the id ended: that is what the client is told, in the home's words
     // when it has some.
     bool has_outcome;

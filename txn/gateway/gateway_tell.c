@@ -142,6 +142,10 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
     const enum command_txn_reason reason = txn->coordinator.why.reason;
     if (reason == COMMAND_REASON_READ) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE, "key \"%s\" was changed after it was read", key);
+    } else if (txn->coordinator.too_late) {
+        (void)snprintf(out, GATEWAY_TEXT_SIZE,
+                       "a key that was read or required expired during the commit; attempts: %u",
+                       txn->attempts);
     } else if (reason == COMMAND_REASON_LOCKED) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE,
                        "key \"%s\" is locked by another transaction; attempts: %u", key,

@@ -724,8 +724,8 @@ void gateway_recover(struct gateway *self, struct shard_id shard,
         ASSERT(found);
     }
     // What was applied is durable: this participant need not be asked.
-    const struct command_txn_answer own = {.state = COMMAND_TXN_PREPARED,
-                                           .timestamp = holder->prepared};
+    const struct command_txn_answer own = {
+        .state = COMMAND_TXN_PREPARED, .timestamp = holder->prepared, .until = holder->until};
     coordinator_on_answer(&txn->coordinator, view.self, COORDINATOR_SEND_PROBE, &own);
     gateway__txn_drive(txn);
 }

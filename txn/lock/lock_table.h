@@ -19,6 +19,7 @@ struct lock_holder {
     struct hlc_ts begin;
     struct hlc_ts prepared;
     struct slice prepare;  // the encoded command_prepare, with participants and part
+    struct hlc_ts until;   // it commits only below this; zero = at any time
 };
 
 struct lock_conflict {

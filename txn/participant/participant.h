@@ -108,6 +108,7 @@ struct participant_exec {
     struct command_snapshot snapshot;  // of a read
     struct hlc_ts contact;             // of reads over several shards: this leader's first
     struct hlc_ts uncertain;
+    bool met_expired;  // a row had expired by `begin`: the snapshot has to be at least that
     struct hlc_ts gc;  // the shard's frontier when the read ran
     struct participant_job *job;
     uint64_t life;  // of the shard when the job began (apply_life)

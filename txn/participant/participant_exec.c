@@ -175,6 +175,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->hasty = false;
     self->latched = false;
     self->contact = HLC_ZERO;
+    self->met_expired = false;
     self->waiter.txn = (struct txn_id){{0}};
     self->waiter.attempt = (struct txn_attempt){0};
     if (clock_leads(self, request)) {

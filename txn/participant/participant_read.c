@@ -202,6 +202,23 @@ static bool take_walk(struct participant_exec *self, struct participant_walk *wa
     return walk->status != STATUS_OK;
 }
 
+// The leader's own snapshot may stand at an old ceiling, below an expiry that its clock has passed
+// (docs/protocols/expiry.md, "Strong reads").
+static bool shows_expired(const struct participant_exec *self, struct hlc_ts soonest) {
+    return self->method == COMMAND_METHOD_NONE && self->read.at.v == 0 && soonest.v != 0 &&
+           !hlc_before(self->begin, soonest) && !MUTANT(IDLE_PAST_EXPIRY);
+}
+
+static bool walk_ended(struct participant_exec *self, struct replica *replica,
+                       struct participant_walk *walk, struct command_response *out) {
+    if (take_walk(self, walk, out)) { return true; }
+    if (!shows_expired(self, walk->soonest)) { return read_ended(self, replica, out); }
+    MARK("participant.met_expired");
+    self->met_expired = true;
+    participant_recycle(self->participant, &self->rows);
+    return participant__exec_again(self, out);
+}
+
 static bool read_versions(struct participant_exec *self, struct replica *replica,
                           struct command_response *out) {
     struct participant_walk walk = {.kind = self->kind,
@@ -214,7 +231,7 @@ static bool read_versions(struct participant_exec *self, struct replica *replica
                                     .rows = participant__buf_take(self->participant)};
     participant__walk(&walk);
     if (walk.status == STATUS_NOT_CACHED) { return participant__job_start(self, &walk, out); }
-    return take_walk(self, &walk, out) || read_ended(self, replica, out);
+    return walk_ended(self, replica, &walk, out);
 }
 
 // LIMIT: outcomes and effects are read on the loop, cached or not.
@@ -263,7 +280,7 @@ bool participant__read_returned(struct participant_exec *self, struct participan
     if (MUTANT(CONFIRMED_BEFORE) && self->method == COMMAND_METHOD_NONE && !self->read.read_index) {
         self->method = COMMAND_METHOD_LEASE;
     }
-    return take_walk(self, walk, out) || read_ended(self, replica, out);
+    return walk_ended(self, replica, walk, out);
 }
 
 // --- At the leader ---
@@ -305,6 +322,7 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
     struct participant *participant = self->participant;
     self->method = COMMAND_METHOD_NONE;
+    if (self->met_expired) { self->read.at_least = hlc_larger(self->read.at_least, self->begin); }
     const enum status st = replica_read_begin(replica, &self->read);
     if (st != STATUS_OK) {
         const bool soon =

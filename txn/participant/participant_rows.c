@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-enum { ROW_OVERHEAD = 24 };  // of a row of a scan, encoded here or for a client, at most
+enum { ROW_OVERHEAD = 36 };  // of a row of a scan, encoded here or for a client, at most
 
 // --- What a snapshot may miss ---
 
@@ -27,6 +27,15 @@ static bool uncertain_visit(void *ctx, const struct mvcc_version *version) {
     const struct hlc_ts known = MUTANT(UNCERTAIN_BY_COMMIT) ? version->ts : version->prepared;
     if (!hlc_before(limit, known)) { self->uncertain = hlc_larger(self->uncertain, version->ts); }
     return true;
+}
+
+// A row that has expired by the time of first contact may have been shown as gone before the read
+// began.
+static void note_expiry(struct participant_walk *self, struct hlc_ts expires) {
+    self->soonest = mvcc_sooner(self->soonest, expires);
+    if (!hlc_before(self->contact, expires)) {
+        self->uncertain = hlc_larger(self->uncertain, expires);
+    }
 }
 
 // Over [start, end), or start alone, of a read over several shards (which has a first contact).
@@ -57,7 +66,7 @@ static enum status read_version(struct participant_walk *self, struct slice key,
     struct mvcc_reader *reader = self->reader;
     const struct hlc_ts snapshot = self->timestamp;
     if (self->contact.v != 0) {
-        const enum status st = mvcc_read(reader, key, HLC_MAX, out);
+        const enum status st = mvcc_read_newest(reader, key, snapshot, out);
         *out_newest = !hlc_before(snapshot, out->ts);
         if (*out_newest || (st != STATUS_OK && st != STATUS_NOT_FOUND)) { return st; }
     }
@@ -74,8 +83,11 @@ static enum status read_one(struct participant_walk *self, struct slice key, str
         return st;
     }
     mvcc_forget_delete(&version, self->gc);
-    const struct command_row row = {
-        .found = st == STATUS_OK, .value = version.value, .version = version.ts};
+    note_expiry(self, version.expires);
+    const struct command_row row = {.found = st == STATUS_OK,
+                                    .value = version.value,
+                                    .version = version.ts,
+                                    .expires = version.expires};
     command_read_row_encode(w, &row);
     if (!row_fits(w)) {
         *out_detail = "the values read exceed 16 MiB together; read fewer keys";
@@ -109,6 +121,7 @@ static enum status read_rows(struct participant_walk *self,
 
 // One page under way.
 struct page {
+    struct participant_walk *walk;
     const struct command_scan *scan;
     struct codec_writer w;
     uint32_t rows;
@@ -134,7 +147,12 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
         if (!self->scan->reverse) { set_resume(self, key); }
         return false;
     }
-    struct command_row row = {.found = true, .key = key, .value = value, .version = version->ts};
+    note_expiry(self->walk, version->expires);
+    struct command_row row = {.found = true,
+                              .key = key,
+                              .value = value,
+                              .version = version->ts,
+                              .expires = version->expires};
     if (self->scan->types && version->kind >= MVCC_TYPED) {
         row.type = (uint8_t)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }
@@ -192,7 +210,7 @@ static enum status scan_rows(struct participant_walk *self,
     if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
     scan_bound(&scan, next);
-    struct page page = {.scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
+    struct page page = {.walk = self, .scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
     codec_writer_init(&page.w, &self->rows);
     struct mvcc_scan part = {
         .ts = self->timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
@@ -221,6 +239,7 @@ void participant__walk(struct participant_walk *self) {
     const enum command_subject subject = command_traits(self->kind).subject;
     buf_reset(&self->rows);
     self->uncertain = HLC_ZERO;
+    self->soonest = HLC_ZERO;
     if (subject == COMMAND_OF_KEYS) {
         self->status = read_rows(self, self->descriptor, &self->detail);
     } else if (subject == COMMAND_OF_RANGE) {

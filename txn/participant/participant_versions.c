@@ -19,7 +19,9 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     struct walk *self = ctx;
     if (hlc_before(self->snapshot, version->ts)) { return true; }
     const bool last = !hlc_before(self->gc, version->ts);  // nothing below it counts
-    if (last && version->kind == MVCC_DELETE) { return false; }
+    struct mvcc_version at_gc = *version;
+    mvcc_expire(&at_gc, self->gc);
+    if (last && at_gc.kind == MVCC_DELETE) { return false; }
     self->more = self->left == 0;
     if (self->more) { return false; }
     self->left--;
@@ -28,6 +30,7 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     const struct command_version_row row = {.kind = (uint8_t)version->kind,
                                             .ts = version->ts,
                                             .prepared = version->prepared,
+                                            .expires = version->expires,
                                             .size = version->value.size,
                                             .value = slice_make(version->value.data, shown)};
     command_version_row_encode(&self->w, &row);

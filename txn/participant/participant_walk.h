@@ -21,7 +21,8 @@ struct participant_walk {
     // What the walk has found.
     struct buf rows;
     struct hlc_ts uncertain;
-    enum status status;  // not OK: the request is refused with `detail`
+    struct hlc_ts soonest;  // the first expiry among the rows; zero = none
+    enum status status;     // not OK: the request is refused with `detail`
     const char *detail;
 };
 

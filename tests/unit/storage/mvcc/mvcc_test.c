@@ -209,9 +209,31 @@ static void test_mvcc_version_decoding_refuses_damage(void **state) {
     assert_int_equal(v.prepared.v, 0);
     assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\x01"), at(5), &v), STATUS_OK);
     assert_int_equal(v.value.size, 0);
+    assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\x41"), at(5), &v), STATUS_CORRUPT);
+    assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\x41\x00"), at(5), &v), STATUS_CORRUPT);
+    assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\x42\x01"), at(5), &v), STATUS_CORRUPT);
+    assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\x41\x01"), HLC_MAX, &v), STATUS_CORRUPT);
+    assert_int_equal(mvcc_version_decode(SLICE_LITERAL("\xc1\x02\x03x"), at(5), &v), STATUS_OK);
+    assert_true(v.prepared.v == 3 && v.expires.v == 8 && v.value.size == 1);
 }
 
 // --- Reads ---
+
+static void test_mvcc_an_expired_version_is_a_delete_at_its_expiry(void **state) {
+    struct fixture *f = *state;
+    const struct slice key = SLICE_LITERAL("k");
+    struct mvcc_version v = {SLICE_LITERAL("twenty"), at(20), at(15), MVCC_PUT, at(30)};
+    mvcc_put_version(f->batch, key, &v);
+    put(f, "k", 10, "ten");
+    assert_read(f, "k", 29, 20, "twenty");
+    assert_nothing(f, "k", 30, 30);
+    assert_nothing(f, "k", UINT64_MAX, 30);
+    assert_int_equal(mvcc_read_newest(f->reader, key, at(10), &v), STATUS_OK);
+    assert_int_equal(v.expires.v, 30);
+    assert_int_equal(mvcc_read_newest(f->reader, key, at(30), &v), STATUS_NOT_FOUND);
+    assert_int_equal(mvcc_read_stored(f->reader, key, at(30), &v), STATUS_OK);
+    assert_int_equal(v.ts.v, 20);
+}
 
 static void test_mvcc_read_sees_the_newest_at_or_below(void **state) {
     struct fixture *f = *state;
@@ -386,7 +408,8 @@ struct model {
     size_t key_sizes[KEYS];
     uint64_t times[TIMES];  // ascending, the ends included
     uint8_t values[KEYS][TIMES];
-    size_t key_count;  // sorted
+    uint64_t expiries[KEYS][TIMES];  // 0 = never
+    size_t key_count;                // sorted
 };
 
 static struct slice model_key(const struct model *m, size_t k) {
@@ -423,7 +446,8 @@ static void model_init(struct model *m, struct prng *prng) {
 static uint8_t model_visible(const struct model *m, size_t k, uint64_t ts) {
     uint8_t found = 0;
     for (size_t t = 0; t < TIMES && m->times[t] <= ts; t++) {
-        found = m->values[k][t] != 0 ? m->values[k][t] : found;
+        if (m->values[k][t] == 0) { continue; }
+        found = m->expiries[k][t] != 0 && m->expiries[k][t] <= ts ? 1 : m->values[k][t];
     }
     return found;
 }
@@ -509,6 +533,11 @@ static void random_write(struct fixture *f, struct model *m, struct prng *prng) 
     const struct hlc_ts prepared = at(prng_chance(prng, 1, 2) ? ts.v : ts.v / 2);
     if (value == 1) {
         mvcc_delete(f->batch, model_key(m, k), ts, prepared);
+    } else if (t + 1 < TIMES && prng_chance(prng, 1, 2)) {
+        m->expiries[k][t] = ts.v + prng_between(prng, 1, 8);
+        mvcc_put_version(f->batch, model_key(m, k),
+                         &(struct mvcc_version){slice_make(&value, 1), ts, prepared, MVCC_PUT,
+                                                at(m->expiries[k][t])});
     } else {
         mvcc_put(f->batch, model_key(m, k), ts, prepared, slice_make(&value, 1));
     }
@@ -620,6 +649,7 @@ int main(void) {
         cmocka_unit_test(test_mvcc_rot_is_corrupt),
         BOTH(test_mvcc_read_sees_the_newest_at_or_below),
         BOTH(test_mvcc_read_at_the_ends_of_time),
+        BOTH(test_mvcc_an_expired_version_is_a_delete_at_its_expiry),
         BOTH(test_mvcc_delete_hides_older_versions),
         BOTH(test_mvcc_prepare_timestamp_comes_back),
         BOTH(test_mvcc_keys_that_extend_each_other_stay_apart),

@@ -30,6 +30,7 @@ lightcone_cc_library(
         "//txn/command",
     ],
 ) for name in [
+    "apply_expiry_test",
     "apply_merge_test",
     "apply_name_test",
     "apply_range_test",

@@ -79,6 +79,10 @@ struct slice fixture_commit(struct fixture *self, struct txn_id id, const struct
             }
             mutations[commit.mutation_count++] = (struct command_mutation){
                 (enum command_mutation_kind)ops[i].kind, key, .value = value};
+            if (ops[i].kind == COMMAND_PUT && ops[i].ts != 0) {
+                mutations[commit.mutation_count - 1].expiry =
+                    (struct command_expiry){COMMAND_EXPIRES_AT, .at = {ops[i].ts}};
+            }
         }
     }
     buf_reset(&self->payload);
@@ -123,7 +127,7 @@ const char *fixture_get(struct fixture *self, const char *key) {
     uint8_t full[KEY_SIZE_MAX];
     struct mvcc_version version;
     const enum status st =
-        mvcc_read(apply_reader(self->apply), full_key(key, full), HLC_MAX, &version);
+        mvcc_read_newest(apply_reader(self->apply), full_key(key, full), self->clock, &version);
     if (st == STATUS_NOT_FOUND) { return "-"; }
     ASSERT(st == STATUS_OK && version.value.size < sizeof(text));
     memcpy(text, version.value.data, version.value.size);

@@ -31,6 +31,7 @@ struct op {
 };
 
 #define PUT(k, v)          ((struct op){OP_MUTATION, COMMAND_PUT, k, v, 0})
+#define PUT_UNTIL(k, v, t) ((struct op){OP_MUTATION, COMMAND_PUT, k, v, t})
 #define DELETE(k)          ((struct op){OP_MUTATION, COMMAND_DELETE, k, NULL, 0})
 #define DELETE_RANGE(a, b) ((struct op){OP_MUTATION, COMMAND_DELETE_RANGE, a, b, 0})
 #define EXISTS(k)          ((struct op){OP_CONDITION, COMMAND_EXISTS, k, NULL, 0})

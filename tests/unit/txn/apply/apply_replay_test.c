@@ -52,6 +52,11 @@ static struct op random_condition(struct prng *prng, const char *key) {
     }
 }
 
+// Never, or some time from a little before the entry until a few entries of its key later.
+static uint64_t random_expiry(const struct fixture *f, struct prng *prng) {
+    return prng_chance(prng, 1, 2) ? 0 : f->clock.v - 5 + prng_below(prng, 40);
+}
+
 // Up to two conditions, then one or two mutations of different keys. Few ids, so that many entries
 // are repeats, and some of them repeats with another body.
 static struct slice random_commit(struct fixture *f, struct prng *prng, uint64_t shard) {
@@ -67,10 +72,14 @@ static struct slice random_commit(struct fixture *f, struct prng *prng, uint64_t
     (void)random_key(prng, shard, keys[5]);
     if (prng_chance(prng, 1, 6) && strcmp(keys[4], keys[5]) < 0) {
         ops[count++] = DELETE_RANGE(keys[4], keys[5]);
+    } else if (prng_chance(prng, 1, 5)) {
+        ops[count++] = COUNT_UP(keys[4]);
     } else {
         ops[count++] = prng_chance(prng, 1, 5) ? DELETE(keys[4])
                                                : PUT(keys[4], prng_chance(prng, 1, 2) ? "1" : "2");
-        if (strcmp(keys[4], keys[5]) != 0) { ops[count++] = PUT(keys[5], "3"); }
+        if (strcmp(keys[4], keys[5]) != 0) {
+            ops[count++] = PUT_UNTIL(keys[5], "3", random_expiry(f, prng));
+        }
     }
     return fixture_commit(f, fixture_id(prng_below(prng, IDS) + 1), ops);
 }
@@ -179,6 +188,7 @@ static void test_apply_any_grouping_gives_the_same_state_and_results(void **stat
     assert_true(mark_count("apply.repeat_in_turn") > 100);
     assert_true(mark_count("apply.id_reused") > 100);
     assert_true(mark_count("apply.look_at_gathered_key") > 100);
+    assert_true(mark_count("apply.born_expired") > 0);
     assert_true(mark_count("apply.other_epoch") > 0);
     assert_true(mark_count("apply.not_a_commit") > 0);
 }

@@ -385,7 +385,7 @@ static void test_a_snapshot_behind_the_filters_does_not_rely_on_their_material(v
     assert_int_equal(mark_count("apply.snapshot_behind_filter"), 1);
 }
 
-// --- RocksDB
+// --- Sweeps
 
 static uint64_t sweep_all(void) {
     uint64_t size = 0;
@@ -412,6 +412,80 @@ static void use_rocksdb(const char *dir) {
     fixture_close(&f);
     engine_close(f.engine);
     open_store(&f, engine);
+}
+
+// Lets the hours pass as a node does: frontier, flush, sweeps. Returns how many entries that took.
+static uint32_t stay_silent(uint64_t from_hour, uint64_t to_hour) {
+    uint32_t entries = 0;
+    for (uint64_t us = from_hour * HOUR_US; us < to_hour * HOUR_US; us += 60 * SECOND_US) {
+        entries += is_due(us, HOUR_US);
+        (void)sweep_all();
+    }
+    return entries;
+}
+
+static void test_a_silent_shard_follows_its_expiries_and_no_further(void **state) {
+    (void)state;
+    const uint64_t last = hlc_from_wall(110 * HOUR_US).v;
+    (void)run(&f, OPS(PUT("a", "1"), PUT_UNTIL("b", "1", hlc_from_wall(104 * HOUR_US).v),
+                      PUT_UNTIL("c", "1", last), PUT_UNTIL("d", "1", last + 1)));
+    (void)run(&f, OPS(PUT("d", "2")));
+    assert_int_equal(stay_silent(100, 105), 1);
+    assert_int_equal(stay_silent(105, 106), 1);
+    collect(&f);
+    assert_int_equal(versions(&f), 3);
+    crash(&f);
+    assert_int_equal(stay_silent(106, 123), 1);
+    assert_int_equal(apply_gc(f.apply, ONE).v, last);
+    collect(&f);
+    assert_int_equal(versions(&f), 2);
+}
+
+static void test_an_expired_version_counts_until_the_frontier_has_passed_it(void **state) {
+    (void)state;
+    const uint64_t end = f.clock.v + 100;
+    struct fixture *both[] = {&f, &other};
+    for (int i = 0; i < 2; i++) {
+        (void)run(both[i], OPS(PUT("a", "old")));
+        (void)run(both[i], OPS(PUT_UNTIL("a", "new", end)));
+        both[i]->clock.v = end + 100;
+        (void)frontier(both[i], end - 1);
+    }
+    collect(&f);
+    assert_int_equal(versions(&f), 1);
+    assert_int_equal(digest(&f), digest(&other));
+    for (int i = 0; i < 2; i++) {
+        (void)run(both[i], OPS(VERSION_IS("a", end)));
+        (void)frontier(both[i], end);
+    }
+    collect(&f);
+    assert_int_equal(versions(&f), 0);
+    assert_int_equal(versions(&other), 2);
+    for (int i = 0; i < 2; i++) {
+        (void)run(both[i], OPS(VERSION_IS("a", 0)));
+    }
+    assert_int_equal(digest(&f), digest(&other));
+}
+
+static void test_keys_that_only_expire_leave_rocksdb_without_a_write(void **state) {
+    enum { KEYS = 10000 };
+    struct scratch_dir dir;
+    char key[16];
+    (void)state;
+    scratch_dir_init(&dir);
+    use_rocksdb(dir.path);
+    for (uint64_t i = 0; i < KEYS + KEYS / 2; i++) {
+        (void)snprintf(key, sizeof(key), "s%05d", (int)(i % KEYS));
+        (void)run(&f, OPS(PUT_UNTIL(key, "session", hlc_from_wall(102 * HOUR_US + i).v)));
+        if (i % 3000 == 0) { fixture_flush(&f); }
+    }
+    (void)stay_silent(100, 103);
+    assert_int_equal(versions(&f), KEYS);
+    assert_in_range(stay_silent(103, 104), 1, 2);
+    assert_int_equal(versions(&f), 0);
+    teardown(NULL);
+    scratch_dir_deinit(&dir);
+    setup(NULL);
 }
 
 static void test_sweeps_leave_what_is_alive_in_rocksdb(void **state) {
@@ -462,6 +536,9 @@ int main(void) {
         TEST(test_a_compaction_under_way_takes_nothing_from_a_rebuilt_replica),
         TEST(test_filters_keep_off_a_replica_that_is_replaced),
         TEST(test_a_snapshot_behind_the_filters_does_not_rely_on_their_material),
+        TEST(test_a_silent_shard_follows_its_expiries_and_no_further),
+        TEST(test_an_expired_version_counts_until_the_frontier_has_passed_it),
+        TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -29,7 +29,8 @@ enum {
 struct record {
     uint32_t attempt;  // 0 = no record
     enum command_txn_state state;
-    uint64_t ts;  // p, c
+    uint64_t ts;     // p, c
+    uint64_t until;  // of p; 0 = none
     bool forgotten;
 };
 
@@ -100,7 +101,9 @@ static struct command_txn_answer as_it_stands(const struct race *race, const str
     if (shard->record.state == COMMAND_TXN_ABORTED) {
         return say_no(race, shard, COMMAND_REASON_NONE);
     }
-    return say(shard->record.state, shard->record.ts);
+    struct command_txn_answer answer = say(shard->record.state, shard->record.ts);
+    if (answer.state == COMMAND_TXN_PREPARED) { answer.until.v = shard->record.until; }
+    return answer;
 }
 
 static struct command_txn_answer prepare(struct race *race, struct shard *shard, uint32_t attempt) {
@@ -123,7 +126,8 @@ static struct command_txn_answer prepare(struct race *race, struct shard *shard,
         return say_no(race, shard, reasons[prng_below(&race->prng, 4)]);
     }
     *r = (struct record){.attempt = attempt, .state = COMMAND_TXN_PREPARED, .ts = ++shard->clock};
-    return say(COMMAND_TXN_PREPARED, r->ts);
+    if (prng_chance(&race->prng, 1, 5)) { r->until = r->ts + prng_between(&race->prng, 1, 50); }
+    return as_it_stands(race, shard);
 }
 
 static void keep_outcome(struct race *race, struct shard *shard, enum status status, uint64_t ts) {
@@ -140,6 +144,7 @@ static struct command_txn_answer commit(struct race *race, struct shard *shard,
     assert_int_not_equal(r->state, COMMAND_TXN_ABORTED);
     if (r->state == COMMAND_TXN_PREPARED) {
         assert_true(letter->commit >= r->ts);
+        assert_true(r->until == 0 || letter->commit < r->until);
         shard->clock = shard->clock > letter->commit ? shard->clock : letter->commit;
         shard->committed[r->attempt] = letter->commit;
         r->state = COMMAND_TXN_COMMITTED;
@@ -245,7 +250,7 @@ static void begin(struct race *race, uint32_t attempt, bool recovering, uint32_t
     *actor = (struct actor){.alive = true, .attempt = attempt};
     coordinator_init(&actor->self, actor->participants, race->shard_count, recovering);
     if (!recovering) { return; }
-    const struct command_txn_answer own = say(COMMAND_TXN_PREPARED, race->shards[who].record.ts);
+    const struct command_txn_answer own = as_it_stands(race, &race->shards[who]);
     coordinator_on_answer(&actor->self, who, COORDINATOR_SEND_PROBE, &own);
 }
 
@@ -445,6 +450,7 @@ struct totals {
     uint32_t committed;
     uint32_t aborted;
     uint32_t outcomes;
+    uint32_t too_late;
 };
 
 static void run(uint64_t seed, struct totals *totals) {
@@ -469,6 +475,7 @@ static void run(uint64_t seed, struct totals *totals) {
         totals->committed += actor->told && actor->self.result == COORDINATOR_COMMITTED;
         totals->aborted += actor->told && actor->self.result == COORDINATOR_ABORTED;
         totals->outcomes += actor->told && actor->self.has_outcome;
+        totals->too_late += actor->told && actor->self.too_late;
     }
 }
 
@@ -485,6 +492,7 @@ static void test_coordinator_races_agree(void **state) {
                   totals.aborted, totals.outcomes);
     // The runs reach what they are for.
     assert_true(totals.committed > 500 && totals.aborted > 500 && totals.outcomes > 200);
+    assert_true(totals.too_late > 100);
 }
 
 int main(void) {

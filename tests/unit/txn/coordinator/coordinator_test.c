@@ -85,6 +85,33 @@ static void test_coordinator_commits_at_the_largest_prepare(void **state) {
     wants(&f, NOTHING, NOTHING, NOTHING);
 }
 
+// Goal: the coordinator and a recoverer draw the line at the same place.
+static void test_coordinator_commits_only_below_every_until(void **state) {
+    (void)state;
+    for (uint64_t i = 0; i < 4; i++) {
+        const bool recovering = i % 2 == 1;
+        const uint64_t until = 70 + i / 2;
+        const struct command_txn_answer answers[COUNT] = {
+            {COMMAND_TXN_PREPARED, .timestamp = {50}, .until = {until}},
+            {COMMAND_TXN_PREPARED, .timestamp = {60}, .until = {90}},
+            {COMMAND_TXN_PREPARED, .timestamp = {70}}};
+        struct fixture f;
+        init(&f, recovering);
+        for (uint32_t k = 0; k < COUNT; k++) {
+            answer(&f, k, recovering ? PROBE : PREPARE, answers[k]);
+        }
+        if (until > 70) {
+            wants(&f, COMMIT, COMMIT, COMMIT);
+            continue;
+        }
+        wants(&f, ABORT, ABORT, ABORT);
+        assert_false(coordinator_may_tell(&f.self) || coordinator_wants_outcome(&f.self));
+        answer(&f, 0, ABORT, refusal(COMMAND_REASON_SUPERSEDED));
+        assert_int_equal(f.self.result, COORDINATOR_ABORTED);
+    }
+    assert_int_equal(mark_count("coordinator.too_late"), 2);
+}
+
 static void test_coordinator_one_participant(void **state) {
     (void)state;
     struct coordinator self;
@@ -429,6 +456,7 @@ static void test_coordinator_late_answers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_coordinator_commits_at_the_largest_prepare),
+        cmocka_unit_test(test_coordinator_commits_only_below_every_until),
         cmocka_unit_test(test_coordinator_one_participant),
         cmocka_unit_test(test_coordinator_begins_with_one),
         cmocka_unit_test(test_coordinator_aborts_only_where_it_asked),

@@ -15,6 +15,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 ) for name in [
     "participant_claim_test",
     "participant_claims_test",
+    "participant_expiry_test",
     "participant_follower_test",
     "participant_job_test",
     "participant_latch_test",

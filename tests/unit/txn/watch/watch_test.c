@@ -139,6 +139,27 @@ static void test_walks_find_what_the_notes_have_lost(void **state) {
     }
 }
 
+static void test_an_expiry_comes_with_its_put_and_is_no_change(void **state) {
+    (void)state;
+    const struct command_mutation brief = {
+        COMMAND_PUT, KEY("c"), SLICE_LITERAL("1"), {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
+    struct hlc_ts expires[3];
+    struct command_change change;
+    open_at(4, 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        expires[i] = hlc_add_us((struct hlc_ts){mutate(brief)}, 100000);
+        for (uint32_t ms = 0; !watch_next(watch, &change); ms++) {
+            assert_true(ms < 60);
+            world_run(world, 1);
+        }
+        assert_int_equal(change.now.expires.v, expires[i].v);
+        assert_int_equal(change.old.found, i == 1);
+        if (i != 1) { continue; }
+        assert_int_equal(change.old.expires.v, expires[0].v);
+        assert_string_equal(within(1000), "");
+    }
+}
+
 static void test_a_commit_of_several_pages_is_resolved_behind_the_last(void **state) {
     (void)state;
     for (uint8_t letter = 'a'; letter < 'k'; letter++) {
@@ -231,6 +252,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_what_is_prepared_holds_later_changes_back, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_walks_find_what_the_notes_have_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_expiry_comes_with_its_put_and_is_no_change, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_commit_of_several_pages_is_resolved_behind_the_last,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
