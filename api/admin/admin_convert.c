@@ -93,6 +93,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->policy = admin__policy(call, keyspace);
     out->deletion = admin__deletion(call, keyspace);
     out->retention_ms = keyspace->retention_ms;
+    out->ttl_ms = keyspace->ttl_ms;
     return out;
 }
 

@@ -81,6 +81,7 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
     out->kind = kind_of(row->kind);
     out->timestamp = row->ts.v;
     out->prepared = row->prepared.v;
+    out->expires_at = row->expires.v;
     out->size = row->size;
     out->value = (ProtobufCBinaryData){row->value.size, admin__alloc(call, row->value.size)};
     if (row->value.size > 0) { memcpy(out->value.data, row->value.data, row->value.size); }

@@ -112,7 +112,8 @@ static bool has_nodes(struct admin_call *call) {
 void admin__keyspace_create(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     struct catalog_create_keyspace command = {.replicas = request->replicas,
-                                              .shard_count = request->shard_count};
+                                              .shard_count = request->shard_count,
+                                              .ttl_ms = request->ttl_ms};
     struct slice name = slice_from_string(request->name);
     if (name.size >= sizeof(command.name)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "name", "the name is longer than 63 bytes");
@@ -136,6 +137,9 @@ void admin__keyspace_create(struct admin_call *call) {
     command.splits = splits;
     struct err err;
     enum status st = catalog_create_keyspace_check(&command, &err);
+    if (st == STATUS_OK && command.ttl_ms != 0) {
+        st = catalog_ttl_check(node_core_catalog(admin__core(call)), command.ttl_ms, &err);
+    }
     if (st != STATUS_OK) {
         admin__fail(call, st, "keyspace", err.message);
         return;

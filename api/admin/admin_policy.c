@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// admin_policy.c - the policy of a keyspace is shown and changed, and its retention and name.
+// admin_policy.c - the policy of a keyspace is shown and changed, and its retention, ttl and name.
 
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
@@ -59,6 +59,11 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
     }
     out->retention_ms = request->retention_ms;
     if (request->retention_ms != 0 || request->keep_all) { out->sets |= CATALOG_ALTER_RETENTION; }
+    if (request->ttl_ms != 0 && request->no_ttl) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: give ttl_ms or no_ttl, not both");
+    }
+    out->ttl_ms = request->ttl_ms;
+    if (request->ttl_ms != 0 || request->no_ttl) { out->sets |= CATALOG_ALTER_TTL; }
     if (request->name[0] == '\0') { return STATUS_OK; }
     out->sets |= CATALOG_ALTER_NAME;
     const struct catalog_keyspace *holder = catalog_keyspace_by_name(

@@ -52,6 +52,7 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
     cli_json_u64(object, "replicas", keyspace->replicas);
     cli_json_u64(object, "version", keyspace->version);
     cli_json_u64(object, "retention_ms", keyspace->retention_ms);
+    cli_json_u64(object, "ttl_ms", keyspace->ttl_ms);
     if (keyspace->deletion != NULL) {
         json_t *deletion = json_object();
         cli_json_timestamp(deletion, "since", keyspace->deletion->since);

@@ -57,6 +57,7 @@ enum status backup_describe(const struct session *session, struct backup_manifes
         if (map->keyspaces[i]->id != session->keyspace) { continue; }
         (void)snprintf(out->keyspace, sizeof(out->keyspace), "%s", map->keyspaces[i]->name);
         out->retention_ms = map->keyspaces[i]->retention_ms;
+        out->ttl_ms = map->keyspaces[i]->ttl_ms;
     }
     out->cuts = mem_alloc_array(map->n_shards + 1, sizeof(struct bytes *));
     for (size_t i = 0; i < map->n_shards; i++) {
@@ -149,10 +150,18 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     }
     *out = (struct backup_row){0};
     if (st != STATUS_OK || row == NULL) { return st; }
-    *out = (struct backup_row){row->key, row->value, row->version, row->type, false};
+    *out = (struct backup_row){row->key, row->value, row->version, row->type,
+                               .expires_at = lc_row_expires_at(row)};
     buf_reset(&self->after);
     text_add(&self->after, row->key);
     return STATUS_OK;
+}
+
+static void rewind_live(struct backup_source *source) {
+    struct live *self = (struct live *)source;
+    lc_scan_close(self->scan);
+    self->scan = NULL;
+    buf_reset(&self->after);
 }
 
 static void close_live(struct backup_source *source) {
@@ -165,8 +174,10 @@ static void close_live(struct backup_source *source) {
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after) {
     struct live *self = mem_alloc(sizeof(*self));
-    *self = (struct live){
-        {next, close_live}, session, backup, .renew_ns = progress_now_ns() + RENEW_S * SECOND};
+    *self = (struct live){{next, rewind_live, close_live},
+                          session,
+                          backup,
+                          .renew_ns = progress_now_ns() + RENEW_S * SECOND};
     buf_init(&self->after, TEXT_BUF_MAX);
     text_add(&self->after, after);
     return &self->source;

@@ -15,7 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { FORMAT = 1, FILE_NAME_SIZE_MAX = 32 };
+// Only a backup with ends has the second format, which former releases refuse.
+enum { FORMAT_PLAIN = 1, FORMAT_ENDS = 2, FILE_NAME_SIZE_MAX = 32 };
 
 enum status backup_io_error(const char *path, int error, struct err *err) {
     const size_t size = strlen(path);
@@ -42,6 +43,10 @@ void backup_manifest_deinit(struct backup_manifest *self) {
     bytes_unref(self->last_key);
 }
 
+bool backup_manifest_has_ends(const struct backup_manifest *self) {
+    return self->ttl_ms != 0 || self->ending_rows != 0;
+}
+
 uint64_t backup_manifest_size(const struct backup_manifest *self) {
     uint64_t size = 0;
     for (size_t i = 0; i < self->object_count; i++) {
@@ -58,6 +63,8 @@ json_t *backup_manifest_json(const struct backup_manifest *self) {
     cli_json_timestamp(object, "timestamp", self->timestamp);
     cli_json_bool(object, "finished", self->finished);
     cli_json_u64(object, "rows", self->state.rows);
+    cli_json_u64(object, "rows_with_end", self->ending_rows);
+    cli_json_u64(object, "ttl_ms", self->ttl_ms);
     cli_json_u64(object, "objects", self->object_count);
     cli_json_u64(object, "size", backup_manifest_size(self));
     return object;
@@ -101,13 +108,18 @@ static json_t *encode(const struct backup_manifest *self) {
                                               (json_int_t)it->rows, "sha256", it->sha256));
     }
     json_t *object = json_pack(
-        "{s:i,s:s,s:s,s:s,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:o}", "format", FORMAT, "id",
-        self->id, "parent", self->parent, "keyspace", self->keyspace, "keyspace_id",
-        (json_int_t)self->keyspace_id, "timestamp", number_json(self->timestamp), "retention_ms",
-        (json_int_t)self->retention_ms, "pin", number_json(self->pin), "rows",
-        (json_int_t)self->state.rows, "bytes", (json_int_t)self->state.bytes, "rows_hash",
-        number_json(self->state.hash), "rows_crc32c", (json_int_t)self->state.crc, "last_key",
-        key_json(self->last_key), "cuts", cuts, "objects", objects);
+        "{s:i,s:s,s:s,s:s,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:o}", "format",
+        backup_manifest_has_ends(self) ? FORMAT_ENDS : FORMAT_PLAIN, "id", self->id, "parent",
+        self->parent, "keyspace", self->keyspace, "keyspace_id", (json_int_t)self->keyspace_id,
+        "timestamp", number_json(self->timestamp), "retention_ms", (json_int_t)self->retention_ms,
+        "pin", number_json(self->pin), "rows", (json_int_t)self->state.rows, "bytes",
+        (json_int_t)self->state.bytes, "rows_hash", number_json(self->state.hash), "rows_crc32c",
+        (json_int_t)self->state.crc, "last_key", key_json(self->last_key), "cuts", cuts, "objects",
+        objects);
+    if (backup_manifest_has_ends(self)) {
+        cli_json_u64(object, "ttl_ms", self->ttl_ms);
+        cli_json_u64(object, "rows_with_end", self->ending_rows);
+    }
     (void)json_object_set_new(object, "crc32c", json_integer(crc_of(object)));
     return object;
 }
@@ -161,6 +173,8 @@ static void decode(const json_t *object, struct backup_manifest *out) {
     out->keyspace_id = (uint32_t)get_number(object, "keyspace_id");
     out->timestamp = get_number(object, "timestamp");
     out->retention_ms = get_number(object, "retention_ms");
+    out->ttl_ms = get_number(object, "ttl_ms");
+    out->ending_rows = get_number(object, "rows_with_end");
     out->pin = get_number(object, "pin");
     out->state = (struct digest){get_number(object, "rows"), get_number(object, "bytes"),
                                  get_number(object, "rows_hash"),
@@ -195,7 +209,7 @@ static enum status read_one(const char *name, struct backup_manifest *out, struc
     (void)fclose(file);
     const uint64_t crc = get_number(object, "crc32c");
     enum status st = STATUS_OK;
-    if (get_number(object, "format") > FORMAT) {
+    if (get_number(object, "format") > FORMAT_ENDS) {
         st = err_set(err, STATUS_NOT_SUPPORTED, "backup %.100s: a newer release has written it",
                      name);
     } else if (json_object_del(object, "crc32c") != 0 || crc != crc_of(object)) {

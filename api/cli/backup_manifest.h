@@ -30,18 +30,22 @@ struct backup_manifest {
     uint32_t keyspace_id;
     uint64_t timestamp;
     uint64_t retention_ms;
+    uint64_t ttl_ms;
     uint64_t pin;
     struct bytes **cuts;  // between the shards, ascending
     size_t cut_count;
     struct backup_object *objects;
     size_t object_count;
     struct bytes *last_key;  // of the last object; NULL without one
-    struct digest state;  // of the keyspace at the timestamp, up to last_key until it is finished
+    struct digest state;   // of the keyspace at the timestamp, up to last_key until it is finished
+    uint64_t ending_rows;  // those of `state` that have an end
 };
 
 void backup_manifest_deinit(struct backup_manifest *self);
 // Writes `progress`, or the MANIFEST of a finished one.
 NODISCARD enum status backup_manifest_write(const struct backup_manifest *self, struct err *err);
+// Returns whether the keyspace had a ttl, or a row with an end.
+bool backup_manifest_has_ends(const struct backup_manifest *self);
 // Returns the bytes of its own objects.
 uint64_t backup_manifest_size(const struct backup_manifest *self);
 // Returns what the commands print of it.

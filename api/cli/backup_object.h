@@ -11,11 +11,13 @@
 #include <openssl/evp.h>
 
 // block: u32 size | u32 CRC32C of the rows | rows        little-endian
-// row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value
+// row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value | varint end
+//        The end is there only when the type has the bit BACKUP_ENDS.
 enum {
     BACKUP_BLOCK_HEAD_SIZE = 8,
     BACKUP_BLOCK_SIZE = 256 << 10,  // a block ends with the row that reaches it
     BACKUP_BLOCK_SIZE_MAX = 32 << 20,
+    BACKUP_ENDS = 64,
     BACKUP_GONE = 255,
 };
 

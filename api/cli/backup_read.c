@@ -12,6 +12,12 @@
 void backup_row_digest(struct digest *digest, const struct backup_row *row) {
     digest_add(digest, row->key, row->value);
     digest->hash = hash64_u64(digest->hash + row->type);
+    if (row->expires_at != 0) { digest->hash = hash64_u64(digest->hash + row->expires_at); }
+}
+
+bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b) {
+    return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value) &&
+           a->expires_at == b->expires_at;
 }
 
 bool backup_digests_equal(const struct digest *a, const struct digest *b) {
@@ -84,10 +90,13 @@ static enum status read_row(struct reader *self, struct err *err) {
     }
     const uint8_t type = codec_get_u8(&self->rows);
     self->row.gone = type == BACKUP_GONE;
-    self->row.type = self->row.gone ? 0 : type;
+    self->row.type = self->row.gone ? 0 : type & ~(uint32_t)BACKUP_ENDS;
     self->row.key = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
     self->row.version = codec_get_varint(&self->rows);
     self->row.value = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
+    if (!self->row.gone && (type & BACKUP_ENDS) != 0) {
+        self->row.expires_at = codec_get_varint(&self->rows);
+    }
     const bool sound =
         self->rows.status == STATUS_OK && self->row.key.size > 0 && self->row.type <= LC_REGISTER;
     return sound ? STATUS_OK : damaged(self, "has a row that does not decode", err);
@@ -136,14 +145,20 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return STATUS_OK;
 }
 
-static void close_chain(struct backup_source *source) {
+static void rewind_chain(struct backup_source *source) {
     struct chain *self = (struct chain *)source;
     for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
         if (it->file != NULL) { (void)fclose(it->file); }
         backup_sum_deinit(&it->sum);
         mem_free(it->block);
+        *it = (struct reader){.manifest = it->manifest, .used = true};
     }
-    mem_free(self);
+    digest_init(&self->state);
+}
+
+static void close_chain(struct backup_source *source) {
+    rewind_chain(source);
+    mem_free(source);
 }
 
 uint32_t backup_chain_length(const struct backup_shelf *shelf,
@@ -168,7 +183,7 @@ enum status backup_source_open(const struct backup_shelf *shelf,
                        backup->parent);
     }
     struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
-    self->source = (struct backup_source){next, close_chain};
+    self->source = (struct backup_source){next, rewind_chain, close_chain};
     for (; self->count < count; backup = backup_shelf_find(shelf, backup->parent)) {
         self->readers[self->count++] = (struct reader){.manifest = backup, .used = true};
     }

@@ -2,6 +2,9 @@
 // The rows go into a keyspace with a name of its own, which no client uses and which follows from
 // the order. So a restore that broke off is found again, and keeps nothing else: it compares what
 // is there with the source, and writes from the first row that differs.
+//
+// The keyspace gets its ttl with its name, so rows without an end stay without one. Only the
+// cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
 #include "api/cli/backup_restore.h"
 
 #include "api/cli/admin_json.h"
@@ -30,7 +33,9 @@ struct restoring {
     struct session session;  // of the keyspace that is filled
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
-    struct digest written;
+    struct digest written;  // the rows before it
+    uint64_t ending;        // those of them that have an end
+    uint64_t ended;         // and those that are not there for that reason
     struct err err;
 };
 
@@ -76,6 +81,12 @@ static enum status check_name(struct restoring *self) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                        "this needs version 8 of the cluster: run `lightcone cluster upgrade`");
     }
+    if (self->session.cluster_version < CLUSTER_VERSION_10 &&
+        backup_manifest_has_ends(self->order->of)) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "the backup has keys that end, which needs version 10 of the cluster: run "
+                       "`lightcone cluster upgrade`");
+    }
     if (!self->order->replace &&
         lc_keyspace(self->session.client, into, &id, &self->err) == STATUS_OK) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
@@ -107,26 +118,70 @@ static enum status open_keyspace(struct restoring *self) {
 
 static enum status step(struct restoring *self) {
     if (self->row.key.size > 0) { backup_row_digest(&self->written, &self->row); }
+    self->ending += self->row.expires_at != 0;
     return self->order->rows->next(self->order->rows, &self->row, &self->err);
 }
 
-static bool is_same(const struct backup_row *a, const struct backup_row *b) {
-    return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value);
+// Tells whether an answer of the cluster has come from the end of the source's row or later.
+static bool has_ended(const struct restoring *self) {
+    return self->row.expires_at != 0 &&
+           self->row.expires_at <= lc_session_token(self->session.client);
+}
+
+// Reads the key, so that has_ended knows the time of its shard.
+static enum status ask_time(struct restoring *self) {
+    if (self->row.expires_at == 0 || has_ended(self)) { return STATUS_OK; }
+    const struct lc_read read = {self->session.keyspace, &self->row.key, .key_count = 1};
+    struct lc_reply reply;
+    const enum status st = lc_read_wait(self->session.client, &read, RETRY_MS, &reply);
+    if (st != STATUS_OK) {
+        (void)err_set(&self->err, st, "%.*s", (int)reply.result.message.size,
+                      (const char *)reply.result.message.data);
+    }
+    lc_reply_free(&reply);
+    return st;
+}
+
+// Moves the source from its beginning to the first row that the keyspace should have and has not.
+// *out_equal: there is none, and the keyspace has no other rows.
+static enum status compare(struct restoring *self, bool *out_equal) {
+    struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+    struct backup_row row = {0};
+    enum status st = step(self);
+    if (st == STATUS_OK) { st = there->next(there, &row, &self->err); }
+    while (st == STATUS_OK && self->row.key.size > 0) {
+        if (backup_rows_equal(&row, &self->row)) {
+            st = there->next(there, &row, &self->err);
+        } else {
+            st = ask_time(self);
+            if (!has_ended(self)) { break; }
+            self->ended++;
+        }
+        if (st == STATUS_OK) { st = step(self); }
+    }
+    *out_equal = self->row.key.size == 0 && row.key.size == 0;
+    there->close(there);
+    return st;
 }
 
 static enum status pass_what_is_there(struct restoring *self) {
-    struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
-    enum status st = step(self);
-    for (struct backup_row row; st == STATUS_OK && self->row.key.size > 0;) {
-        st = there->next(there, &row, &self->err);
-        if (st != STATUS_OK || !is_same(&row, &self->row)) { break; }
-        st = step(self);
-    }
-    there->close(there);
-    if (self->written.rows > 0) {
-        cli_warn(self->cli, "%" PRIu64 " rows are there already", self->written.rows);
+    bool equal = false;
+    const enum status st = compare(self, &equal);
+    if (self->written.rows > self->ended) {
+        cli_warn(self->cli, "%" PRIu64 " rows are there already", self->written.rows - self->ended);
     }
     return st;
+}
+
+// Returns false when the pipeline has failed.
+static bool put(struct restoring *self, struct pipeline *pipeline, struct backup_pace *pace) {
+    const struct backup_row *row = &self->row;
+    const struct lifetime end = {row->expires_at != 0 ? LIFETIME_UNTIL : LIFETIME_DEFAULT,
+                                 row->expires_at};
+    if (has_ended(self)) { return true; }
+    backup_pace(pace, row);
+    return pipeline_put(
+        pipeline, &(struct pipeline_row){row->key, row->value, .type = row->type, .lifetime = end});
 }
 
 static enum status write_rest(struct restoring *self, struct pipeline *pipeline) {
@@ -134,13 +189,10 @@ static enum status write_rest(struct restoring *self, struct pipeline *pipeline)
     struct progress progress;
     enum status st = STATUS_OK;
     progress_init(&progress, self->cli, "rows");
-    while (st == STATUS_OK && self->row.key.size > 0 &&
-           pipeline_put(pipeline, &(struct pipeline_row){self->row.key, self->row.value,
-                                                         .type = self->row.type})) {
+    while (st == STATUS_OK && self->row.key.size > 0 && put(self, pipeline, &pace)) {
         const uint64_t all = self->order->of->state.rows;
         progress_show(&progress, self->written.rows,
                       all > 0 ? (uint32_t)(self->written.rows * 1000 / all) : 0);
-        backup_pace(&pace, &self->row);
         st = step(self);
     }
     progress_end(&progress);
@@ -153,11 +205,22 @@ static enum status write_rest(struct restoring *self, struct pipeline *pipeline)
     return st;
 }
 
+// A digest cannot leave out the rows that have ended meanwhile, so such a source is read again.
 static enum status read_back(struct restoring *self) {
-    struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
-    struct digest found;
-    const enum status st = backup_source_drain(self->cli, there, &found, &self->err);
-    if (st != STATUS_OK || backup_digests_equal(&found, &self->written)) { return st; }
+    enum status st = STATUS_OK;
+    bool equal = false;
+    if (self->ending > 0) {
+        self->order->rows->rewind(self->order->rows);
+        digest_init(&self->written);
+        self->ending = self->ended = 0;
+        st = compare(self, &equal);
+    } else {
+        struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+        struct digest found;
+        st = backup_source_drain(self->cli, there, &found, &self->err);
+        equal = backup_digests_equal(&found, &self->written);
+    }
+    if (st != STATUS_OK || equal) { return st; }
     return err_set(&self->err, STATUS_CORRUPT, "keyspace %s has other rows than were restored",
                    self->name);
 }
@@ -182,6 +245,7 @@ static enum status give_name(struct restoring *self) {
     request.by = by;
     request.retention_ms = self->order->of->retention_ms;
     request.keep_all = request.retention_ms == 0;
+    request.ttl_ms = self->order->of->ttl_ms;
     const struct lc_admin_call call = {.method = "KeyspaceAlter",
                                        .request = &request.base,
                                        .response =
@@ -206,6 +270,9 @@ static void report(const struct restoring *self) {
         (void)fprintf(self->cli->out, "keyspace %s: %" PRIu64 " rows, as %s had them at %s\n",
                       order->into, self->written.rows, order->of->keyspace,
                       text_format_timestamp(order->of->timestamp, text));
+        if (self->ended > 0) {
+            (void)fprintf(self->cli->out, "rows that have ended since: %" PRIu64 "\n", self->ended);
+        }
         return;
     }
     json_t *object = json_object();
@@ -213,6 +280,7 @@ static void report(const struct restoring *self) {
     cli_json_string(object, "backup", order->of->id[0] != '\0' ? order->of->id : NULL);
     cli_json_timestamp(object, "timestamp", order->of->timestamp);
     cli_json_u64(object, "rows", self->written.rows);
+    cli_json_u64(object, "rows_ended", self->ended);
     cli_json_u64(object, "bytes", self->written.bytes);
     cli_print_json(self->cli, object);
 }

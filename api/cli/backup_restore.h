@@ -9,7 +9,7 @@
 #include "api/cli/backup_live.h"
 
 struct backup_restore {
-    const struct backup_manifest *of;  // names the source; has its cuts and retention
+    const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
     struct backup_source *rows;
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace

@@ -18,15 +18,19 @@ struct backup_row {
     uint64_t version;
     enum lc_merge_type type;  // 0 = a plain value
     bool gone;                // in an incremental backup: its parent has the key
+    uint64_t expires_at;      // 0 = never
 };
 
-// Adds key, type and value. Versions are left out: a restore gives rows new ones.
+// Adds key, type, value and end. Versions are left out: a restore gives rows new ones.
 void backup_row_digest(struct digest *digest, const struct backup_row *row);
+// Compares what the digest covers.
+bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b);
 bool backup_digests_equal(const struct digest *a, const struct digest *b);
 
 // The rows of a keyspace at one timestamp.
 struct backup_source {
     enum status (*next)(struct backup_source *self, struct backup_row *out, struct err *err);
+    void (*rewind)(struct backup_source *self);  // to the first row of the keyspace
     void (*close)(struct backup_source *self);
 };
 

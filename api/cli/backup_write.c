@@ -112,10 +112,12 @@ enum status backup_writer_add(struct backup_writer *self, const struct backup_ro
                               struct err *err) {
     struct codec_writer w;
     codec_writer_init(&w, &self->block);
-    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)row->type);
+    const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
+    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends));
     codec_put_slice(&w, row->key);
     codec_put_varint(&w, row->version);
     codec_put_slice(&w, row->value);
+    if (ends != 0) { codec_put_varint(&w, row->expires_at); }
     if (w.status != STATUS_OK) { return err_set(err, w.status, "no memory for a row"); }
     self->object.rows++;
     buf_reset(&self->last_key);

@@ -61,9 +61,10 @@ static int by_key(const void *left, const void *right) {
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct pipeline_row row = batch_row(self, i);
-        const enum lc_mutation_kind put = row.type != 0 ? LC_ASSIGN : LC_PUT;
-        out[i] = (struct lc_mutation){deletes ? LC_DELETE : put, row.key, row.value,
-                                      .merge = {.type = row.type}};
+        out[i] = deletes || row.type != 0
+                     ? (struct lc_mutation){deletes ? LC_DELETE : LC_ASSIGN, row.key, row.value,
+                                            .merge = {.type = row.type}}
+                     : lifetime_put(row.lifetime, row.key, row.value);
     }
     qsort(out, self->count, sizeof(*out), by_key);
     uint32_t count = 0;

@@ -152,10 +152,11 @@ static enum status write_gone(struct creating *self, struct slice key) {
 
 static enum status write_row(struct creating *self, const struct backup_row *row) {
     backup_row_digest(&self->backup->state, row);
+    self->backup->ending_rows += row->expires_at != 0;
     if (!slice_equal(self->old.key, row->key)) {
         return backup_writer_add(self->writer, row, &self->err);
     }
-    const bool same = self->old.type == row->type && slice_equal(self->old.value, row->value);
+    const bool same = backup_rows_equal(&self->old, row);
     const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, &self->err);
     return st == STATUS_OK ? step_parent(self) : st;
 }
@@ -267,7 +268,8 @@ const struct cli_command commands_backup_create = {
     .summary = "save a keyspace as it is at one timestamp",
     .details =
         "Writes go on meanwhile; each transaction is in the backup whole or not at all. Counters,\n"
-        "sets and registers keep their types. Effects of the outbox and topics are left out.",
+        "sets and registers keep their types, and keys their ends. Effects of the outbox and\n"
+        "topics are left out.",
     .examples = "  lightcone backup create users --to /srv/backups\n"
                 "  lightcone backup create users --to /srv/backups --since last --resume\n",
     .operand_min = 1,

@@ -144,7 +144,8 @@ const struct cli_command commands_backup_restore = {
     .verb = "restore",
     .operands = "DIR|KEYSPACE",
     .summary = "make a keyspace from a backup or a past moment",
-    .details = "The new keyspace has the shards and the retention of the old one, and no topics.\n"
+    .details = "The new keyspace has the shards, retention and ttl of the old one, and no topics.\n"
+               "Keys keep their ends: those that have ended since do not come back.\n"
                "Its rows have new versions, so a condition on an old version fails. It is read\n"
                "back and compared before it gets its name.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"

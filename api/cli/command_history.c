@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // How a key came to its value: its versions from the leader of its shard, newest first.
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
 #include "dataplane/codec/codec.h"
@@ -47,7 +48,7 @@ static void add_value(const Lightcone__V1__KeyVersion *version, struct buf *out)
 
 // --- Text
 
-static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version) {
+static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version, bool ends) {
     char text[TEXT_SIZE];
     struct buf value;
     buf_init(&value, TEXT_BUF_MAX);
@@ -64,6 +65,7 @@ static void print_row(struct table *table, const Lightcone__V1__KeyVersion *vers
     table_cell(table, "%s", kind_name(version->kind));
     table_cell(table, "%" PRIu64, version->size);
     table_cell_bytes(table, buf_slice(&value));
+    if (ends) { table_cell(table, "%s", text_format_timestamp(version->expires_at, text)); }
     buf_deinit(&value);
 }
 
@@ -75,11 +77,16 @@ static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse
         {.title = "KIND"},
         {.title = "SIZE", .right = true},
         {.title = "VALUE", .elastic = true},
+        {.title = "ENDS"},
     };
     struct table table;
-    table_init(&table, columns, 6);
+    bool ends = false;
     for (size_t i = 0; i < history->n_versions; i++) {
-        print_row(&table, history->versions[i]);
+        ends |= !cli->quiet && history->versions[i]->expires_at != 0;
+    }
+    table_init(&table, columns, ends ? 7 : 6);
+    for (size_t i = 0; i < history->n_versions; i++) {
+        print_row(&table, history->versions[i], ends);
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -92,6 +99,7 @@ static json_t *version_json(const Lightcone__V1__KeyVersion *version) {
     cli_json_string(object, "kind", kind_name(version->kind));
     cli_json_timestamp(object, "timestamp", version->timestamp);
     cli_json_timestamp(object, "prepared", version->prepared);
+    lifetime_json(object, version->expires_at);
     cli_json_u64(object, "size", version->size);
     if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
         cli_json_bytes(object, "value", slice_make(version->value.data, version->value.len));
@@ -193,7 +201,8 @@ const struct cli_command commands_history = {
     .summary = "the versions of a key, newest first",
     .details = "Read from the leader as a strong read is: what is prepared on the key is waited\n"
                "for. PREPARED is how long before its commit timestamp the transaction prepared\n"
-               "on this shard, \"same\" where everything lay on one.",
+               "on this shard, \"same\" where everything lay on one. ENDS is there when a\n"
+               "version has an end.",
     .examples = "  lightcone history users 42\n"
                 "  lightcone history users 42 --limit 100 --format json\n",
     .takes_data = true,

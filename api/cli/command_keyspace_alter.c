@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Changes the policy, the retention or the name of a keyspace; the cluster does the rest.
+// Changes the policy, the retention, the ttl or the name of a keyspace; the cluster does the rest.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/operation.h"
 #include "api/cli/text.h"
 
@@ -34,6 +35,7 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "DURATION",
      .help = "how long overwritten and deleted values can still be read: 10s, 4h, 30d, or forever"},
+    LIFETIME_TTL_OPTION("of later puts that name no end of their own"),
     {.name = "name", .kind = ARGS_TEXT, .placeholder = "NAME", .help = "a new name"},
     {.name = "replace",
      .kind = ARGS_FLAG,
@@ -61,11 +63,20 @@ static enum cli_exit take_retention(struct cli *cli, Lightcone__V1__KeyspaceAlte
     return CLI_OK;
 }
 
+static enum cli_exit take_ttl(struct cli *cli, Lightcone__V1__KeyspaceAlterRequest *out) {
+    struct lifetime ttl;
+    const enum cli_exit exit = lifetime_take_ttl(cli, &ttl);
+    out->ttl_ms = ttl.amount;
+    out->no_ttl = ttl.kind == LIFETIME_UNTIL;
+    return exit;
+}
+
 // A node of a former release passes over the fields that it does not know.
 static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
                         const Lightcone__V1__Keyspace *now) {
     return now != NULL && now->policy != NULL &&
            (request->retention_ms == 0 || now->retention_ms != 0) &&
+           (request->ttl_ms == 0 || now->ttl_ms != 0) &&
            (request->name[0] == '\0' || strcmp(request->name, now->name) == 0);
 }
 
@@ -80,6 +91,9 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
                   now->policy->leaders);
     if (args_has(&cli->args, "retention")) {
         (void)fprintf(cli->out, "retention %s\n", text_format_retention(now->retention_ms, text));
+    }
+    if (args_has(&cli->args, "ttl")) {
+        (void)fprintf(cli->out, "ttl %s\n", lifetime_format_ttl(now->ttl_ms, text));
     }
 }
 
@@ -128,11 +142,14 @@ static enum cli_exit run(struct cli *cli) {
     if (request.replace && request.name[0] == '\0') {
         return cli_usage(cli, "--replace needs --name");
     }
-    if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention")) {
+    if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention") &&
+        !args_has(&cli->args, "ttl")) {
         return cli_usage(
-            cli, "give --voters, --survive, --regions or --leaders, or --retention or --name");
+            cli,
+            "give --voters, --survive, --regions or --leaders, or --retention, --ttl or --name");
     }
-    const enum cli_exit exit = take_retention(cli, &request);
+    enum cli_exit exit = take_retention(cli, &request);
+    if (exit == CLI_OK) { exit = take_ttl(cli, &request); }
     return exit == CLI_OK ? alter(cli, &request) : exit;
 }
 
@@ -140,14 +157,15 @@ const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change a keyspace's placement, retention or name",
+    .summary = "change a keyspace's placement, retention, ttl or name",
     .details = "What is not given stays. A policy that cannot be met is no error: the shards keep\n"
                "the best places there are, and `op why keyspace NAME` says what is missing.\n"
                "A longer retention brings nothing back. A keyspace that --replace has deleted\n"
-               "can be restored.",
+               "can be restored. A new ttl leaves the keys that are there as they are.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
                 "  lightcone keyspace alter users --retention 7d\n"
+                "  lightcone keyspace alter sessions --ttl 1h\n"
                 "  lightcone keyspace alter users-restored --name users --replace\n",
     .operand_min = 1,
     .operand_max = 1,

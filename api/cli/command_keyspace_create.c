@@ -3,10 +3,12 @@
 // line (--split-at), or from the keys of a file that is about to be imported (--sample).
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/rows_file.h"
 #include "api/cli/sample.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -153,6 +155,10 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
                       keyspace->name, keyspace->id, keyspace->replicas);
+        if (keyspace->ttl_ms != 0) {
+            char ttl[TEXT_SIZE];
+            (void)fprintf(cli->out, "ttl %s\n", lifetime_format_ttl(keyspace->ttl_ms, ttl));
+        }
         if (cuts->count > 0 && !args_has(&cli->args, "split-at")) { print_cuts(cli, cuts); }
         if (keyspace->replicas < wanted) { cli_warn(cli, "%s", warning); }
         return;
@@ -170,7 +176,14 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     cli_print_json(cli, object);
 }
 
-static enum cli_exit create(struct cli *cli, const struct cuts *cuts) {
+// A node of a former release would pass over the ttl, and make a keyspace without it.
+static enum status check_version(const struct session *session, uint64_t ttl_ms, struct err *err) {
+    if (ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "--ttl needs version 10 of the cluster: run `lightcone cluster upgrade`");
+}
+
+static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
@@ -187,7 +200,9 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts) {
         args_flag(&cli->args, "binary-keys") ? (uint32_t)args_number(&cli->args, "shards") : 0;
     request.splits = splits;
     request.n_splits = cuts->count;
-    if (lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
+    request.ttl_ms = ttl_ms;
+    if (check_version(&session, ttl_ms, &err) != STATUS_OK ||
+        lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
     } else {
@@ -201,8 +216,10 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts) {
 
 static enum cli_exit run_create(struct cli *cli) {
     struct cuts cuts = {0};
-    enum cli_exit exit = find_cuts(cli, &cuts);
-    if (exit == CLI_OK) { exit = create(cli, &cuts); }
+    struct lifetime ttl;
+    enum cli_exit exit = lifetime_take_ttl(cli, &ttl);
+    if (exit == CLI_OK) { exit = find_cuts(cli, &cuts); }
+    if (exit == CLI_OK) { exit = create(cli, &cuts, ttl.amount); }
     cuts_deinit(&cuts);
     return exit;
 }
@@ -223,6 +240,7 @@ static const struct args_option create_options[] = {
      .help = "copies of each shard, odd; 3 when not given, or 1 with fewer than three nodes",
      .number_min = 1,
      .number_max = 7},
+    LIFETIME_TTL_OPTION("of puts that name no end of their own; never when not given"),
     {.name = "split-at",
      .kind = ARGS_LIST,
      .placeholder = "KEY",
@@ -251,6 +269,7 @@ const struct cli_command commands_keyspace_create = {
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"
+        "  lightcone keyspace create sessions --ttl 30m\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -24,7 +24,8 @@ static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
     struct export *self = ctx;
     buf_reset(&self->line);
     rows_write_jsonl(&self->line,
-                     &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type});
+                     &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
+                                        .expires_at = lc_row_expires_at(row)});
     text_add_string(&self->line, "\n");
     if (fwrite(self->line.data, 1, self->line.size, self->file) != self->line.size) {
         self->write_error = errno;
@@ -127,8 +128,10 @@ const struct cli_command commands_kv_export = {
     .verb = "export",
     .operands = "KEYSPACE [FILE|-]",
     .summary = "write rows as JSON lines, in key order",
-    .details = "The form that `kv import` reads. One snapshot of all shards, with the types of\n"
-               "counters, sets and registers. FILE is replaced only by a complete export.",
+    .details =
+        "The form that `kv import` reads. One snapshot of all shards, with the types of\n"
+        "counters, sets and registers, and the ends of keys that have one. FILE is replaced\n"
+        "only by a complete export.",
     .examples = "  lightcone kv export users users.jsonl\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,

@@ -3,8 +3,10 @@
 // The value alone goes to out, so that it can be captured; version and certificate are remarks.
 #include "api/cli/commands.h"
 #include "api/cli/elements.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/read_options.h"
 #include "api/cli/text.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <string.h>
 
@@ -61,9 +63,26 @@ static void print_json(struct cli *cli, const struct session *session, struct sl
         cli_json_bytes(object, "value", row->value);
     }
     cli_json_timestamp(object, "version", row->version);
+    lifetime_json(object, lc_row_expires_at(row));
     session_json_token(object, session);
     (void)json_object_set_new(object, "header", session_header_json(result));
     cli_print_json(cli, object);
+}
+
+// Counts the time that is left from the snapshot.
+static void note_end(struct cli *cli, const struct lc_result *result) {
+    static const uint64_t units_ms[] = {86400000, 3600000, 60000, 1000, 1};
+    const struct hlc_ts end = {lc_row_expires_at(&result->rows[0])};
+    const struct hlc_ts read = {result->certificate.timestamp};
+    char texts[2][TEXT_SIZE];
+    if (!hlc_before(read, end)) { return; }
+    const uint64_t ms = (hlc_wall_us(end) - hlc_wall_us(read)) / 1000 + 1;
+    const uint64_t *unit = units_ms;
+    while (*unit > 1 && ms < 2 * *unit) {
+        unit++;
+    }
+    cli_note(cli, "ends at %s, in about %s", text_format_timestamp(end.v, texts[0]),
+             text_format_retention((ms + *unit / 2) / *unit * *unit, texts[1]));
 }
 
 static enum cli_exit report(struct cli *cli, const struct session *session, struct slice key,
@@ -84,6 +103,7 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     }
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));
+    note_end(cli, result);
     if (!cli->verbose) { session_note_header(cli, result); }
     (wants_set(cli) ? print_elements : print_value)(cli, result->rows[0].value);
     return CLI_OK;
@@ -152,7 +172,7 @@ const struct cli_command commands_kv_get = {
         "escaped. Exit code 1 when there is no value.",
     .examples = "  lightcone kv get packages 'bash=5.2.15-2+b8'\n"
                 "  lightcone kv get blobs logo > logo.png\n"
-                "  lightcone kv get users 42 --format json   # with version and certificate\n"
+                "  lightcone kv get users 42 --format json   # with version, end and certificate\n"
                 "  lightcone kv get users 42 --at -5m   # as it was then\n"
                 "  lightcone kv get users 42 --max-staleness 5s   # from a replica that is near\n"
                 "  lightcone kv get users 42 --session 7296400384221184   # what that token saw\n",

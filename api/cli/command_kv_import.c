@@ -3,6 +3,7 @@
 // again is safe: each row replaces what its key holds, a counter too.
 #include "api/cli/bulk.h"
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/progress.h"
 #include "api/cli/rows_file.h"
 #include "api/cli/text.h"
@@ -16,6 +17,10 @@ struct import {
     struct keyset keys;
     struct keyset contents;  // of keys with their values, unless the last row may win
     bool last_wins;
+    struct lifetime ttl;     // of rows that name no end
+    uint64_t ending_count;   // rows that name a time to end at
+    uint64_t unnamed_count;  // plain values that name no end
+    uint64_t typed_count;
     uint64_t repeated_count;   // rows whose key came before in the file
     uint64_t replacing_count;  // those of them with a value that did not
     uint64_t replacing_line;   // of the first
@@ -36,6 +41,13 @@ static bool note_key(struct import *self, const struct rows_row *row) {
     return repeats;
 }
 
+static struct lifetime note_end(struct import *self, const struct rows_row *row) {
+    self->ending_count += row->expires_at != 0;
+    self->unnamed_count += row->type == 0 && !row->names_end;
+    self->typed_count += row->type != 0;
+    return row->names_end ? (struct lifetime){LIFETIME_UNTIL, row->expires_at} : self->ttl;
+}
+
 static bool has_failed(void *ctx) {
     return pipeline_stats(ctx).failed;
 }
@@ -50,8 +62,12 @@ static enum status read_rows(struct import *self, struct progress *progress, str
         bool end = false;
         const enum status st = rows_next(rows, &row, &end, err);
         if (st != STATUS_OK || end) { return st; }
-        const struct pipeline_row put = {row.key, row.value, row.line, (enum lc_merge_type)row.type,
-                                         .repeats = note_key(self, &row)};
+        const struct pipeline_row put = {row.key,
+                                         row.value,
+                                         row.line,
+                                         (enum lc_merge_type)row.type,
+                                         .repeats = note_key(self, &row),
+                                         .lifetime = note_end(self, &row)};
         if (!pipeline_put(self->pipeline, &put)) { return STATUS_OK; }
         const uint64_t permille =
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;
@@ -78,6 +94,10 @@ static void print_table(struct cli *cli, const struct import *self, const char *
             text_format_count(self->keys.count, size),
             text_format_count(self->repeated_count, rows));
     }
+    if (self->ending_count > 0) {
+        (void)fprintf(cli->out, "rows with an end of their own: %s\n",
+                      text_format_count(self->ending_count, rows));
+    }
     if (stats->retries > 0) {
         (void)fprintf(cli->out, "repeated attempts: %s\n", text_format_count(stats->retries, rows));
     }
@@ -91,12 +111,50 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_json_u64(object, "rows", self->stats.rows);
     cli_json_u64(object, "keys", self->keys.count);
     cli_json_u64(object, "repeated_keys", self->repeated_count);
+    cli_json_u64(object, "rows_with_end", self->ending_count);
+    cli_json_u64(object, "ends_left_out", self->file.rows.ends_left_out);
     cli_json_u64(object, "bytes", self->stats.bytes);
     cli_json_u64(object, "retries", self->stats.retries);
     (void)json_object_set_new(object, "seconds", json_real(self->seconds));
     (void)json_object_set_new(object, "rows_per_second",
                               json_real((double)self->stats.rows / self->seconds));
     cli_print_json(cli, object);
+}
+
+// Returns 0 also when no node tells.
+static uint64_t keyspace_ttl_ms(const struct session *session) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    struct err err = {0};
+    uint64_t ttl_ms = 0;
+    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) { return 0; }
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id == session->keyspace) { ttl_ms = map->keyspaces[i]->ttl_ms; }
+    }
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return ttl_ms;
+}
+
+// Names the rows that live longer or shorter than the file or the line suggests.
+static void warn_of_ends(struct cli *cli, const struct session *session,
+                         const struct import *self) {
+    char text[TEXT_SIZE];
+    if (self->file.rows.ends_left_out > 0) {
+        cli_warn(cli, "rows whose \"expires_at\" is left out because of --value-column: %" PRIu64,
+                 self->file.rows.ends_left_out);
+    }
+    if (self->ttl.kind == LIFETIME_FOR && self->typed_count > 0) {
+        cli_warn(cli, "counters, sets and registers take no ttl; such rows: %" PRIu64,
+                 self->typed_count);
+    }
+    if (self->ttl.kind != LIFETIME_DEFAULT || self->unnamed_count == 0) { return; }
+    const uint64_t ttl_ms = keyspace_ttl_ms(session);
+    if (ttl_ms != 0) {
+        cli_warn(cli,
+                 "rows that end after the keyspace's ttl of %s: %" PRIu64
+                 "; --ttl never keeps them",
+                 lifetime_format_ttl(ttl_ms, text), self->unnamed_count);
+    }
 }
 
 static enum cli_exit report(struct cli *cli, const struct import *self) {
@@ -133,6 +191,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     exit = bulk_close(cli, self->pipeline, &self->stats);
     self->seconds = (double)(progress_now_ns() - begin_ns) / 1e9;
     if (exit != CLI_OK) { return exit; }
+    warn_of_ends(cli, session, self);
     if (st == STATUS_OK) { return report(cli, self); }
     return rows_file_fail(cli, &self->file, &err,
                           self->stats.rows > 0 ? "the rows before that line were imported"
@@ -141,8 +200,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
 
 static enum cli_exit run(struct cli *cli) {
     struct import self = {.last_wins = args_flag(&cli->args, "last-wins")};
-    enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
-                                        args_text(&cli->args, "format"), &self.file);
+    enum cli_exit exit = lifetime_take_ttl(cli, &self.ttl);
+    if (exit != CLI_OK) { return exit; }
+    exit = rows_file_open(cli, "", args_operand(&cli->args, 1), args_text(&cli->args, "format"),
+                          &self.file);
     if (exit != CLI_OK) { return exit; }
     struct session session;
     const struct session_options options = {.route = SESSION_LEADERS,
@@ -171,6 +232,7 @@ static const struct args_option options[] = {
     {.name = "last-wins",
      .kind = ARGS_FLAG,
      .help = "a row may replace an earlier one of the file"},
+    LIFETIME_TTL_OPTION("of rows without an \"expires_at\"; the keyspace's when not given"),
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values from the line cannot hold NUL and keys on it are escaped; --value-file takes any bytes.
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/text.h"
 #include "api/cli/write.h"
 
@@ -46,11 +47,26 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
     return CLI_OK;
 }
 
+static enum cli_exit take_lifetime(struct cli *cli, struct lifetime *out) {
+    const char *end = args_text(&cli->args, "expires-at");
+    struct err err = {0};
+    if (end == NULL) { return lifetime_take_ttl(cli, out); }
+    if (args_has(&cli->args, "ttl")) { return cli_usage(cli, "--ttl excludes --expires-at"); }
+    return lifetime_parse_end(end, out, &err) == STATUS_OK
+               ? CLI_OK
+               : cli_usage(cli, "--expires-at: %s", err.message);
+}
+
 static enum cli_exit run(struct cli *cli) {
-    return write_run(cli, (struct write){.mutation = {.kind = LC_PUT},
-                                         .condition = {.kind = LC_ABSENT},
-                                         .conditional = args_flag(&cli->args, "if-absent"),
-                                         .take_value = take_value});
+    struct lifetime lifetime = {0};
+    const enum cli_exit exit = take_lifetime(cli, &lifetime);
+    if (exit != CLI_OK) { return exit; }
+    return write_run(
+        cli, (struct write){.mutation = lifetime_put(lifetime, SLICE_EMPTY, SLICE_EMPTY),
+                            .ends_at = lifetime.kind == LIFETIME_UNTIL ? lifetime.amount : 0,
+                            .condition = {.kind = LC_ABSENT},
+                            .conditional = args_flag(&cli->args, "if-absent"),
+                            .take_value = take_value});
 }
 
 static const struct args_option options[] = {
@@ -59,6 +75,11 @@ static const struct args_option options[] = {
      .placeholder = "FILE|-",
      .help = "read the value from a file or standard input"},
     {.name = "if-absent", .kind = ARGS_FLAG, .help = "only when the key has no value"},
+    LIFETIME_TTL_OPTION("the key ends so long after the commit, as in 90s or 30d"),
+    {.name = "expires-at",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIME",
+     .help = "the key ends then, as in 2030-01-01T00:00:00Z"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
 };
@@ -70,9 +91,11 @@ const struct cli_command commands_kv_put = {
     .summary = "write a value",
     .details =
         "KEY may hold escapes as in `kv get`; VALUE is taken as it is. Exit code 3: it may have\n"
-        "been written or not; the message says how to find out.",
+        "been written or not; the message says how to find out.\n"
+        "A put replaces the key's end too: without --ttl or --expires-at the keyspace's ttl holds.",
     .examples = "  lightcone kv put users 42 '{\"name\":\"Ada\"}'\n"
                 "  lightcone kv put blobs logo --value-file logo.png\n"
+                "  lightcone kv put sessions 7f3a ada --ttl 30m\n"
                 "  date | lightcone kv put notes today --value-file - --if-absent\n",
     .takes_data = true,
     .operand_min = 2,

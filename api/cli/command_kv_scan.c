@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows are printed as they come: a scan may be longer than memory, in JSON too.
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/range.h"
 #include "api/cli/rows.h"
 #include "api/cli/text.h"
@@ -15,6 +16,7 @@ struct printing {
     bool keys_only;
     bool escaped;  // some row is shown with escapes
     uint64_t rows;
+    uint64_t ending;  // those of them that have an end
 };
 
 static void print_line(struct printing *self, const struct lc_row *row) {
@@ -23,6 +25,7 @@ static void print_line(struct printing *self, const struct lc_row *row) {
     cli_add_field(self->cli, &text, row->key, self->keys_only ? '\n' : '\t');
     if (!self->keys_only) { cli_add_field(self->cli, &text, row->value, '\n'); }
     self->escaped |= text.size > row->key.size + (self->keys_only ? 1 : row->value.size + 2);
+    lifetime_add_field(self->cli, &text, row);
     (void)fwrite(text.data, 1, text.size, self->cli->out);
     buf_deinit(&text);
 }
@@ -43,6 +46,7 @@ static void print_json(struct printing *self, const struct lc_row *row) {
     if (!self->keys_only) { cli_json_bytes(object, "value", row->value); }
     if (row->type != 0) { cli_json_string(object, "type", rows_type_name(row->type)); }
     cli_json_timestamp(object, "version", row->version);
+    lifetime_json(object, lc_row_expires_at(row));
     (void)fputs(self->rows == 0 ? "\n" : ",\n", self->cli->out);
     (void)json_dumpf(object, self->cli->out, JSON_COMPACT);
     json_decref(object);
@@ -62,6 +66,7 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
         break;
     }
     self->rows++;
+    self->ending += lc_row_expires_at(row) != 0;
     // A reader that went away (head) ends the scan.
     return cli_written(self->cli);
 }
@@ -76,6 +81,12 @@ static void end(struct printing *self, const struct session *session,
     if (self->form != SCAN_JSON) {
         cli_note(self->cli, "%" PRIu64 " row%s%s", self->rows, self->rows == 1 ? "" : "s",
                  self->escaped ? ", shown with escapes; --raw writes the bytes" : "");
+        if (self->ending > 0 && self->form == SCAN_LINES && !self->keys_only &&
+            !lifetime_is_shown(self->cli)) {
+            cli_warn(self->cli,
+                     "rows with an end: %" PRIu64 "; --verbose shows it, `kv export` keeps it",
+                     self->ending);
+        }
         read_options_note(self->cli, session, &walk->certificate);
         return;
     }
@@ -156,7 +167,8 @@ const struct cli_command commands_kv_scan = {
     .summary = "print rows in key order",
     .details =
         "A row a line: key, tab, value, escaped on a terminal. A pipe gets the bytes, unless\n"
-        "they hold a newline, or a key a tab; with --raw also then.\n"
+        "they hold a newline, or a key a tab; with --raw also then. A row that ends says when\n"
+        "in a last field, on a terminal or with --verbose.\n"
         "Each page of a long scan is a snapshot of its own, without --one-snapshot or --at.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"

@@ -5,6 +5,7 @@
 // is reported and not tried again.
 #include "api/cli/bulk.h"
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/line_editor.h"
 #include "api/cli/lines.h"
 #include "api/cli/session.h"
@@ -139,6 +140,7 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
     if (statement->kind == STATEMENT_SCAN) { cli_add_field(single->cli, single->out, key, '\t'); }
     cli_add_field(single->cli, single->out, row->found ? row->value : SLICE_LITERAL("(no value)"),
                   '\n');
+    lifetime_add_field(single->cli, single->out, row);
 }
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {
@@ -456,6 +458,7 @@ static enum cli_exit run_stream(struct shell *self) {
 
 static enum cli_exit run(struct cli *cli) {
     struct shell self = {.cli = cli};
+    cli->verbose = args_flag(&cli->args, "verbose");
     enum cli_exit exit = CLI_OK;
     const char *keyspace = args_operand(&cli->args, 0);
     if (keyspace != NULL) { exit = use(&self, keyspace); }
@@ -473,6 +476,7 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     {.name = "no-history", .kind = ARGS_FLAG, .help = "neither read nor write the history file"},
+    LIFETIME_VERBOSE_OPTION,
 };
 
 const struct cli_command commands_shell = {

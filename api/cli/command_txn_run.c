@@ -3,6 +3,7 @@
 // line each. What its reads bring is kept and printed once it is committed: an earlier try
 // may have read something else.
 #include "api/cli/commands.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/lines.h"
 #include "api/cli/session.h"
 #include "api/cli/statement.h"
@@ -45,10 +46,12 @@ static void keep_row(void *ctx, const struct statement *statement, struct slice 
         if (row->found) { cli_json_bytes(object, "value", row->value); }
         // What this transaction wrote has no version yet.
         if (row->version != 0) { cli_json_timestamp(object, "version", row->version); }
+        lifetime_json(object, lc_row_expires_at(row));
         (void)json_array_append_new(self->rows, object);
     } else if (row->found) {
         cli_add_field(self->cli, &self->lines, key, '\t');
         cli_add_field(self->cli, &self->lines, row->value, '\n');
+        lifetime_add_field(self->cli, &self->lines, row);
     }
 }
 
@@ -237,6 +240,7 @@ static enum cli_exit run(struct cli *cli) {
     uint8_t txn[LC_TXN_ID_SIZE];
     const char *given = args_text(&cli->args, "txn-id");
     enum cli_exit exit = given == NULL ? CLI_OK : session_txn_id(cli, given, txn);
+    cli->verbose = args_flag(&cli->args, "verbose");
     buf_init(&self.lines, TEXT_BUF_MAX);
     self.results = json_array();
     if (exit == CLI_OK) { exit = read_script(&self); }
@@ -255,6 +259,7 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "HEX",
      .help = "transaction id, 32 hexadecimal digits (default: a new one)"},
+    LIFETIME_VERBOSE_OPTION,
 };
 
 const struct cli_command commands_txn_run = {
@@ -264,7 +269,8 @@ const struct cli_command commands_txn_run = {
     .summary = "run a file as one transaction",
     .details =
         "One statement of the shell a line: get KEY..., scan [START [END]] [limit N], put KEY\n"
-        "VALUE, incr KEY [N], delete KEY..., delete-range START END, assert KEY VALUE,\n"
+        "VALUE [ttl DURATION|expires-at TIME], incr KEY [N], delete KEY...,\n"
+        "delete-range START END, assert KEY VALUE,\n"
         "add KEY ELEMENT, remove KEY ELEMENT, members KEY..., register KEY VALUE,\n"
         "emit TOPIC KEY PAYLOAD [HEADER=VALUE...], consume TOPIC KEY POSITION,\n"
         "assert-absent KEY. Words with blanks stand in quotes, escapes are those of `kv get`, #\n"

@@ -3,6 +3,7 @@
 // once.
 #include "api/cli/commands.h"
 #include "api/cli/interrupt.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/range.h"
 #include "api/cli/text.h"
 #include "api/client/lightcone_stream.h"
@@ -36,7 +37,11 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
         json_t *object = event_json(kind, row->version);
         cli_json_bytes(object, "key", row->key);
         if (row->found) { cli_json_bytes(object, "value", row->value); }
+        lifetime_json(object, lc_row_expires_at(row));
         if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
+        if (lc_row_expires_at(&change->old) != 0) {
+            cli_json_timestamp(object, "old_expires_at", lc_row_expires_at(&change->old));
+        }
         print_json(cli, object);
         return;
     }
@@ -51,6 +56,7 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     }
     if (change->old.found) { cli_add_field(cli, &line, change->old.value, '\n'); }
     line.data[line.size - 1] = '\n';
+    lifetime_add_field(cli, &line, row);
     (void)fwrite(line.data, 1, line.size, cli->out);
     buf_deinit(&line);
 }
@@ -120,6 +126,7 @@ static enum cli_exit follow(struct watching *self) {
 static enum cli_exit run(struct cli *cli) {
     struct watching self = {.cli = cli};
     uint64_t after = 0;
+    cli->verbose = args_flag(&cli->args, "verbose");
     const bool ends = args_has(&cli->args, "until");
     enum cli_exit exit = read_options_timestamp(cli, "after", &after);
     if (exit == CLI_OK) { exit = read_options_timestamp(cli, "until", &self.until); }
@@ -156,6 +163,7 @@ static const struct args_option options[] = {
      .help = "end when all changes up to this timestamp are printed"},
     {.name = "scan", .kind = ARGS_FLAG, .help = "first print the rows that are there at the start"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
+    LIFETIME_VERBOSE_OPTION,
 };
 
 const struct cli_command commands_watch = {
@@ -165,7 +173,8 @@ const struct cli_command commands_watch = {
     .details = "A line has timestamp, kind (put, delete, or row of the scan), key, value and\n"
                "old value, with tabs between them. Each change comes once, also when nodes\n"
                "fail. JSON is one object a line, and has a kind \"resolved\" too: all changes\n"
-               "up to its timestamp are printed.",
+               "up to its timestamp are printed. A put says when its key ends; no line comes\n"
+               "when that time passes.",
     .examples = "  lightcone watch shop --prefix seat/ --scan\n"
                 "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
     .operand_min = 1,

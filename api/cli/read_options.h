@@ -43,7 +43,10 @@ void read_options_note(struct cli *cli, const struct session *session,
          .kind = ARGS_TEXT,                                                                      \
          .placeholder = "TIMESTAMP",                                                             \
          .help = "read at or above this timestamp, with any consistency"},                       \
-        {.name = "verbose", .kind = ARGS_FLAG, .help = "show the whole certificate"}, {          \
+        {.name = "verbose",                                                                      \
+         .kind = ARGS_FLAG,                                                                      \
+         .help = "show the whole certificate, and when rows end"},                               \
+    {                                                                                            \
         .name = "show-token", .kind = ARGS_FLAG,                                                 \
         .help = "print the token for the next --session, on standard error"                      \
     }

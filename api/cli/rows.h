@@ -40,13 +40,16 @@ struct rows_row {
     struct slice value;
     uint64_t line;  // where it begins
     uint8_t type;   // an lc_merge_type; 0 = a plain value
+    bool names_end;
+    uint64_t expires_at;  // if it does; 0 = never
 };
 
 struct rows {
     struct rows_options options;  // the caller may set them before the first row
     enum rows_format format;      // read-only; known after the first row
     struct lines lines;
-    uint64_t count;  // read-only
+    uint64_t count;          // read-only
+    uint64_t ends_left_out;  // read-only: objects whose "expires_at" a value column has passed over
     // private
     struct buf key;
     struct buf value;

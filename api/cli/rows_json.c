@@ -5,15 +5,16 @@
 // Bytes that are not UTF-8 travel in base64 under another name ("key_base64"), so text stays
 // readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
 #include "api/cli/json_text.h"
+#include "api/cli/moment.h"
 #include "api/cli/rows_internal.h"
 #include "api/cli/text.h"
 
 #include <ctype.h>
 #include <string.h>
 
-enum member { KEY, KEY_BASE64, VALUE, VALUE_BASE64, TYPE, MEMBER_COUNT };
-static const char *const put_names[MEMBER_COUNT] = {"key", "key_base64", "value", "value_base64",
-                                                    "type"};
+enum member { KEY, KEY_BASE64, VALUE, VALUE_BASE64, TYPE, EXPIRES_AT, MEMBER_COUNT };
+static const char *const put_names[MEMBER_COUNT] = {"key",          "key_base64", "value",
+                                                    "value_base64", "type",       "expires_at"};
 
 // The members that make a row, as their text; empty = absent.
 struct object {
@@ -128,6 +129,27 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
     return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" is no base64", put_names[encoded]);
 }
 
+// Takes a time that means the same whenever the file is read, so no age. Null is no end.
+static enum status finish_end(struct slice member, struct rows_row *row, struct err *err) {
+    if (member.size == 0 || slice_equal(member, SLICE_LITERAL("null"))) { return STATUS_OK; }
+    if (row->type != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a %s cannot have \"expires_at\"",
+                       rows_type_name(row->type));
+    }
+    if (member.data[0] == '"') { member = slice_make(member.data + 1, member.size - 2); }
+    char text[TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%.*s", (int)member.size, (const char *)member.data);
+    row->names_end = true;
+    if (strcmp(text, "never") == 0 ||
+        (member.size < sizeof(text) && moment_parse(text, 0, &row->expires_at, NULL) == STATUS_OK &&
+         row->expires_at != 1)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "\"expires_at\" is no time: write \"2030-01-01T00:00:00Z\", a Unix time, or "
+                   "\"never\"");
+}
+
 static enum status finish_put(struct rows *self, const struct object *object, struct rows_row *row,
                               struct err *err) {
     const struct slice type = object->members[TYPE];
@@ -147,17 +169,21 @@ static enum status finish_put(struct rows *self, const struct object *object, st
             odd_type ? "type" : "member", (int)(unknown.size < 40 ? unknown.size : 40),
             (const char *)unknown.data);
     }
-    const enum status st = finish_bytes(self, object, KEY, err);
+    enum status st = finish_end(object->members[EXPIRES_AT], row, err);
+    if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
     return st == STATUS_OK ? finish_bytes(self, object, VALUE, err) : st;
 }
 
 static enum status read_record(struct rows *self, struct slice text, struct err *err) {
     const char *const names[MEMBER_COUNT] = {
-        [KEY] = self->options.key_column, [VALUE] = self->options.value_column};
+        [KEY] = self->options.key_column,
+        [VALUE] = self->options.value_column,
+        [EXPIRES_AT] = self->options.value_column != NULL ? put_names[EXPIRES_AT] : NULL};
     struct object object = {.names = names};
     enum status st = parse(self, text, &object, err);
     if (st == STATUS_OK) { st = check_member(&object, KEY, err); }
     if (st != STATUS_OK) { return st; }
+    self->ends_left_out += object.members[EXPIRES_AT].size > 0;
     if (names[VALUE] != NULL && strcmp(names[VALUE], names[KEY]) != 0) {
         return check_member(&object, VALUE, err);
     }
@@ -248,6 +274,10 @@ void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
     write_member(out, ",\"value", row->value);
     if (rows_type_name(row->type) != NULL) {
         text_addf(out, ",\"type\":\"%s\"", rows_type_name(row->type));
+    }
+    if (row->expires_at != 0) {
+        char text[TEXT_SIZE];
+        text_addf(out, ",\"expires_at\":\"%s\"", text_format_timestamp(row->expires_at, text));
     }
     text_add_string(out, "}");
 }

@@ -15,7 +15,7 @@
 
 const struct statement_help statement_helps[] = {
     {"get", "KEY...", "print values"},
-    {"put", "KEY VALUE", "write a value"},
+    {"put", "KEY VALUE [ttl 30m|expires-at TIME]", "write a value, which may end by itself"},
     {"delete", "KEY...", "delete keys"},
     {"delete-range", "START END", "delete the keys from START up to, not including, END"},
     {"incr", "KEY [N]", "add to a counter (1, or N, which may be negative)"},
@@ -111,6 +111,18 @@ static enum status take_limit(struct statement *self, struct err *err) {
     return STATUS_OK;
 }
 
+// Takes "ttl DURATION" or "expires-at TIME" off the end; the dashes of `kv put` are allowed.
+static enum status take_lifetime(struct statement *self, struct err *err) {
+    const bool ttl = is_word(self, 3, "ttl") || is_word(self, 3, "--ttl");
+    const bool end = is_word(self, 3, "expires-at") || is_word(self, 3, "--expires-at");
+    if (self->word_count != 5 || !(ttl || end)) { return STATUS_OK; }
+    self->word_count = 3;
+    const enum status st =
+        (ttl ? lifetime_parse_ttl : lifetime_parse_end)(word(self, 4), &self->lifetime, err);
+    if (st != STATUS_OK) { err_wrap(err, "%s", word(self, 3)); }
+    return st;
+}
+
 enum { FIRST_HEADER = 4 };
 
 static enum status check_headers(const struct statement *self, struct err *err) {
@@ -124,6 +136,8 @@ static enum status check_headers(const struct statement *self, struct err *err) 
 }
 
 static enum status check(struct statement *self, const struct form *form, struct err *err) {
+    const enum status st = form->kind == STATEMENT_PUT ? take_lifetime(self, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
     const uint32_t operands = self->word_count - 1;
     if (operands < form->operand_min || operands > form->operand_max) {
         const struct statement_help *help = statement_helps;
@@ -289,7 +303,8 @@ static enum status run_effect(const struct statement *self, struct lc_txn *txn) 
 static enum status run_write(const struct statement *self, struct lc_txn *txn, struct err *err) {
     enum status st = STATUS_OK;
     if (self->kind == STATEMENT_PUT) {
-        st = lc_txn_put(txn, self->words[1], self->words[2]);
+        const struct lc_mutation put = lifetime_put(self->lifetime, self->words[1], self->words[2]);
+        st = lc_txn_write(txn, &put, 1);
     } else if (self->kind == STATEMENT_DELETE) {
         st = run_delete(self, txn);
     } else if (self->kind == STATEMENT_DELETE_RANGE) {

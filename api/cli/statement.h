@@ -8,6 +8,7 @@
 // See:        api/cli/README.md "The shell"; tests/unit/api/cli/statement_test.c
 #pragma once
 
+#include "api/cli/lifetime.h"
 #include "api/cli/suggest.h"
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/err.h"
@@ -44,6 +45,7 @@ struct statement {
     struct buf text;                          // private
     int64_t amount;                           // INCR
     uint32_t limit;                           // SCAN; 0 = all rows
+    struct lifetime lifetime;                 // PUT
     const char *warning;  // a word was read in a way that may surprise; NULL = none
 };
 

@@ -84,6 +84,9 @@ static void report(struct cli *cli, const struct session *session, const struct 
     } else {
         report_text(cli, result, value);
     }
+    if (write->ends_at != 0 && write->ends_at <= result->timestamp) {
+        cli_warn(cli, "that end has passed: the key has no value now");
+    }
     lc_reply_free(&reply);
 }
 

@@ -17,6 +17,7 @@ struct write {
     enum cli_exit (*take_value)(struct cli *cli, struct buf *out);  // NULL = no value
     const char *refusal;  // what CONDITION_FAILED means; NULL = the condition's
     bool shows_value;     // the value right after the commit goes to out
+    uint64_t ends_at;     // the end that the mutation names; 0 = none
 };
 
 // Connects, commits, reports. Reads KEYSPACE and KEY, --literal and --txn-id from the line.

@@ -75,7 +75,9 @@ static void publish_directory(struct daemon *self) {
     }
     struct directory *directory = directory_create(entries, count);
     for (uint32_t i = 0; i < count; i++) {
-        add_topics(directory, catalog_keyspace_by_id(catalog, entries[i].id));
+        const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, entries[i].id);
+        add_topics(directory, keyspace);
+        directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
     }
     data_set_directory(self->data, directory);
     mem_free(entries);

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "decode.c",
         "decode_commit.c",
         "decode_effect.c",
+        "decode_expiry.c",
         "decode_key.c",
         "decode_scan.c",
         "decode_transact.c",

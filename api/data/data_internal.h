@@ -115,6 +115,13 @@ NODISCARD enum status data__decode_operations(struct data_scratch *scratch, uint
 NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_t keyspace,
                                            uint32_t count, struct data_refusal *refusal);
 
+// decode_expiry.c. Takes the end of a PutExpiring. "Never" is COMMAND_EXPIRES_AT zero until
+// data__settle_ends has told it from a plain put.
+NODISCARD enum status data__decode_end(struct slice message, uint32_t position,
+                                       struct command_expiry *out, struct data_refusal *refusal);
+// Gives the plain puts among `count` mutations the default of their keyspace.
+void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count);
+
 // --- Transact ---
 
 // By field number of TransactRequest and, with some gaps, of TransactResponse.

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DATA_OPS_GROWTH_MIN = 16, DATA_FIELD_ASSIGN = 7 };
+enum { DATA_OPS_GROWTH_MIN = 16, DATA_FIELD_ASSIGN = 7, DATA_FIELD_PUT_EXPIRING = 8 };
 
 // --- Room ---
 
@@ -51,7 +51,7 @@ static const char *const data_mutation_names[COMMAND_MUTATION_KIND_COUNT] = {
     [COMMAND_DELETE_RANGE] = "delete_range",
     [COMMAND_MERGE] = "merge"};
 
-// Put{key, value}, Delete{key}, DeleteRange{start, end}: two byte fields, numbers 1 and 2.
+// Put and PutExpiring{key, value}, Delete{key}, DeleteRange{start, end}: two byte fields, numbers 1 and 2.
 static bool data_mutation_fields(struct slice message, struct command_mutation *out) {
     struct proto_reader r;
     struct proto_field field;
@@ -166,8 +166,9 @@ static enum status data_mutation_check(const struct command_mutation *mutation, 
     if (key_fits && value_fits) { return STATUS_OK; }
     char field[DATA_FIELD_SIZE];
     const char *part = range ? (key_fits ? "end" : "start") : (key_fits ? "value" : "key");
+    const bool ends = mutation->expiry.kind != COMMAND_EXPIRES_NEVER;
     (void)snprintf(field, sizeof(field), "mutations[%u].%s.%s", position,
-                   data_mutation_names[mutation->kind], part);
+                   ends ? "put_expiring" : data_mutation_names[mutation->kind], part);
     if (!key_fits) { return data__check_key(mutation->key, field, refusal); }
     if (range) { return data__check_key(mutation->value, field, refusal); }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, SHARD_VALUE_SIZE_MAX,
@@ -183,9 +184,10 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     struct proto_field field;
     struct slice body = SLICE_EMPTY;
     bool found = false;
+    *out = (struct command_mutation){.kind = COMMAND_PUT};
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
-        if (field.number >= COMMAND_PUT && field.number <= DATA_FIELD_ASSIGN) {
+        if (field.number >= COMMAND_PUT && field.number <= DATA_FIELD_PUT_EXPIRING) {
             out->kind = (enum command_mutation_kind)field.number;
             body = proto_get_bytes(&r, &field);
             found = true;
@@ -197,7 +199,12 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
         return data__refuse(
             refusal, STATUS_INVALID_ARGUMENT, name, 0,
-            "the mutation is none of put, delete, delete_range, merge, assign, emit and consume");
+            "the mutation is none of put, put_expiring, delete, delete_range, merge, assign, emit and consume");
+    }
+    if ((int)out->kind == DATA_FIELD_PUT_EXPIRING) {
+        out->kind = COMMAND_PUT;
+        const enum status st = data__decode_end(body, position, &out->expiry, refusal);
+        if (st != STATUS_OK) { return st; }
     }
     if (command_is_of_effect(out->kind)) {
         out->key = SLICE_EMPTY;
@@ -468,6 +475,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
+    data__settle_ends(scratch, keyspace, fields.mutation_count);
     struct command_commit commit = {.txn = out->txn,
                                     .snapshot = fields.snapshot,
                                     .read_count = fields.read_count,
@@ -510,6 +518,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
+    data__settle_ends(scratch, keyspace, fields.mutation_count);
     scratch->operation_count = mutations ? fields.mutation_count : fields.condition_count;
     const struct command_commit part = {.condition_count = fields.condition_count,
                                         .mutation_count = fields.mutation_count,

@@ -16,6 +16,7 @@ struct directory {
     uint32_t *ids;  // ascending
     uint8_t *text;
     struct directory **topics;  // as ids; NULL = none
+    uint64_t *ttls_ms;          // as ids
 };
 
 static int directory_compare_names(const void *a, const void *b) {
@@ -41,6 +42,7 @@ struct directory *directory_create(const struct directory_entry *entries, uint32
     self->by_name = mem_alloc_array(count + 1, sizeof(*self->by_name));
     self->ids = mem_alloc_array(count + 1, sizeof(*self->ids));
     self->topics = mem_alloc_array(count + 1, sizeof(*self->topics));
+    self->ttls_ms = mem_alloc_array(count + 1, sizeof(*self->ttls_ms));
     self->text = mem_alloc(text_size + 1);
     uint8_t *at = self->text;
     for (uint32_t i = 0; i < count; i++) {
@@ -74,6 +76,7 @@ void directory_unref(struct directory *self) {
         directory_unref(self->topics[i]);
     }
     mem_free(self->topics);
+    mem_free(self->ttls_ms);
     mem_free(self->by_name);
     mem_free(self->ids);
     mem_free(self->text);
@@ -106,6 +109,17 @@ void directory_set_topics(struct directory *self, uint32_t keyspace, struct dire
     const uint32_t *id = directory_id(self, keyspace);
     ASSERT(id != NULL && self->topics[id - self->ids] == NULL);
     self->topics[id - self->ids] = topics;
+}
+
+void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms) {
+    const uint32_t *id = directory_id(self, keyspace);
+    ASSERT(id != NULL);
+    self->ttls_ms[id - self->ids] = ttl_ms;
+}
+
+uint64_t directory_ttl_ms(const struct directory *self, uint32_t keyspace) {
+    const uint32_t *id = directory_id(self, keyspace);
+    return id == NULL ? 0 : self->ttls_ms[id - self->ids];
 }
 
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory.h - an immutable snapshot of the keyspaces: name to id, for threads beside the loop.
+// directory.h - an immutable snapshot of the keyspaces: names and defaults, for the pollers.
 // Invariants: a directory never changes once it is shared; names are unique, ids too.
 // Ownership:  counted; a holder swaps whole directories, readers hold the one they got.
 // Thread:     a directory: any. directory_holder_*: any, under a mutex held for a few instructions.
@@ -31,6 +31,10 @@ bool directory_has(const struct directory *self, uint32_t id);
 struct slice directory_name(const struct directory *self, uint32_t id);
 // Gives a keyspace its topics, before the directory is shared. Takes the caller's reference.
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics);
+// Gives a keyspace its default ttl, before the directory is shared.
+void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms);
+// 0 = none, or no such keyspace.
+uint64_t directory_ttl_ms(const struct directory *self, uint32_t keyspace);
 // 0 = no such topic.
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name);
 

@@ -8,7 +8,7 @@
 
 enum {
     DATA_HEADER_HINT = 64,
-    DATA_ROW_OVERHEAD = 24,
+    DATA_ROW_OVERHEAD = 33,
     DATA_ANSWER_HOLDER_AT = 1 + 1 + 8 + 4,
     DATA_RESULT_COMMITTED = 1,
     DATA_RESULT_CONDITION_FAILED = 2,
@@ -49,6 +49,7 @@ void data__put_read_row(struct proto_writer *w, uint32_t field, const struct com
     proto_put_uint(w, 1, row->found ? 1 : 0);
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
+    proto_put_fixed64(w, 4, row->expires.v);
     proto_close(w, mark);
 }
 
@@ -173,6 +174,7 @@ void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct com
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
+    proto_put_fixed64(w, 5, row->expires.v);
     proto_close(w, mark);
 }
 

@@ -162,6 +162,7 @@ struct command_snapshot data__transact_snapshot(const struct data_transact *stat
 static void data_transact_take_snapshot(struct data_transact *state,
                                         const struct router_result *result) {
     if (state->snapshot.v == 0) { state->snapshot = result->certificate.timestamp; }
+    state->buffer.now = hlc_larger(state->begin, state->snapshot);
 }
 
 // What is read and written counts against the node's memory.
@@ -203,6 +204,7 @@ static void data_transact_begin(struct data_transact *state) {
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));
     }
+    state->buffer.now = hlc_larger(state->begin, state->snapshot);
     gateway_claim_init(&state->hold, data->config.gateway);
     state->hold.txn = state->txn;
     state->hold.begin = state->begin;

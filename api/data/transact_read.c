@@ -47,7 +47,10 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     struct slice value;
     const enum interactive_found found = interactive_find(&state->buffer, key, &value);
     enum status st = STATUS_OK;
-    if (found == INTERACTIVE_PUT) { row = (struct command_row){.found = true, .value = value}; }
+    if (found == INTERACTIVE_PUT) {
+        row = (struct command_row){
+            .found = true, .value = value, .expires = interactive_expires(&state->buffer, key)};
+    }
     if (found == INTERACTIVE_UNTOUCHED || found == INTERACTIVE_MERGED) {
         st = command_read_row_decode(rows, &row);
     }

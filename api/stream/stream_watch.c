@@ -91,11 +91,13 @@ static void put_change(struct proto_writer *w, const struct command_change *chan
     proto_put_fixed64(w, 2, change->now.version.v);
     proto_put_uint(w, 3, !change->now.found);
     proto_put_bytes(w, 4, change->now.value);
+    proto_put_fixed64(w, 6, change->now.expires.v);
     if (with_old) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
         proto_put_bytes(w, 2, change->old.value);
         proto_put_fixed64(w, 3, change->old.version.v);
+        proto_put_fixed64(w, 4, change->old.expires.v);
         proto_close(w, old);
     }
     proto_close(w, mark);

@@ -107,6 +107,7 @@ struct catalog_keyspace {
     struct catalog_policy policy;
     struct catalog_deletion deletion;
     uint64_t retention_ms;  // how long overwritten versions are kept; 0 = for ever
+    uint64_t ttl_ms;        // how long after its commit a plain put ends; 0 = never
     uint32_t topic_count;
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
     struct command_topic settings[CATALOG_TOPICS_MAX];
@@ -201,6 +202,7 @@ struct catalog_create_keyspace {
                            // even byte ranges)
     uint32_t split_count;  // explicit split keys, ascending, user keys
     const struct slice *splits;
+    uint64_t ttl_ms;  // 0 = none
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
 // reports; until then no other intent is taken, but for the same one again.

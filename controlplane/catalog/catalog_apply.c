@@ -239,6 +239,9 @@ static enum status catalog_apply_create(struct catalog *self,
                                         const struct catalog_create_keyspace *command,
                                         uint64_t *out_id, struct err *err) {
     enum status st = catalog_create_keyspace_check(command, err);
+    if (st == STATUS_OK && command->ttl_ms != 0) {
+        st = catalog_ttl_check(self, command->ttl_ms, err);
+    }
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held =
         catalog_keyspace_by_name(self, slice_from_string(command->name));
@@ -252,7 +255,7 @@ static enum status catalog_apply_create(struct catalog *self,
     st = catalog_check_room(self, shard_count, err);
     if (st != STATUS_OK) { return st; }
     struct placement_node nodes[CATALOG_NODES_MAX];
-    struct catalog_keyspace keyspace = {.id = self->next_keyspace};
+    struct catalog_keyspace keyspace = {.id = self->next_keyspace, .ttl_ms = command->ttl_ms};
     const uint32_t wanted =
         command->replicas != 0 ? command->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
     st = catalog_decide_replicas(command->replicas, catalog_placement_nodes(self, wanted, nodes),

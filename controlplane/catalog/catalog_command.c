@@ -45,6 +45,7 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     for (uint32_t i = 0; i < self->split_count; i++) {
         codec_put_slice(w, self->splits[i]);
     }
+    if (self->ttl_ms != 0) { codec_put_varint(w, self->ttl_ms); }
 }
 
 void catalog_raise_version_encode(struct codec_writer *w,
@@ -74,13 +75,16 @@ static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalo
     create->shard_count = codec_get_u32(r);
     uint64_t count = codec_get_count(r, 1);
     if (count >= CATALOG_KEYSPACE_SHARDS_MAX) { codec_fail(r); }
-    if (r->status != STATUS_OK || count == 0) { return; }
-    out->splits = mem_alloc_array(count, sizeof(*out->splits));
+    if (r->status != STATUS_OK) { return; }
+    if (count > 0) { out->splits = mem_alloc_array(count, sizeof(*out->splits)); }
     for (uint64_t i = 0; i < count; i++) {
         out->splits[i] = codec_get_slice(r, SHARD_USER_KEY_SIZE_MAX);
     }
     create->split_count = (uint32_t)count;
     create->splits = out->splits;
+    if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
+    create->ttl_ms = codec_get_varint(r);
+    if (create->ttl_ms == 0) { codec_fail(r); }
 }
 
 enum status catalog__command_decode(struct slice encoded, struct catalog__command *out,

@@ -3,6 +3,7 @@
 // field added in one place cannot be forgotten in another. Shards use shard_descriptor_encode.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
+#include "txn/command/command_expiry.h"
 
 #include <string.h>
 
@@ -90,6 +91,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    HAS_TTL = 1 << 11,
     HAS_RETENTION = 1 << 12,
     HAS_DELETION = 1 << 13,
     HAS_POLICY = 1 << 14,
@@ -112,10 +114,12 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t policy = keyspace->policy.version != 0 ? HAS_POLICY : 0;
     const uint32_t deletion = catalog_keyspace_is_deleted(keyspace) ? HAS_DELETION : 0;
     const uint32_t retention = keyspace->retention_ms != 0 ? HAS_RETENTION : 0;
-    codec_put_u32(w, keyspace->replicas | retention | deletion | policy | settings |
+    const uint32_t ttl = keyspace->ttl_ms != 0 ? HAS_TTL : 0;
+    codec_put_u32(w, keyspace->replicas | ttl | retention | deletion | policy | settings |
                          keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
+    if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
     if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }
     if (policy != 0) {
         codec_put_varint(w, keyspace->policy.version);
@@ -127,19 +131,23 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     }
 }
 
+static uint64_t get_duration(struct codec_reader *r, uint64_t ms_max) {
+    const uint64_t ms = codec_get_varint(r);
+    if (ms == 0 || ms > ms_max) { codec_fail(r); }
+    return ms;
+}
+
 enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keyspace *out) {
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_RETENTION;
+    keyspace.replicas = counts % HAS_TTL;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
     if ((counts & HAS_RETENTION) != 0) {
-        keyspace.retention_ms = codec_get_varint(r);
-        if (keyspace.retention_ms == 0 || keyspace.retention_ms > CATALOG_RETENTION_MS_MAX) {
-            codec_fail(r);
-        }
+        keyspace.retention_ms = get_duration(r, CATALOG_RETENTION_MS_MAX);
     }
+    if ((counts & HAS_TTL) != 0) { keyspace.ttl_ms = get_duration(r, COMMAND_TTL_MS_MAX); }
     if ((counts & HAS_DELETION) != 0) { catalog__deletion_decode(r, &keyspace.deletion); }
     if ((counts & HAS_POLICY) != 0) {
         keyspace.policy.version = codec_get_varint(r);

@@ -52,6 +52,8 @@ enum catalog_policy_field {
     // From cluster version 8 on.
     CATALOG_ALTER_RETENTION = 16,
     CATALOG_ALTER_NAME = 32,
+    // From cluster version 10 on.
+    CATALOG_ALTER_TTL = 64,
 };
 #define CATALOG_RETENTION_MS_MAX (UINT64_C(3660) * 24 * 3600 * 1000)
 struct catalog_alter_keyspace {
@@ -63,6 +65,7 @@ struct catalog_alter_keyspace {
     // The keyspace that has that name and is deleted in the same step; 0 = none.
     uint32_t replaced;
     struct catalog_deletion deletion;  // of that one: since and by
+    uint64_t ttl_ms;                   // 0 = none
 };
 void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self);
@@ -71,6 +74,9 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 NODISCARD enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                                    const struct catalog_alter_keyspace *self,
                                                    struct err *err);
+// Checks the default ttl of a keyspace: FAILED_PRECONDITION (version), INVALID_ARGUMENT.
+NODISCARD enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms,
+                                        struct err *err);
 // Returns the number of voters that each shard of the keyspace is to have.
 uint32_t catalog_keyspace_voters(const struct catalog_keyspace *keyspace);
 const char *catalog_survive_name(enum catalog_survive survive);

@@ -3,6 +3,7 @@
 // may come later, and until then the shards stay where they are.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
+#include "txn/command/command_expiry.h"
 
 #include <string.h>
 
@@ -54,6 +55,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
     codec_put_u8(w, self->sets);
     catalog__policy_encode(w, &self->policy);
     if ((self->sets & CATALOG_ALTER_RETENTION) != 0) { codec_put_varint(w, self->retention_ms); }
+    if ((self->sets & CATALOG_ALTER_TTL) != 0) { codec_put_varint(w, self->ttl_ms); }
     if ((self->sets & CATALOG_ALTER_NAME) == 0) { return; }
     catalog__put_text(w, self->name, sizeof(self->name));
     codec_put_u32(w, self->replaced);
@@ -66,6 +68,7 @@ void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter
     out->sets = codec_get_u8(r);
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
+    if ((out->sets & CATALOG_ALTER_TTL) != 0) { out->ttl_ms = codec_get_varint(r); }
     if ((out->sets & CATALOG_ALTER_NAME) == 0) { return; }
     catalog__get_text(r, out->name, sizeof(out->name));
     out->replaced = codec_get_u32(r);
@@ -131,12 +134,26 @@ static enum status check_name(const struct catalog *catalog,
     return catalog__check_name(slice_from_string(self->name), err);
 }
 
+enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, struct err *err) {
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_10, err);
+    if (st != STATUS_OK || ttl_ms <= COMMAND_TTL_MS_MAX) { return st; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: it is 10 years at most");
+}
+
+static enum status check_sets(const struct catalog *catalog,
+                              const struct catalog_alter_keyspace *self, struct err *err) {
+    if ((self->sets & CATALOG_ALTER_TTL) != 0) {
+        return catalog_ttl_check(catalog, self->ttl_ms, err);
+    }
+    return catalog__check_version(
+        catalog, self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_8 : CLUSTER_VERSION_6,
+        err);
+}
+
 enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                          const struct catalog_alter_keyspace *self,
                                          struct err *err) {
-    enum status st = catalog__check_version(
-        catalog, self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_8 : CLUSTER_VERSION_6,
-        err);
+    enum status st = check_sets(catalog, self, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
@@ -181,6 +198,7 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     if ((command->sets & CATALOG_ALTER_RETENTION) != 0) {
         keyspace.retention_ms = command->retention_ms;
     }
+    if ((command->sets & CATALOG_ALTER_TTL) != 0) { keyspace.ttl_ms = command->ttl_ms; }
     if ((command->sets & CATALOG_ALTER_NAME) != 0) {
         free_name(self, command);
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));

@@ -37,11 +37,11 @@ class Failed(Exception):
 class Transaction:
     """One stream of a stock client. Requests are answered one after the other."""
 
-    def __init__(self, stub, timeout=20, **more):
+    def __init__(self, stub, timeout=20, keyspace="t", **more):
         self.requests = queue.SimpleQueue()
         self.answers = stub.Transact(iter(self.requests.get, None), timeout=timeout)
         try:
-            begun = self.ask(begin=pb.TransactBegin(keyspace="t", **more)).begun
+            begun = self.ask(begin=pb.TransactBegin(keyspace=keyspace, **more)).begun
         except BaseException:
             self.close()
             raise

@@ -144,6 +144,7 @@ ROWS = [
     (DATA + "Count", READERS, pb.CountRequest(keyspace="shop")),
     (DATA + "Watch", READERS, pb.WatchRequest(keyspace="shop")),
     (DATA + "Commit", WRITERS, commit(write(b"k"))),
+    (DATA + "Commit", WRITERS, commit(write(b"k", put_expiring=pb.PutExpiring(key=b"k", expires_at=0)))),
     (DATA + "Commit", READERS, commit(conditions=[pb.Condition(key=b"k", exists=True)])),
     (DATA + "TxnStatus", READERS, pb.TxnStatusRequest(keyspace="shop", txn_id=b"1" * 16, key=b"k")),
     (DATA + "TxnStatus", WRITERS, pb.TxnStatusRequest(keyspace="shop", txn_id=b"1" * 16, key=b"k", settle=True)),
@@ -251,6 +252,7 @@ class GrantsTest(Case):
         def calls(key):
             mutations = [write(key), write(key, delete=pb.Delete(key=key)), write(key, merge=pb.Merge(key=key, type=pb.MERGE_TYPE_COUNTER)),
                          write(key, assign=pb.Assign(key=key, type=pb.MERGE_TYPE_REGISTER, value=b"v")),
+                         write(key, put_expiring=pb.PutExpiring(key=key, ttl_ms=1000)),
                          write(key, emit=pb.Effect(topic="mail", key=key)), write(key, consume=effect(key))]
             condition = pb.Condition(key=key, absent=True)
             status = pb.TxnStatusRequest(keyspace="shop", txn_id=b"2" * 16, key=key)

@@ -19,6 +19,7 @@ static struct data *data_of_fuzz(void) {
     const struct directory_entry entry = {KEYSPACE, SLICE_LITERAL("t")};
     struct directory *directory = directory_create(&entry, 1);
     directory_set_topics(directory, KEYSPACE, directory_create(&entry, 1));
+    directory_set_ttl(directory, KEYSPACE, 1);
     directory_holder_take(&data.directory, directory);
     return &data;
 }
@@ -105,6 +106,16 @@ static void seed_data(const struct fuzz_seeds *seeds) {
     commit.txn_id = (ProtobufCBinaryData){sizeof(id), id};
     commit.n_mutations = 1;
     commit.mutations = mutations;
+    seed_message(seeds, &commit.base);
+    Lightcone__V1__PutExpiring expiring = LIGHTCONE__V1__PUT_EXPIRING__INIT;
+    expiring.key = keys[0];
+    expiring.end_case = LIGHTCONE__V1__PUT_EXPIRING__END_TTL_MS;
+    expiring.ttl_ms = COMMAND_TTL_MS_MAX;
+    mutation.kind_case = LIGHTCONE__V1__MUTATION__KIND_PUT_EXPIRING;
+    mutation.put_expiring = &expiring;
+    seed_message(seeds, &commit.base);
+    expiring.end_case = LIGHTCONE__V1__PUT_EXPIRING__END_EXPIRES_AT;
+    expiring.expires_at = HLC_MAX.v - 1;
     seed_message(seeds, &commit.base);
     Lightcone__V1__Effect effect = LIGHTCONE__V1__EFFECT__INIT;
     Lightcone__V1__Effect__HeadersEntry header = LIGHTCONE__V1__EFFECT__HEADERS_ENTRY__INIT;

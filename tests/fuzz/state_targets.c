@@ -4,6 +4,7 @@
 // that one may build on another.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_orders.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
@@ -247,6 +248,11 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
         catalog_access_change_encode(&w, &change);
         put_command(&buf, &command);
     }
+    catalog_create_keyspace_encode(&w, &(struct catalog_create_keyspace){"ttl", 1, 1, .ttl_ms = 9});
+    put_command(&buf, &command);
+    catalog_alter_keyspace_encode(
+        &w, &(struct catalog_alter_keyspace){1, CATALOG_ALTER_TTL, .ttl_ms = 9});
+    put_command(&buf, &command);
     catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
     put_command(&buf, &command);
     catalog_alter_topic_encode(&w,

@@ -62,6 +62,16 @@ def start_fails(node, program):
     return done.stderr
 
 
+def refusals(node, keyspace, mutations):
+    """Returns what Commit, Batch and Transact say against the mutations; an empty text where one of them has taken them."""
+    data = node.data_service
+    request = pb.CommitRequest(keyspace=keyspace, txn_id=os.urandom(16), mutations=mutations)
+    batch = pb.BatchRequest(items=[pb.BatchItem(tag=1, commit=request)])
+    steps = [pb.TransactRequest(begin={"keyspace": keyspace}), pb.TransactRequest(write={"mutations": mutations}), pb.TransactRequest(commit={})]
+    return [data.Commit.future(request, timeout=30).details(), next(data.Batch(iter([batch]), timeout=30)).replies[0].error.message,
+            list(data.Transact(iter(steps), timeout=30))[-1].error.message]
+
+
 class UpgradeTest(unittest.TestCase):
     def test_a_rolling_upgrade_there_back_and_for_good(self):
         for release, folder in FORMER.items():
@@ -354,6 +364,40 @@ class UpgradeTest(unittest.TestCase):
                 restart(cluster, node, NEW)
                 wait(lambda: [item["user"] for item in listed(node, "grant") + listed(node, "token")] == ["app", "app"])
             self.assertEqual(get(first, "some", b"key"), b"old")
+
+    def test_no_key_outlives_its_end_before_the_upgrade(self):
+        with begin([NEW, NEW, str(FORMER[9] / "lightconed")]) as cluster:
+            cluster.found().create("some", 2, splits=[b"m"])
+            new, _, old = cluster.nodes
+            plain = pb.Mutation(put=pb.Put(key=b"z", value=b"plain"))
+            earlier = [pb.CommitRequest(keyspace="some", txn_id=os.urandom(16), mutations=[pb.Mutation(put=pb.Put(key=key)) for key in keys])
+                       for keys in ([b"b"], [b"c", b"d"], [b"e", b"x"])]
+            times = [old.data_service.Commit(request, timeout=30).timestamp for request in earlier]
+
+            def ends(node):
+                return {row.key: row.expires_at for page in node.data_service.Scan(pb.ScanRequest(keyspace="some"), timeout=30) for row in page.rows}
+
+            def refuse(node, text):
+                for end in {"ttl_ms": 1000}, {"expires_at": times[0] + (1 << 50)}:
+                    ending = pb.Mutation(put_expiring=pb.PutExpiring(key=b"a", **end))
+                    for mutations in [ending], [plain, ending]:
+                        for message in refusals(node, "some", mutations):
+                            self.assertIn(text, message)
+                self.assertEqual(ends(node), dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0))
+            alter = pb.KeyspaceAlterRequest(keyspace="some", ttl_ms=3600000)
+            refuse(old, "none of put")
+            self.assertRaises(grpc.RpcError, old.admin.KeyspaceAlter, alter, timeout=30)
+            refuse(new, "cluster upgrade")
+            self.assertRaisesRegex(grpc.RpcError, "cluster upgrade", new.admin.KeyspaceAlter, alter, timeout=30)
+            self.assertRaisesRegex(grpc.RpcError, "cluster upgrade", cluster.create, "other", ttl_ms=1000)
+            restart(cluster, old, NEW)
+            wait(lambda: clusters.serves(old))
+            refuse(old, "cluster upgrade")
+            cli("cluster", "upgrade", address=new.rpc)
+            new.admin.KeyspaceAlter(alter, timeout=30)
+            self.assertEqual([old.data_service.Commit(request, timeout=30).timestamp for request in earlier], times)
+            end = put(old, "some", b"a", b"1").timestamp + (alter.ttl_ms * 1000 << 12)
+            self.assertEqual(ends(new), {b"a": end, **dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0)})
 
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):

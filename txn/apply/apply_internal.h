@@ -12,6 +12,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "txn/apply/apply.h"
 #include "txn/apply/apply_decided.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_touched.h"
 #include "txn/command/command_trace.h"
@@ -82,30 +83,6 @@ struct apply_space {
     uint64_t name;
     struct txn_id largest;
     bool needed;  // the pass of apply_collect under way has found something that counts
-};
-
-// How far a shard has got, for what it may forget.
-struct apply_horizon {
-    struct hlc_ts gc;
-    struct hlc_ts timestamp;
-    bool has_closed;  // it lists closed spaces
-};
-
-// What this store knows of a shard's garbage. No part of the state: replicas differ in it.
-struct apply_garbage {
-    struct hlc_ts oldest;  // at or below every write above gc; zero = there is none
-    struct hlc_ts newest;  // at or above every write
-    struct apply_horizon flushing;
-    struct apply_horizon flushed;  // what filters go by
-    struct apply_horizon used;     // the most that they went by on the records that lie here
-    // The next sweep is due when gc, or the age of outcomes, passes these; zero = none is.
-    struct hlc_ts versions_due;
-    struct hlc_ts outcomes_due;
-    // What the latest sweep has found of keys that expire above its frontier: when another sweep
-    // is worth it, and the last expiry. Zero = there are none.
-    struct hlc_ts expiry_due;
-    struct hlc_ts expiry_last;
-    struct command_census census;
 };
 
 // What is known of one shard. Loaded from the store at first contact, kept from then on.
@@ -291,9 +268,9 @@ void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                     struct apply_result *out);
 // Evaluates conditions, validates reads and counts what range deletes would delete, as the store
-// stands, at the timestamp `now`: OK, ABORTED_RETRY (*out_key: the read that is stale, *out_ts: by which version),
-// CONDITION_FAILED (*out_failed; behind the conditions: a bound or a consume does not hold),
-// RESOURCE_EXHAUSTED, FAILED_PRECONDITION (*out_key: a merge met a value that it cannot change).
+// stands at `now`: OK, ABORTED_RETRY (key: the read that is stale, newer: by which version),
+// CONDITION_FAILED (behind the conditions: a bound or a consume does not hold),
+// RESOURCE_EXHAUSTED, FAILED_PRECONDITION (key: a merge met a value that it cannot change).
 struct apply__verdict {
     enum status status;
     uint32_t failed_condition;

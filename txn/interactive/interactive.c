@@ -155,7 +155,8 @@ static struct interactive_entry *entry_copy(const struct command_mutation *mutat
     entry->mutation = (struct command_mutation){
         .kind = mutation->kind,
         .key = slice_make(entry->bytes, mutation->key.size),
-        .value = slice_make(entry->bytes + mutation->key.size, mutation->value.size)};
+        .value = slice_make(entry->bytes + mutation->key.size, mutation->value.size),
+        .expiry = mutation->expiry};
     return entry;
 }
 

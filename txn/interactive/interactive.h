@@ -19,6 +19,9 @@ struct interactive_read;
 struct interactive {
     size_t bytes_max;
     size_t bytes;  // read-only: of keys and values kept
+    // The owner's: a timestamp that the commit will not lie below. A put that ends by then shows as
+    // a delete, and a ttl counts from it.
+    struct hlc_ts now;
     // Private.
     struct interactive_entry **entries;  // by key
     uint32_t entry_count;
@@ -64,6 +67,8 @@ enum interactive_found {
 // What the transaction itself did to a key. *out_value: of a put; the encoded merge.
 enum interactive_found interactive_find(const struct interactive *self, struct slice key,
                                         struct slice *out_value);
+// Returns the earliest end that the commit can give the put of a key; zero = never, or no put.
+struct hlc_ts interactive_expires(const struct interactive *self, struct slice key);
 // The value that a merge makes of what the shard said, appended. FAILED_PRECONDITION: that is of
 // another type, or full.
 NODISCARD enum status interactive_fold(struct slice merge, struct slice before, bool exists,

@@ -24,6 +24,8 @@ uint32_t interactive__at(const struct interactive *self, struct slice key);
 // The entry that decides `key`: its own, or the delete_range around it. NULL = none.
 const struct interactive_entry *interactive__entry_of(const struct interactive *self,
                                                       struct slice key);
+// Tells whether the entry is a put that has ended before the transaction can commit.
+bool interactive__has_ended(const struct interactive *self, const struct interactive_entry *entry);
 // The smallest key above `key`.
 struct slice interactive__successor(struct slice key, uint8_t out[SHARD_KEY_SIZE_MAX]);
 // Room for one more pointer. RESOURCE_EXHAUSTED.

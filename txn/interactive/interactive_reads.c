@@ -10,6 +10,16 @@
 
 // --- What the transaction did ---
 
+bool interactive__has_ended(const struct interactive *self, const struct interactive_entry *entry) {
+    const struct hlc_ts end = command_expiry_time(entry->mutation.expiry, self->now);
+    return end.v != 0 && !hlc_before(self->now, end);
+}
+
+struct hlc_ts interactive_expires(const struct interactive *self, struct slice key) {
+    const struct interactive_entry *entry = interactive__entry_of(self, key);
+    return entry == NULL ? HLC_ZERO : command_expiry_time(entry->mutation.expiry, self->now);
+}
+
 enum interactive_found interactive_find(const struct interactive *self, struct slice key,
                                         struct slice *out_value) {
     const struct interactive_entry *entry = interactive__entry_of(self, key);
@@ -17,6 +27,7 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
     if (entry == NULL) { return INTERACTIVE_UNTOUCHED; }
     switch (entry->mutation.kind) {
     case COMMAND_PUT:
+        if (interactive__has_ended(self, entry)) { return INTERACTIVE_DELETED; }
         *out_value = entry->mutation.value;
         return INTERACTIVE_PUT;
     case COMMAND_DELETE:

@@ -62,7 +62,8 @@ static enum status open_page(struct overlay *o, struct slice page) {
 
 // --- The buffer ---
 
-static bool shows(const struct interactive_entry *entry) {
+static bool shows(const struct interactive *self, const struct interactive_entry *entry) {
+    if (interactive__has_ended(self, entry)) { return false; }
     return entry->mutation.kind == COMMAND_PUT || entry->mutation.kind == COMMAND_MERGE;
 }
 
@@ -76,7 +77,7 @@ static void find_entry(struct overlay *o) {
         const bool inside = o->scan->reverse ? slice_compare(entry->mutation.key, o->low) >= 0
                                              : slice_compare(entry->mutation.key, o->high) < 0;
         if (!inside) { return; }
-        if (shows(entry)) {
+        if (shows(self, entry)) {
             o->entry = entry;
             return;
         }
@@ -111,7 +112,10 @@ static enum status next_shown(struct overlay *o, struct command_row *out) {
     if (o->entry == NULL || compare_next(o) < 0) { return STATUS_OK; }
     const struct command_mutation *own = &o->entry->mutation;
     const bool beneath = compare_next(o) == 0;
-    *out = (struct command_row){.found = true, .key = own->key, .value = own->value};
+    *out = (struct command_row){.found = true,
+                                .key = own->key,
+                                .value = own->value,
+                                .expires = command_expiry_time(own->expiry, o->self->now)};
     if (own->kind == COMMAND_PUT) { return STATUS_OK; }
     buf_reset(&o->value);
     const enum status st =

@@ -214,6 +214,41 @@ static void test_rows_write_jsonl_reads_back(void **state) {
     }
 }
 
+// Goal: an end is read in each form that means one moment, and no other is guessed at.
+static void test_rows_jsonl_reads_ends(void **state) {
+    (void)state;
+    static const uint64_t at = UINT64_C(1795176000000000) << 12;
+    static const struct {
+        const char *text;
+        bool names_end;
+        uint64_t expires_at;
+    } good[] = {{"\"2026-11-20T12:00:00.000000Z+7\"", true, at + 7},
+                {"\"2026-11-20T13:00:00+01:00\"", true, at},
+                {"1795176000", true, at},
+                {"\"never\"", true, 0},
+                {"0", true, 0},
+                {"null", false, 0}};
+    static const char *const bad[] = {"\"-5m\"", "\"now\"", "\"\"", "1", "60", "true", "{}"};
+    char line[128];
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+        struct fixture f;
+        (void)snprintf(line, sizeof(line), "{\"expires_at\":%s,\"key\":\"k\",\"value\":\"v\"}",
+                       good[i].text);
+        open_text(&f, slice_from_string(line), ROWS_AUTO);
+        expect_row(&f, "k", "v", 1);
+        assert_true(f.row.names_end == good[i].names_end && f.row.expires_at == good[i].expires_at);
+        close_text(&f);
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        (void)snprintf(line, sizeof(line), "{\"key\":\"k\",\"value\":\"v\",\"expires_at\":%s}",
+                       bad[i]);
+        expect_refusal(slice_from_string(line), ROWS_AUTO, "line 1: \"expires_at\" is no time");
+    }
+    expect_refusal(
+        SLICE_LITERAL("{\"key\":\"k\",\"value\":1,\"type\":\"counter\",\"expires_at\":0}"),
+        ROWS_AUTO, "a counter cannot have");
+}
+
 // Goal: a line without end does not fill the memory.
 static void test_lines_next_bounds_the_line(void **state) {
     (void)state;
@@ -249,6 +284,7 @@ int main(void) {
         cmocka_unit_test(test_rows_next_refuses_what_is_too_large),
         cmocka_unit_test(test_rows_auto_detects_the_format),
         cmocka_unit_test(test_rows_write_jsonl_reads_back),
+        cmocka_unit_test(test_rows_jsonl_reads_ends),
         cmocka_unit_test(test_lines_next_bounds_the_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,7 @@ static void test_statement_words(void **state) {
         {"  # get a", STATEMENT_EMPTY, 0, {NULL}},
         {"get a b # both", STATEMENT_GET, 3, {"get", "a", "b"}},
         {"put a#b c", STATEMENT_PUT, 3, {"put", "a#b", "c"}},
+        {"put ttl ttl ttl 5s", STATEMENT_PUT, 3, {"put", "ttl", "ttl"}},
         {"put \\#a ''", STATEMENT_PUT, 3, {"put", "#a", ""}},
         {"\tput  \"a b\" 'c \\n \"d\"'\r\n", STATEMENT_PUT, 3, {"put", "a b", "c \\n \"d\""}},
         {"put a\\ b \"say \\\"hi\\\"\"", STATEMENT_PUT, 3, {"put", "a b", "say \"hi\""}},
@@ -95,7 +96,12 @@ static void test_statement_refusals_say_what_is_wrong(void **state) {
         const char *says;
     } rows[] = {
         {"get", "get wants KEY...; 0 given"},
-        {"put a", "put wants KEY VALUE; 1 given"},
+        {"put a", "put wants KEY VALUE [ttl 30m|expires-at TIME]; 1 given"},
+        {"put a b ttl", "; 3 given"},
+        {"put a two more words", "; 4 given"},
+        {"put a b ttl 5", "ttl: \"5\" is no duration"},
+        {"put a b --ttl 0s", "--ttl: 0s is not between"},
+        {"put a b expires-at 5s", "is a ttl"},
         {"begin now", "begin wants nothing behind it; 1 given"},
         {"put a 'b", "a ' is not closed"},
         {"put a \"b", "a \" is not closed"},

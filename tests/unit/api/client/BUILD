@@ -67,6 +67,15 @@ lightcone_cc_test(
     deps = [":world"],
 )
 
+lightcone_cc_test(
+    name = "client_expiry_test",
+    srcs = ["client_expiry_test.c"],
+    deps = [
+        "//api/client",
+        "//api/proto:lightcone",
+    ],
+)
+
 PUBLIC = [
     "//api/client/public:include/lightcone.h",
     "//api/client/public:liblightcone.so.0",

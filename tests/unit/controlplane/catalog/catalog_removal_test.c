@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
+#include "txn/command/command_expiry.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -200,6 +201,39 @@ static void test_a_keyspace_takes_the_place_of_another(void **state) {
     assert_int_equal(retire(CATALOG_RETIRE_RESTORE, 1, "other"), STATUS_OK);
 }
 
+static enum status set_ttl(uint32_t id, uint64_t ttl_ms) {
+    struct codec_writer w = writer();
+    catalog_alter_keyspace_encode(
+        &w, &(struct catalog_alter_keyspace){id, CATALOG_ALTER_TTL, .ttl_ms = ttl_ms});
+    return kit_apply(catalog, buf_slice(&bytes)).status;
+}
+
+static void test_a_default_ttl_needs_version_10_and_reaches_followers(void **state) {
+    (void)state;
+    struct catalog_create_keyspace command = kit_keyspace("other", 2);
+    command.ttl_ms = COMMAND_TTL_MS_MAX;
+    begin_anew(CLUSTER_VERSION_9);
+    assert_int_equal(set_ttl(1, 5), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_create(catalog, &command).status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_10, 3).status, STATUS_OK);
+    assert_int_equal(kit_create(catalog, &command).status, STATUS_OK);
+    assert_int_equal(set_ttl(1, COMMAND_TTL_MS_MAX + 1), STATUS_INVALID_ARGUMENT);
+    struct catalog *follower = catalog_create();
+    const uint64_t ttls_ms[] = {1, COMMAND_TTL_MS_MAX, 0};
+    for (size_t i = 0; i < sizeof(ttls_ms) / sizeof(ttls_ms[0]); i++) {
+        assert_int_equal(set_ttl(1, ttls_ms[i]), STATUS_OK);
+        assert_int_equal(rename_to(1, "some", false), STATUS_OK);
+        struct codec_writer w = writer();
+        catalog_encode_delta(catalog, catalog_version(follower), &w);
+        assert_int_equal(catalog_apply_delta(follower, buf_slice(&bytes)), STATUS_OK);
+        assert_int_equal(catalog_keyspace_by_id(follower, 1)->ttl_ms, ttls_ms[i]);
+        assert_int_equal(catalog_keyspace_by_id(follower, 1)->retention_ms, CATALOG_RETENTION_MS);
+        assert_int_equal(catalog_keyspace_by_id(follower, 1)->policy.version, 0);
+        assert_int_equal(catalog_keyspace_by_id(follower, 2)->ttl_ms, COMMAND_TTL_MS_MAX);
+    }
+    catalog_destroy(follower);
+}
+
 static void change_something(struct prng *prng, uint64_t turn) {
     const char name[] = {(char)('a' + prng_below(prng, 3)), 0};
     const uint32_t at = (uint32_t)prng_below(prng, catalog_keyspace_count(catalog) + 2);
@@ -261,6 +295,7 @@ int main(void) {
         REMOVAL_TEST(test_former_node_stays_out),
         REMOVAL_TEST(test_followers_agree),
         REMOVAL_TEST(test_a_keyspace_takes_the_place_of_another),
+        REMOVAL_TEST(test_a_default_ttl_needs_version_10_and_reaches_followers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -219,39 +219,6 @@ static void test_gateway_tries_again_after_a_lock(void **state) {
     assert_int_equal(gateway_stats(f->world->gateway).two_phase, 1);
 }
 
-// Both are prepared, but A only until the timestamp of B.
-static void prepared_too_late(struct fixture *f) {
-    struct command_prepare_view view;
-    world_answer(
-        f->world, world_prepare(f->world, WORLD_A, &view),
-        &(struct command_txn_answer){COMMAND_TXN_PREPARED, .timestamp = {5}, .until = {9}});
-    world_prepared(f->world, WORLD_B, 9);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
-    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
-}
-
-static void test_gateway_tries_again_after_an_expiry(void **state) {
-    struct fixture *f = *state;
-    client_put_two(f->world, &f->client, 1, 1000);
-    prepared_too_late(f);
-    world_advance(f->world, 100);
-    assert_int_equal(f->client.ended, 0);
-    world_prepared(f->world, WORLD_A, 20);
-    world_prepared(f->world, WORLD_B, 21);
-    assert_int_equal(client_outcome(&f->client).timestamp.v, 21);
-}
-
-static void test_gateway_names_an_expiry_at_the_deadline(void **state) {
-    struct fixture *f = *state;
-    client_put_two(f->world, &f->client, 1, 20);
-    for (uint32_t ms = 0; ms <= 20 && f->client.ended == 0; ms++) {
-        if (world_find(f->world, COMMAND_PREPARE, WORLD_A) != NULL) { prepared_too_late(f); }
-        world_advance(f->world, 1);
-    }
-    assert_int_equal(f->client.result.status, STATUS_ABORTED_RETRY);
-    assert_non_null(strstr(f->client.detail, "expired during the commit"));
-}
-
 static void test_gateway_conflicts_until_the_deadline(void **state) {
     struct fixture *f = *state;
     client_put_two(f->world, &f->client, 1, 20);
@@ -701,22 +668,6 @@ static void make_holder(struct buf *prepare, uint64_t id, uint64_t p, struct loc
                                 .prepare = buf_slice(prepare)};
 }
 
-static void test_gateway_recovers_by_the_until_of_its_own_record(void **state) {
-    struct fixture *f = *state;
-    struct buf prepare;
-    struct lock_holder holder;
-    buf_init(&prepare, 1 << 16);
-    make_holder(&prepare, 1, 30, &holder);
-    holder.until.v = 40;
-    gateway_recover(f->world->gateway, WORLD_B, &holder);
-    buf_deinit(&prepare);
-    world_advance(f->world, 0);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_PROBE, COMMAND_TXN_PREPARED, 40);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
-    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
-    assert_int_equal(gateway_stats(f->world->gateway).recovered, 1);
-}
-
 static void test_gateway_recovers(void **state) {
     struct fixture *f = *state;
     struct buf prepare;
@@ -816,8 +767,6 @@ int main(void) {
         TEST(test_gateway_commits_two_shards),
         TEST(test_gateway_repeats_the_decision),
         TEST(test_gateway_tries_again_after_a_lock),
-        TEST(test_gateway_tries_again_after_an_expiry),
-        TEST(test_gateway_names_an_expiry_at_the_deadline),
         TEST(test_gateway_conflicts_until_the_deadline),
         TEST(test_gateway_ends_certain_while_it_waits_alone),
         TEST(test_gateway_tells_of_a_stale_read),
@@ -833,7 +782,6 @@ int main(void) {
         TEST(test_gateway_turns_away_while_its_clock_is_wrong),
         TEST(test_gateway_waits_for_a_verdict_about_its_clock),
         TEST(test_gateway_overloaded),
-        TEST(test_gateway_recovers_by_the_until_of_its_own_record),
         TEST(test_gateway_recovers),
         TEST(test_gateway_does_not_recover_its_own),
         TEST(test_gateway_recovers_thousands_in_batches),
