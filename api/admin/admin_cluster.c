@@ -5,6 +5,7 @@
 #include "api/node/node_health.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
+#include "dataplane/replica/replica_debt.h"
 
 enum { INCOMPLETE_MAX = 1000, LEADERLESS_MAX = 1000 };
 
@@ -250,6 +251,9 @@ void admin__node_show(struct admin_call *call) {
     response.disk_last_sync_us = disk.last_ns / 1000;
     response.disk_worst_sync_us = disk.worst_ns / 1000;
     response.disk_pending_sync_us = disk.pending_ns / 1000;
+    const struct replica_debt_status debt = replica_table_debt(node_core_table(core));
+    response.write_state = admin__text(call, debt.state);
+    response.debt_percent = debt.debt / 10;
     response.skew_state = admin__skew_state(core);
     response.peers = admin__alloc(call, support->peer_count * sizeof(*response.peers));
     for (uint32_t i = 0; i < support->peer_count; i++) {

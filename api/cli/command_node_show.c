@@ -48,6 +48,10 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     table_cell(&table, "%s, last sync %.3f ms, longest %.3f ms%s", show->disk_state,
                (double)show->disk_last_sync_us / 1e3, (double)show->disk_worst_sync_us / 1e3,
                show->disk_pending_sync_us > 0 ? ", one under way" : "");
+    if (show->write_state[0] != '\0') {  // an older node does not tell
+        table_cell(&table, "writes");
+        table_cell(&table, "%s, debt %" PRIu32 " %%", show->write_state, show->debt_percent);
+    }
     table_cell(&table, "clock");
     table_cell(&table, "%s", admin_json_skew_state(show->skew_state));
     table_cell(&table, "place");
@@ -86,6 +90,8 @@ static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
     cli_json_u64(object, "disk_last_sync_us", show->disk_last_sync_us);
     cli_json_u64(object, "disk_worst_sync_us", show->disk_worst_sync_us);
     cli_json_u64(object, "disk_pending_sync_us", show->disk_pending_sync_us);
+    cli_json_string(object, "write_state", show->write_state);
+    cli_json_u64(object, "debt_percent", show->debt_percent);
     cli_json_string(object, "skew_state", admin_json_skew_state(show->skew_state));
     cli_json_timestamp(object, "hlc", show->hlc);
     for (size_t i = 0; i < show->n_peers; i++) {

@@ -176,11 +176,12 @@ bool lc__may_retry(enum status st) {
     return status_is_retryable(st) && st != STATUS_RESOURCE_EXHAUSTED && st != STATUS_CLOCK_AHEAD;
 }
 
-// Exponential with full jitter over the upper half; longer when the server asks for it.
+// Exponential with full jitter over the upper half; never sooner than the server asks for.
 uint64_t lc__retry_delay(struct lc_client *self, uint32_t attempts, uint32_t after_ms) {
     uint32_t doublings = attempts < LC_RETRY_DOUBLINGS_MAX ? attempts : LC_RETRY_DOUBLINGS_MAX;
     uint64_t delay_ns = LC_RETRY_NS_MIN << doublings;
-    if (after_ms * LC_MS > delay_ns) { delay_ns = after_ms * LC_MS; }
+    const uint64_t after_ns = after_ms * LC_MS;
+    if (after_ns > delay_ns / 2) { return prng_between(&self->prng, after_ns, after_ns * 5 / 4); }
     return prng_between(&self->prng, delay_ns / 2, delay_ns);
 }
 

@@ -127,6 +127,8 @@ static void options_from(const struct node_config *config, struct daemon_options
                          .sick_ns = config->disk_sick_ms * 1000000,
                          .fail_ns = config->disk_stop_ms * 1000000,
                          .recover_ns = config->disk_recover_ms * 1000000},
+                .admission = {.slow = (uint32_t)config->admission_slow_percent * 10,
+                              .stop = (uint32_t)config->admission_stop_percent * 10},
                 .disk_reserve_size = config->disk_reserve_mb << 20,
                 .read_threads = (uint32_t)config->read_threads,
                 .read_waiting_max = (uint32_t)config->read_waiting_max,

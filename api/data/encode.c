@@ -150,7 +150,10 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
     if (settled || error.status == STATUS_UNKNOWN_OUTCOME) {
         error.txn_id = slice_make(answer->txn.v, sizeof(answer->txn.v));
     }
-    if (error.status == STATUS_OVERLOADED) { error.retry_after_ms = DATA_RETRY_AFTER_MS; }
+    if (error.status == STATUS_OVERLOADED) {
+        const uint32_t named_ms = answer->result->retry_after_ms;
+        error.retry_after_ms = named_ms != 0 ? named_ms : DATA_RETRY_AFTER_MS;
+    }
     if (error.status == STATUS_ABORTED_RETRY) { data_conflict(answer, &error); }
     return error;
 }

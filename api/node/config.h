@@ -85,6 +85,10 @@ struct node_config {
     uint64_t disk_recover_ms;
     // disk.reserve_mb: MiB that commits leave free, for deletes and what must go on, 256.
     uint64_t disk_reserve_mb;
+    // admission.slow_percent: the debt of the stores from which writes are slowed down, 50.
+    uint64_t admission_slow_percent;
+    // admission.stop_percent: and from which only small ones are admitted, 90.
+    uint64_t admission_stop_percent;
     // log.level: debug, info, warn or error; info.
     enum log_level log_level;
     uint64_t log_slow_ms;  // log.slow_ms: calls that take longer are logged; 0 = none is; 1000

@@ -57,6 +57,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
     NUMBER("disk.stop_ms", disk_stop_ms, 30, 600000),
     NUMBER("disk.recover_ms", disk_recover_ms, 10, 3600000),
     NUMBER("disk.reserve_mb", disk_reserve_mb, 0, 1 << 20),
+    NUMBER("admission.slow_percent", admission_slow_percent, 1, 99),
+    NUMBER("admission.stop_percent", admission_stop_percent, 2, 100),
     {"log.level", CONFIG__LEVEL, FIELD(log_level), 0, LOG_LEVEL_COUNT - 1},
     NUMBER("log.slow_ms", log_slow_ms, 0, 3600000),
 };
@@ -80,6 +82,8 @@ void node_config_defaults(struct node_config *self) {
                                  .disk_stop_ms = 10000,
                                  .disk_recover_ms = 10000,
                                  .disk_reserve_mb = 256,
+                                 .admission_slow_percent = 50,
+                                 .admission_stop_percent = 90,
                                  .log_slow_ms = 1000,
                                  .log_level = LOG_LEVEL_INFO};
 }
@@ -391,6 +395,14 @@ static enum status config_check_disk(const struct node_config *self, struct err 
                    (unsigned long long)self->disk_stop_ms);
 }
 
+static enum status config_check_admission(const struct node_config *self, struct err *err) {
+    if (self->admission_slow_percent < self->admission_stop_percent) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "admission: slow_percent %llu must be below stop_percent %llu",
+                   (unsigned long long)self->admission_slow_percent,
+                   (unsigned long long)self->admission_stop_percent);
+}
+
 enum status node_config_check(const struct node_config *self, struct err *err) {
     for (uint32_t i = 0; i < CONFIG__SETTING_COUNT; i++) {
         enum status st = config_check_setting(&CONFIG__SETTINGS[i], self, err);
@@ -407,6 +419,8 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
     }
     enum status st = config_check_disk(self, err);
+    if (st != STATUS_OK) { return st; }
+    st = config_check_admission(self, err);
     if (st != STATUS_OK) { return st; }
     st = config_check_advertise("peer", self->listen_peer, self->advertise_peer, err);
     if (st != STATUS_OK) { return st; }

@@ -331,6 +331,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     }
     if (self->options.calls_max != 0) { config.calls_max = self->options.calls_max; }
     config.disk = self->options.disk;
+    config.admission = self->options.admission;
     config.catalog_changed = on_catalog_changed;
     config.ctx = self;
     enum status st = node_core_create(&config, &self->core, err);

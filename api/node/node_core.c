@@ -222,7 +222,6 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     node_core__clock_init(self);
     init_support(self);
     node_core__skew_init(self);
-    node_watchdog_init(&self->watchdog, &config->disk);
     node_core__trace_init(self);
     if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
     self->apply = apply_create(config->data);
@@ -233,6 +232,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     if (st != STATUS_OK) { goto fail; }
     node_core__operations_init(self);
     create_table(self);
+    node_core__disk_init(self);
     // Whoever shares no shard with anybody compares its clock with the members' at least.
     for (uint32_t i = 0; i < config->member_count; i++) {
         replica_table_add_peer(self->table, config->members[i]);
@@ -337,6 +337,7 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
     case PEER_SNAPSHOT:
     case PEER_SNAPSHOT_REPLY:
     case PEER_DIGEST:
+    case PEER_DEBT:
         return replica_table_on_message(self->table, from, type, owner, body);
     case PEER_REQUEST:
         return participant_on_request(self->participant, from, body);

@@ -14,6 +14,7 @@
 #include "api/node/node_watchdog.h"
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/port/job.h"
+#include "dataplane/replica/replica_brake.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_table.h"
 #include "storage/raftlog/raftlog.h"
@@ -70,6 +71,7 @@ struct node_core_config {
     uint32_t digest_slice_size;        // what is digested at one go; 0 = the default
     struct hlc_ts clock_floor;         // timestamps up to here may have been used; HLC_ZERO = none
     struct node_watchdog_config disk;  // thresholds of syncs of the raft log; 0 = the defaults
+    struct replica_brake_limits admission;  // stop 0 = the defaults
     struct dispatch_limits dispatch;
     struct changes_limits changes;
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.

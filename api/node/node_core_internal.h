@@ -178,6 +178,8 @@ void node_core__streams_init(struct node_core *self);
 void node_core__streams_deinit(struct node_core *self);
 
 // node_disk.c
+// The table must be there.
+void node_core__disk_init(struct node_core *self);
 void node_core__disk_turn(struct node_core *self);
 
 // node_clock.c

@@ -9,6 +9,7 @@
 
 #include "api/node/node_core_internal.h"
 #include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_resign.h"
 
 void node_core_on_sync_started(struct node_core *self) {
@@ -18,6 +19,19 @@ void node_core_on_sync_started(struct node_core *self) {
 void node_core_on_sync_finished(struct node_core *self) {
     node_watchdog_finished(&self->watchdog, env_now(self->config.env));
     metrics_observe(METRIC_log_sync_duration_seconds, NULL, self->watchdog.last_ns);
+}
+
+static struct replica_debts debts(void *ctx) {
+    const struct node_core_config *config = ctx;
+    return (struct replica_debts){
+        .data = engine_debt(config->data),
+        .log = config->log_engine != NULL ? engine_debt(config->log_engine) : 0};
+}
+
+void node_core__disk_init(struct node_core *self) {
+    node_watchdog_init(&self->watchdog, &self->config.disk);
+    const struct replica_debt_config debt = {debts, &self->config, self->config.admission};
+    replica_table_watch_debt(self->table, &debt);
 }
 
 void node_core__disk_turn(struct node_core *self) {

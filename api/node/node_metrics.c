@@ -106,6 +106,7 @@ static void set_store(const char *name, struct engine *engine) {
     set(METRIC_store_pending_compaction_bytes, name, pressure.compaction_pending_size);
     set(METRIC_store_level0_files, name, pressure.level0_files);
     set(METRIC_store_write_stopped, name, pressure.stalled);
+    set(METRIC_store_debt_percent, name, engine_debt(engine) / 10);
 }
 
 void node_metrics_scrape(struct node *node) {

@@ -53,7 +53,10 @@ X(GAUGE, store_size_bytes, "Size of the table files of a store.", "store")      
 X(GAUGE, store_memtable_bytes, "Bytes that a store has not flushed.", "store")                     \
 X(GAUGE, store_pending_compaction_bytes, "Bytes that compactions have to rewrite.", "store")       \
 X(GAUGE, store_level0_files, "Files in level 0 of a store.", "store")                              \
-X(GAUGE, store_write_stopped, "1 while RocksDB holds writers back.", "store")                      \
+X(GAUGE, store_write_stopped, "1 while a store holds its writer back.", "store")                   \
+X(GAUGE, store_debt_percent, "How far flushes and compactions are behind.", "store")               \
+X(COUNTER, writes_slowed_total, "Writes that were told to come back later.", "size")               \
+X(COUNTER, write_stalls_total, "Times that applying had to wait for the store.", NULL)             \
 X(COUNTER, store_cache_requests_total, "Blocks that the loop and short reads wanted.", "result")   \
 X(COUNTER, read_jobs_total, "Reads and walks that ran off the shard loop.", "rank")                \
 X(GAUGE, read_waiting_jobs, "Reads and walks that wait for a thread.", "rank")                     \

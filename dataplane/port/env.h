@@ -34,6 +34,7 @@ enum peer_message_type {
     PEER_CHANGES,         // the page that answers it
     PEER_BEAT,            // a node's health, and which nodes it hears; from version 6 on
     PEER_RECOVER,         // what is left of a shard without a majority; from version 7 on
+    PEER_DEBT,            // how far the sender's stores are behind; from version 10 on
     PEER_MESSAGE_TYPE_COUNT
 };
 

@@ -5,6 +5,9 @@ lightcone_cc_library(
     srcs = [
         "replica.c",
         "replica_apply.c",
+        "replica_brake.c",
+        "replica_debt.c",
+        "replica_debt_internal.h",
         "replica_digest.c",
         "replica_digest_walk.c",
         "replica_drive.c",
@@ -35,6 +38,8 @@ lightcone_cc_library(
     ],
     hdrs = [
         "replica.h",
+        "replica_brake.h",
+        "replica_debt.h",
         "replica_members.h",
         "replica_recover.h",
         "replica_resign.h",

@@ -76,12 +76,21 @@ struct replica_proposal_result {
     struct apply_result applied;
 };
 
+// Whether a proposal waits while the stores are in debt (replica_debt.h).
+enum replica_pace {
+    REPLICA_PACE_NEVER,  // it finishes or frees work
+    REPLICA_PACE_WHOLE,
+    REPLICA_PACE_PART,  // of a transaction over several shards
+};
+
 // What a proposer hands over; embedded in its own request, alive until done is called.
 struct replica_proposal {
     struct slice payload;  // borrowed for the call of replica_propose
     uint64_t shard_epoch;  // descriptor epoch the proposer used
     bool in_reserve;       // makes room on the disk: taken also when only the reserve is left
     void (*done)(struct replica_proposal *self, const struct replica_proposal_result *result);
+    enum replica_pace pace;
+    uint32_t retry_after_ms;        // out: set when it is refused for debt
     uint64_t index;                 // private
     size_t size;                    // private
     struct replica_proposal *next;  // private

@@ -72,18 +72,19 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
     ASSERT_IF(entry->timestamp.v != 0, hlc_before(self->closed, entry->timestamp));
     self->closed = hlc_larger(self->closed, entry->closed);
     settle(self, entry, &result);
+    replica__note_applied(self->table, entry->payload.size);
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }
     if (entry->kind == LOG_ENTRY_DIGEST) { replica__digest_applied(self, entry); }
 }
 
-// Applies everything committed. Entries come from raft's window; right after a restart, from the
-// log store.
-void replica__apply(struct replica *self) {
+// Applies everything committed, as far as the store takes it. Entries come from raft's window;
+// right after a restart or a stall, from the log store.
+void replica__apply(struct replica *self, bool despite_debt) {
     bool moved = false;
     if (self->hollow) { return; }
     const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
     const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
-    while (self->applied < goal) {
+    while (self->applied < goal && (despite_debt || replica__may_apply(self))) {
         uint64_t left = goal - self->applied;
         uint32_t count = left < REPLICA_COLLECT_MAX ? (uint32_t)left : REPLICA_COLLECT_MAX;
         uint32_t got = replica__collect(self, self->applied + 1, count);
@@ -92,7 +93,7 @@ void replica__apply(struct replica *self) {
                   (unsigned long long)self->descriptor.id.v);
         }
         replica__touch_machine(self->table, self->machine);
-        for (uint32_t i = 0; i < got; i++) {
+        for (uint32_t i = 0; i < got && (despite_debt || replica__may_apply(self)); i++) {
             apply_one(self, &self->table->collect[i]);
         }
         replica__collect_release(self, got);

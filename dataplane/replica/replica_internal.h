@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "dataplane/replica/replica_debt_internal.h"
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_table.h"
@@ -147,6 +148,8 @@ struct replica_peer {
     struct support_link *link;
     struct replica_waiter *line_head;
     struct replica_waiter *line_tail;
+    uint32_t debt;
+    uint64_t debt_until_ns;
 };
 
 // A leadership that ended and that the peers were not told of.
@@ -218,7 +221,9 @@ struct replica_table {
     enum replica_room room;
     uint64_t spare_size;
     char room_text[160];
-    bool sick;
+    struct replica_debt debt;
+    bool disk_sick;
+    bool sick;               // that, or stalled for long
     uint64_t resign_due_ns;  // who was offered and still leads then steps down; 0 = nobody was
 
     struct replica_halves *halves;  // of this turn's splits, in order
@@ -290,7 +295,7 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index);
 
 // replica_apply.c
 void replica__touch_machine(struct replica_table *table, const struct state_machine *machine);
-void replica__apply(struct replica *self);
+void replica__apply(struct replica *self, bool despite_debt);
 // Drives all replicas that something has happened to (replica_table.c).
 void replica__drive_all(struct replica_table *self);
 // Takes the replica out of the table and frees it. Its log and its state stay.
@@ -387,6 +392,7 @@ bool replica__drops(const struct replica_table *table, const struct raft_message
 bool replica__drops_snapshot(const struct replica_table *table);
 
 // replica_resign.c
+void replica__resign_all(struct replica_table *self, bool sick);
 void replica__resign_on_time(struct replica_table *table, uint64_t now_ns);
 
 // replica_members.c: the membership in use is another; replica_descriptor follows it.

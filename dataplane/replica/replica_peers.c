@@ -182,6 +182,8 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
         return replica__on_snapshot_reply(self, from, body);
     case PEER_DIGEST:
         return replica__on_digest(self, from, body);
+    case PEER_DEBT:
+        return replica__on_debt(self, from, &r);
     case PEER_REQUEST:
     case PEER_RESPONSE:
     case PEER_CATALOG:

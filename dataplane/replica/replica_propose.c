@@ -82,6 +82,7 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
     if (self->gathered_count == REPLICA_GATHER_MAX) {
         return STATUS_OVERLOADED;
     }  // raft's ring is full
+    if (!replica__admits(self, proposal)) { return STATUS_OVERLOADED; }
     proposal->index = raft_last_index(self->raft) + self->gathered_count + 1;
     proposal->next = NULL;
     proposal->size = proposal->payload.size;

@@ -60,13 +60,18 @@ static bool is_campaigning(const struct replica *self) {
 }
 
 void replica_table_set_sick(struct replica_table *self, bool sick) {
-    self->sick = sick;
-    self->config.support->withhold = sick;
+    self->disk_sick = sick;
+    self->sick = sick || self->debt.resigned;
+    self->config.support->withhold = self->sick;
 }
 
 void replica_table_resign(struct replica_table *self, bool sick) {
     // Leaving for another reason heals nobody.
     if (sick) { replica_table_set_sick(self, true); }
+    replica__resign_all(self, sick);
+}
+
+void replica__resign_all(struct replica_table *self, bool sick) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         // A campaign that is under way would win later, and nothing would end that leadership.

@@ -255,7 +255,7 @@ bool replica__may_go(struct replica *self) {
         return true;
     }
     announce_splits(self);
-    replica__apply(self);
+    replica__apply(self, true);
     replica__tell_outcomes(table);
     replica__open_halves(table);
     if (self->split_unflushed == 0) { return true; }

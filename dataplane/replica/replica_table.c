@@ -290,7 +290,7 @@ static void drive(struct replica *self) {
     }
     replica__flush_gathered(self);
     ask_read_round(self);
-    replica__apply(self);
+    replica__apply(self, false);
     if (self->fence_wanted) { replica__fence(self); }
 }
 
@@ -313,6 +313,7 @@ void replica__drive_all(struct replica_table *self) {
 }
 
 void replica_table_turn(struct replica_table *self) {
+    replica__debt_turn(self);
     replica__links_serve(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {
         replica__drive_all(self);
@@ -330,6 +331,8 @@ uint64_t replica_table_deadline_ns(const struct replica_table *self) {
     if (self->config.digest_interval_ns != 0 && self->digest_due_ns < at) {
         at = self->digest_due_ns;
     }
+    const uint64_t debt = replica__debt_deadline(self);
+    if (debt < at) { at = debt; }
     uint64_t walks = replica__walks_deadline(self);
     if (walks < at) { at = walks; }
     uint64_t snapshots = replica__snapshots_send_deadline(self);

@@ -41,6 +41,7 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_CHANGES:
     case PEER_BEAT:
     case PEER_RECOVER:
+    case PEER_DEBT:
         return true;
     case PEER_REQUEST:
     case PEER_RESPONSE:

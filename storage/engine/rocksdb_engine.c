@@ -214,6 +214,37 @@ static uint64_t files_max(void) {
     return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
+enum { DEBT_STALL = 1000, DEBT_FILES = 20, DEBT_FILES_BEND = 18, DEBT_BEND = 900 };
+
+static uint64_t larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+// The memtable that is being filled counts only behind another: alone it waits for no flush.
+static uint64_t memtables_debt(struct rocksdb_engine *self) {
+    const uint64_t waiting = unflushed(self);
+    if (waiting == 0) { return 0; }
+    const uint64_t size_max = self->write_buffer_size * (ROCKSDB_WRITE_BUFFERS_MAX - 1);
+    return larger(property(self, "rocksdb.cur-size-all-mem-tables") * DEBT_STALL / size_max,
+                  waiting * DEBT_STALL / ROCKSDB_WRITE_BUFFERS_MAX);
+}
+
+// The last tenth of `data` is long: flushes add small files there, however little is admitted.
+static uint64_t files_debt(struct rocksdb_engine *self) {
+    const uint64_t files = files_at(self, 0);
+    if (self->use == ROCKSDB_ENGINE_LOG) { return files * DEBT_STALL / ROCKSDB_LOG_FILES_SLOW; }
+    if (files <= DEBT_FILES_BEND) { return files * DEBT_STALL / DEBT_FILES; }
+    return DEBT_BEND + (files - DEBT_FILES_BEND) * (DEBT_STALL - DEBT_BEND) /
+                           (ROCKSDB_DATA_FILES_STALL - DEBT_FILES_BEND);
+}
+
+static uint32_t ops_debt(struct engine *base) {
+    struct rocksdb_engine *self = self_of(base);
+    const uint64_t pending = property(self, "rocksdb.estimate-pending-compaction-bytes") /
+                             (((uint64_t)ROCKSDB_PENDING_GIB_STALL << 30) / DEBT_STALL);
+    return (uint32_t)larger(larger(memtables_debt(self), files_debt(self)), pending);
+}
+
 static void ops_pressure(struct engine *base, struct engine_pressure *out) {
     struct rocksdb_engine *self = self_of(base);
     struct statvfs fs;
@@ -231,7 +262,8 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
         .files_size = property(self, "rocksdb.live-sst-files-size"),
         .files_max = files_max(),
         .background_errors = property(self, "rocksdb.background-errors"),
-        .stalled = property(self, "rocksdb.is-write-stopped") > 0,
+        .stalled = property(self, "rocksdb.is-write-stopped") > 0 ||
+                   (self->use == ROCKSDB_ENGINE_DATA && ops_debt(base) >= DEBT_STALL),
     };
 }
 
@@ -266,6 +298,7 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
         .flush = ops_flush,
         .approximate_size = ops_approximate_size,
         .pressure = ops_pressure,
+        .debt = ops_debt,
         .set_filters = rocksdb_filter__set,
         .compact = rocksdb_ranges__compact,
     };

@@ -49,6 +49,9 @@ struct rocksdb_engine {
 enum {
     ROCKSDB_WRITE_BUFFERS_MAX = 4,  // one being filled, the others waiting for their flush
     ROCKSDB_LEVELS = 7,
+    ROCKSDB_LOG_FILES_SLOW = 100,  // in level 0 of a log: its writer is slowed down
+    ROCKSDB_DATA_FILES_STALL = 36,
+    ROCKSDB_PENDING_GIB_STALL = 64,
 };
 
 // The byte that precedes a family's keys; the byte after a family's is its end.

@@ -51,10 +51,12 @@ enum {
     DATA_JOBS = 3,  // a long compaction (rocksdb_ranges.c) leaves room for the next of level 0
     FLUSH_THREADS = 2,
     COMPACTION_THREADS = 3,
-    // Files in level 0 of a log at which its writer is slowed down, and stopped. They cost readers,
-    // of which a log has hardly any; a writer that waits looks like a dying disk.
-    LOG_FILES_SLOW = 100,
+    // Files in level 0 of a log at which its writer is stopped. They cost readers, of which a log
+    // has hardly any; a writer that waits looks like a dying disk.
     LOG_FILES_STOP = 200,
+    // What `data` takes beyond a debt of 1000 before RocksDB makes its writer, the loop, wait.
+    DATA_BUFFERS_SPARE = 3,
+    DATA_FILES_SPARE = 12,
     INFO_LOG_LEVEL_WARN = 2,
     INFO_LOG_FILES = 4,
     INFO_LOG_SIZE = 4 << 20,
@@ -154,11 +156,18 @@ static void set_threads(void) {
 }
 
 static void set_log_options(rocksdb_options_t *options) {
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, LOG_FILES_SLOW);
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, ROCKSDB_LOG_FILES_SLOW);
     rocksdb_options_set_level0_stop_writes_trigger(options, LOG_FILES_STOP);
 }
 
 static void set_data_options(rocksdb_options_t *options) {
+    const int files_slow = ROCKSDB_DATA_FILES_STALL + DATA_FILES_SPARE;
+    rocksdb_options_set_max_write_buffer_number(options,
+                                                ROCKSDB_WRITE_BUFFERS_MAX + DATA_BUFFERS_SPARE);
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, files_slow);
+    rocksdb_options_set_level0_stop_writes_trigger(options, files_slow + DATA_FILES_SPARE);
+    rocksdb_options_set_soft_pending_compaction_bytes_limit(
+        options, (size_t)2 * ROCKSDB_PENDING_GIB_STALL << 30);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);
     rocksdb_options_set_memtable_whole_key_filtering(options, 0);
     // Compacts a file with a long run of removals, as consumed effects leave: cursors step over

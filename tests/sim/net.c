@@ -26,7 +26,7 @@ static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
     "support_request", "support_reply", "leads",     "raft",   "frontier", "request",
     "response",        "catalog",       "join",      "status", "snapshot", "snapshot_reply",
     "digest",          "version",       "addresses", "take",   "effects",  "watch",
-    "changes",         "beat",          "recover",
+    "changes",         "beat",          "recover",   "debt",
 };
 
 void sim_net_init(struct sim_net *self, struct sim_world *world) {

@@ -312,7 +312,7 @@ struct command_response {
     uint64_t leader_term;
     struct slice descriptors;  // STALE_SHARD_MAP: a shard_map delta; else empty
     struct slice detail;       // text for a human when status is not OK
-    struct slice payload;      // outcome, rows
+    struct slice payload;      // outcome, rows; OVERLOADED: empty, or u32 ms until the next try
     // Reads over several shards (command_snapshot): the leader's clock at first contact; and when
     // not zero, the snapshot has to be raised to this (docs/protocols/transactions.md "Reads"), and
     // payload is empty.

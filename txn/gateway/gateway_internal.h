@@ -88,6 +88,7 @@ struct gateway_txn {
     bool begins_alone;                // the next attempt begins there, and nowhere else
     struct command_certificate home;  // of the home's last answer, or of any when it gave none
     enum status refusal;              // a prepare was refused by this without a certificate
+    uint32_t retry_after_ms;          // of that refusal
     char text[GATEWAY_TEXT_SIZE];     // and this detail
 };
 

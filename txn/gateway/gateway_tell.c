@@ -65,6 +65,7 @@ static void end(struct gateway_txn *txn, const struct router_result *result) {
 static void end_text(struct gateway_txn *txn, enum status st, bool certified, const char *text) {
     struct router_result result = {.status = st, .detail = slice_from_string(text)};
     if (certified) { result.certificate = txn->home; }
+    if (st == txn->refusal) { result.retry_after_ms = txn->retry_after_ms; }
     end(txn, &result);
 }
 

@@ -448,6 +448,7 @@ static bool is_refusal(enum status st) {
 static void note_refusal(struct gateway_txn *txn, const struct router_result *result) {
     if (txn->refusal != STATUS_OK || !is_refusal(result->status)) { return; }
     txn->refusal = result->status;
+    txn->retry_after_ms = result->retry_after_ms;
     const size_t size =
         result->detail.size < sizeof(txn->text) - 1 ? result->detail.size : sizeof(txn->text) - 1;
     if (size > 0) { memcpy(txn->text, result->detail.data, size); }

@@ -31,6 +31,7 @@ enum {
 
 struct participant {
     struct participant_config config;
+    uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
     struct participant_peers peers;
     struct participant_served *served;
     struct participant_served *served_free;

@@ -9,6 +9,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_debt.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/participant/participant_internal.h"
@@ -168,6 +169,18 @@ static bool makes_room(const struct participant_exec *self) {
     return reader.mutation_count > 0;
 }
 
+static enum replica_pace pace_of(const struct participant_exec *self) {
+    if (self->kind == COMMAND_PREPARE) { return REPLICA_PACE_PART; }
+    return self->kind == COMMAND_COMMIT ? REPLICA_PACE_WHOLE : REPLICA_PACE_NEVER;
+}
+
+static void answer_slowed(struct participant_exec *self, struct command_response *out) {
+    struct participant *participant = self->participant;
+    codec_store_u32(participant->retry_after, self->proposal.retry_after_ms);
+    out->payload = slice_make(participant->retry_after, sizeof(participant->retry_after));
+    out->detail = slice_from_string(replica_table_debt_text(participant->config.table));
+}
+
 void participant__note_proposed(struct participant_exec *self) {
     self->pending = true;
     self->participant->pending++;
@@ -191,13 +204,15 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
     const bool as_it_is = self->entry.size == 0;
     self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
                                                .shard_epoch = replica_descriptor(replica)->epoch,
-                                               .done = on_proposed};
+                                               .done = on_proposed,
+                                               .pace = pace_of(self)};
     if (replica_table_room(self->participant->config.table) != REPLICA_ROOM_ENOUGH) {
         self->proposal.in_reserve = makes_room(self);
     }
     const enum status st = replica_propose(replica, &self->proposal);
     if (st != STATUS_OK) {
         participant__answer_route(self, st, out);
+        if (self->proposal.retry_after_ms != 0) { answer_slowed(self, out); }
         return true;
     }
     participant__note_proposed(self);

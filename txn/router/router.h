@@ -52,6 +52,7 @@ struct router_result {
     struct hlc_ts contact;  // as in command_response
     // As in command_response: there are no rows, so the status is ABORTED_RETRY.
     struct hlc_ts uncertain;
+    uint32_t retry_after_ms;  // OVERLOADED: as the leader said; 0 = it named no time
 };
 
 // One request of a client. The fields before "private" are the caller's.

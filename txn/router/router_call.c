@@ -89,14 +89,14 @@ void router__wait_until(struct router_slot *slot, uint64_t at_ns) {
     set_timer(slot, at_ns);
 }
 
-static void back_off(struct router_slot *slot, enum command_wait cause) {
+static void back_off(struct router_slot *slot, enum command_wait cause, uint32_t after_ms) {
     struct router *self = slot->router;
     const uint64_t delay = router_route_backoff_ns(slot->waits, env_random(self->config.env));
     slot->waits++;
     slot->hops = 0;
     const uint64_t now = router__now(self);
     story_turn(slot->call->story, now, cause);
-    router__wait_until(slot, now + delay);
+    router__wait_until(slot, now + after_ms * UINT64_C(1000000) + delay);
 }
 
 // --- The end ---
@@ -294,6 +294,12 @@ static struct router_verdict judge(struct router_slot *slot, struct node_id from
     return router_route_judge(&judgement);
 }
 
+static uint32_t retry_after_ms(const struct command_response *response) {
+    const bool named =
+        response->status == STATUS_OVERLOADED && response->payload.size == sizeof(uint32_t);
+    return named ? codec_load_u32(response->payload.data) : 0;
+}
+
 static void finish_with(struct router_slot *slot, enum status status,
                         const struct command_response *response) {
     const bool uncertain = status == STATUS_OK && response->uncertain.v != 0;
@@ -302,7 +308,8 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .payload = response->payload,
                                          .detail = response->detail,
                                          .contact = response->contact,
-                                         .uncertain = response->uncertain};
+                                         .uncertain = response->uncertain,
+                                         .retry_after_ms = retry_after_ms(response)};
     router__finish(slot, &result);
 }
 
@@ -337,7 +344,8 @@ static bool on_answer(struct router_slot *slot, struct node_id from,
         slot->hops++;
         return true;
     }
-    back_off(slot, router__pause_cause(response, waits_for_lock(from, response)));
+    back_off(slot, router__pause_cause(response, waits_for_lock(from, response)),
+             retry_after_ms(response));
     return false;
 }
 
@@ -394,7 +402,7 @@ static bool attempt(struct router_slot *slot, uint64_t now_ns) {
     if (!router__route(slot)) { return false; }
     router__note_attempt(slot, now_ns);
     if (slot->target.v == 0) {
-        back_off(slot, COMMAND_WAIT_LEADER);
+        back_off(slot, COMMAND_WAIT_LEADER, 0);
         return false;
     }
     self->stats.retries += slot->attempts > 0 ? 1 : 0;

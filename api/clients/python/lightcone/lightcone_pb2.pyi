@@ -879,9 +879,10 @@ class NodeShowRequest(_message.Message):
     def __init__(self, node: _Optional[int] = ...) -> None: ...
 
 class NodeShowResponse(_message.Message):
-    __slots__ = ["calls_in_flight", "calls_total", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "uptime_ms", "version"]
+    __slots__ = ["calls_in_flight", "calls_total", "debt_percent", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "uptime_ms", "version", "write_state"]
     CALLS_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     CALLS_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    DEBT_PERCENT_FIELD_NUMBER: _ClassVar[int]
     DISK_HEALTHY_FIELD_NUMBER: _ClassVar[int]
     DISK_LAST_SYNC_US_FIELD_NUMBER: _ClassVar[int]
     DISK_PENDING_SYNC_US_FIELD_NUMBER: _ClassVar[int]
@@ -896,8 +897,10 @@ class NodeShowResponse(_message.Message):
     SKEW_STATE_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRITE_STATE_FIELD_NUMBER: _ClassVar[int]
     calls_in_flight: int
     calls_total: int
+    debt_percent: int
     disk_healthy: bool
     disk_last_sync_us: int
     disk_pending_sync_us: int
@@ -912,7 +915,8 @@ class NodeShowResponse(_message.Message):
     skew_state: SkewState
     uptime_ms: int
     version: str
-    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ...) -> None: ...
+    write_state: str
+    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ..., write_state: _Optional[str] = ..., debt_percent: _Optional[int] = ...) -> None: ...
 
 class NodeSkewRequest(_message.Message):
     __slots__ = ["node"]

@@ -119,6 +119,14 @@ static void test_config_disk_thresholds_ascend(void **state) {
            "node.yaml: disk: slow_ms 500, sick_ms 3000 and stop_ms 3000 must ascend");
 }
 
+static void test_config_admission_slows_before_it_stops(void **state) {
+    (void)state;
+    struct node_config config;
+    accept("data_dir: /d\nadmission: {slow_percent: 99, stop_percent: 100}\n", &config);
+    refuse("admission: {slow_percent: 90}\n",
+           "node.yaml: admission: slow_percent 90 must be below stop_percent 90");
+}
+
 // Goal: the decimals become exact microdegrees; both ends of the range are inside.
 static void test_config_degrees_are_exact(void **state) {
     (void)state;
@@ -510,6 +518,7 @@ int main(void) {
         cmocka_unit_test(test_config_minimal_file_gives_defaults),
         cmocka_unit_test(test_config_every_setting_is_read),
         cmocka_unit_test(test_config_disk_thresholds_ascend),
+        cmocka_unit_test(test_config_admission_slows_before_it_stops),
         cmocka_unit_test(test_config_degrees_are_exact),
         cmocka_unit_test(test_config_unknown_key_names_key_and_line),
         cmocka_unit_test(test_config_repeated_key_names_both_lines),

@@ -169,3 +169,19 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_brake_test",
+    srcs = ["replica_brake_test.c"],
+    deps = ["//dataplane/replica"],
+)
+
+lightcone_cc_test(
+    name = "replica_debt_test",
+    srcs = ["replica_debt_test.c"],
+    deps = [
+        ":replica_cluster",
+        "//dataplane/base",
+        "//dataplane/replica",
+    ],
+)

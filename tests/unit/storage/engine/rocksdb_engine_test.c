@@ -468,6 +468,57 @@ static struct engine *provider_reopen(void *ctx, struct engine *engine) {
     return must_open(p->fixture, p->fixture->path, p->use);
 }
 
+static uint64_t int_property(rocksdb_t *db, const char *name) {
+    uint64_t value = 0;
+    assert_int_equal(rocksdb_property_int(db, name, &value), 0);
+    return value;
+}
+
+static void set_flush_threads(int count) {
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_high_priority_background_threads(env, count);
+    rocksdb_env_set_background_threads(env, count);
+    rocksdb_env_destroy(env);
+}
+
+static void write_large(struct engine *engine, uint32_t number, size_t size) {
+    static const uint8_t value[2 << 20];
+    struct engine_batch *batch = engine_batch_create(engine);
+    engine_put(batch, ENGINE_LOCAL, slice_make(&number, sizeof(number)), slice_make(value, size));
+    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
+}
+
+// Goal: without threads nothing is flushed. The debt passes 1000 while two more memtables fit
+// without a delay, and it goes by itself once the threads are back.
+static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = must_open(f, f->path, ROCKSDB_ENGINE_DATA);
+    rocksdb_t *db = ((struct rocksdb_engine *)(void *)engine)->db;
+    set_flush_threads(0);
+    uint32_t number = 0;
+    write_large(engine, number++, 2 << 20);
+    assert_true(engine_debt(engine) < 500);  // no flush waits: a stall would never end
+    while (engine_debt(engine) < 1000) {
+        assert_true(number < 1000);
+        write_large(engine, number++, 64 << 10);
+    }
+    for (int i = 0; i < 32; i++) {
+        write_large(engine, number++, 64 << 10);
+    }
+    assert_int_equal(int_property(db, "rocksdb.actual-delayed-write-rate"), 0);
+    assert_int_equal(int_property(db, "rocksdb.is-write-stopped"), 0);
+    struct engine_pressure pressure;
+    engine_pressure(engine, &pressure);
+    assert_true(pressure.stalled);
+    set_flush_threads(2);
+    for (int ms = 0; engine_debt(engine) >= 500; ms++) {
+        assert_true(ms < 60000);
+        (void)usleep(1000);
+    }
+    engine_close(engine);
+}
+
 static int conformance(const char *name, enum rocksdb_engine_use use) {
     struct provider_ctx ctx = {NULL, use};
     struct engine_provider provider = {&ctx, provider_open, provider_dispose, provider_reopen};
@@ -495,6 +546,7 @@ int main(void) {
         TEST(test_rocksdb_store_of_another_use_is_refused),
         TEST(test_rocksdb_store_of_another_program_is_refused),
         TEST(test_rocksdb_half_created_store_is_finished),
+        TEST(test_rocksdb_data_is_in_full_debt_before_writers_wait),
         TEST(test_rocksdb_error_texts_become_statuses),
         TEST(test_rocksdb_lookups_of_what_is_not_there_read_nothing),
     };

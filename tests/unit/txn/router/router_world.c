@@ -372,6 +372,7 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
     case PEER_CHANGES:
     case PEER_BEAT:
     case PEER_RECOVER:
+    case PEER_DEBT:
         return watches_on_page(&to->watches, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);

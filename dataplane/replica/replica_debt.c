@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_debt.c - looks at the debt of the stores, tells peers of it, and acts on it.
+//
+//   PEER_DEBT  varint debt      every TELL_NS while the sender slows writes; it counts for HEARD_NS
+//
+// A follower stores whatever its leaders admit, so its debt slows their large writes too, but never
+// stops them. A stalled store is not written to: committed entries stay in the log, as if their
+// commit were not known yet, and reads go on below them
+// (docs/decisions/0030-ask-before-applying.md).
+#include "dataplane/replica/replica_debt.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_resign.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LOOK_NS         UINT64_C(10000000)
+#define LOOK_STALLED_NS UINT64_C(1000000)
+#define TELL_NS         UINT64_C(50000000)
+#define HEARD_NS        UINT64_C(300000000)
+#define RESIGN_NS       UINT64_C(1000000000)
+#define CALM_NS         UINT64_C(10000000000)  // without debt, until the log says so
+enum {
+    LOOK_SIZE = 256 << 10,    // applied between two looks
+    CATCH_UP_SIZE = 4 << 20,  // applied in one turn after a stall
+    PEER_PARTS = 8,           // a peer's debt leaves one of so many between `slow` and `stop`
+    PERCENT = 10,
+};
+
+void replica_table_watch_debt(struct replica_table *self,
+                              const struct replica_debt_config *config) {
+    self->debt.config = *config;
+    if (config->limits.stop == 0) {
+        self->debt.config.limits =
+            (struct replica_brake_limits){REPLICA_DEBT_SLOW, REPLICA_DEBT_STOP};
+    }
+}
+
+static bool slows(const struct replica_debt *self) {
+    return self->config.debts != NULL && self->own >= self->config.limits.slow;
+}
+
+struct replica_debt_status replica_table_debt(const struct replica_table *self) {
+    const char *state = slows(&self->debt) ? "slowed" : "free";
+    return (struct replica_debt_status){self->debt.own, self->debt.stalled ? "stalled" : state};
+}
+
+const char *replica_table_debt_text(const struct replica_table *self) {
+    return self->debt.text;
+}
+
+// --- Looking
+
+static void log_changes(struct replica_debt *self, struct replica_debts debts, uint64_t now_ns) {
+    if (slows(self) && self->calm_ns == 0) {
+        LOG_WARN("node.writes.slowed", LOG_U64("data_percent", debts.data / PERCENT),
+                 LOG_U64("log_percent", debts.log / PERCENT));
+    }
+    if (slows(self)) { self->calm_ns = now_ns + CALM_NS; }
+    if (self->calm_ns != 0 && now_ns >= self->calm_ns) {
+        LOG_INFO("node.writes.free");
+        self->calm_ns = 0;
+    }
+}
+
+static void look(struct replica_table *table, uint64_t now_ns) {
+    struct replica_debt *self = &table->debt;
+    const struct replica_debts debts = self->config.debts(self->config.ctx);
+    const bool stalled = debts.data >= REPLICA_DEBT_STALL;
+    if (stalled && !self->stalled) {
+        self->stalled_ns = now_ns;
+        metrics_count(METRIC_write_stalls_total, NULL);
+    }
+    self->stalled = stalled;
+    self->own = debts.data > debts.log ? debts.data : debts.log;
+    self->unseen_size = 0;
+    self->look_ns = now_ns + (stalled ? LOOK_STALLED_NS : LOOK_NS);
+    log_changes(self, debts, now_ns);
+}
+
+// --- Peers
+
+// A node that has resigned says nothing: its shards go on without it.
+static void tell(struct replica_table *table, uint64_t now_ns) {
+    struct replica_debt *self = &table->debt;
+    if (!slows(self) || self->resigned || now_ns < self->tell_ns ||
+        !env_has_version(table->config.env, CLUSTER_VERSION_10)) {
+        return;
+    }
+    self->tell_ns = now_ns + TELL_NS;
+    struct codec_writer w;
+    buf_reset(&table->scratch);
+    codec_writer_init(&w, &table->scratch);
+    codec_put_varint(&w, self->own);
+    ASSERT(w.status == STATUS_OK);
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        env_send(table->config.env, table->peers[i].node, PEER_DEBT, buf_slice(&table->scratch));
+    }
+}
+
+enum status replica__on_debt(struct replica_table *table, struct node_id from,
+                             struct codec_reader *r) {
+    const uint64_t debt = codec_get_varint(r);
+    if (codec_finish(r) != STATUS_OK || debt > UINT32_MAX) { return STATUS_CORRUPT; }
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        struct replica_peer *peer = &table->peers[i];
+        if (!node_id_equal(peer->node, from)) { continue; }
+        peer->debt = (uint32_t)debt;
+        peer->debt_until_ns = env_now(table->config.env) + HEARD_NS;
+    }
+    return STATUS_OK;
+}
+
+// Raises *debt to that of the member that is furthest behind, and names it.
+static void count_members(const struct replica *self, uint64_t now_ns, uint32_t *debt,
+                          struct node_id *node) {
+    const struct replica_table *table = self->table;
+    const struct replica_brake_limits limits = table->debt.config.limits;
+    const uint32_t most = limits.stop - (limits.stop - limits.slow) / PEER_PARTS;
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        const struct replica_peer *peer = &table->peers[i];
+        const uint32_t counted = peer->debt < most ? peer->debt : most;
+        if (now_ns < peer->debt_until_ns && counted > *debt &&
+            replica__has_member(self, peer->node)) {
+            *debt = counted;
+            *node = peer->node;
+        }
+    }
+}
+
+// --- Admitting
+
+bool replica__admits(struct replica *self, struct replica_proposal *proposal) {
+    struct replica_debt *debt = &self->table->debt;
+    if (proposal->pace == REPLICA_PACE_NEVER || debt->config.debts == NULL) { return true; }
+    const uint64_t now_ns = replica__now(self);
+    const bool small = proposal->payload.size <= REPLICA_BRAKE_SMALL_SIZE;
+    struct replica_brake_write write = {proposal->payload.size, debt->own,
+                                        .is_part = proposal->pace == REPLICA_PACE_PART};
+    struct node_id node = self->table->config.self;
+    if (!small) { count_members(self, now_ns, &write.debt, &node); }
+    proposal->retry_after_ms =
+        replica_brake_admit(&debt->brake, debt->config.limits, write, now_ns);
+    if (proposal->retry_after_ms == 0) { return true; }
+    metrics_count(METRIC_writes_slowed_total, small ? "small" : "large");
+    (void)snprintf(debt->text, sizeof(debt->text),
+                   "writes are slowed down: the flushes and compactions of node %" PRIu32
+                   " are behind",
+                   node.v);
+    return false;
+}
+
+// --- Applying
+
+bool replica__may_apply(struct replica *self) {
+    struct replica_debt *debt = &self->table->debt;
+    if (debt->config.debts == NULL || shard_id_equal(self->descriptor.id, SHARD_CATALOG)) {
+        return true;
+    }
+    if (debt->unseen_size >= LOOK_SIZE) { look(self->table, replica__now(self)); }
+    if (!debt->stalled && !(debt->catches_up && debt->turn_size >= CATCH_UP_SIZE)) { return true; }
+    debt->held_back = true;
+    return false;
+}
+
+void replica__note_applied(struct replica_table *table, uint64_t size) {
+    table->debt.unseen_size += size;
+    table->debt.turn_size += size;
+}
+
+// Begins with another replica each time, so that each gets its part of the turns.
+static void wake_held_back(struct replica_table *table) {
+    const uint32_t first = table->debt.position;
+    for (uint32_t i = table->count; i > 0; i--) {
+        const uint32_t position = (first + table->count - i) % table->count;
+        struct replica *replica = table->replicas[position];
+        if (replica->applied >= raft_commit_index(replica->raft)) { continue; }
+        replica__mark_dirty(replica);
+        table->debt.position = position;
+    }
+}
+
+static void follow_stall(struct replica_table *table, uint64_t now_ns) {
+    struct replica_debt *self = &table->debt;
+    const bool resigns = self->stalled && now_ns - self->stalled_ns >= RESIGN_NS;
+    if (resigns == self->resigned) { return; }
+    self->resigned = resigns;
+    replica_table_set_sick(table, table->disk_sick);
+    if (resigns) {
+        LOG_WARN("node.writes.stalled", LOG_U64("debt_percent", self->own / PERCENT));
+        replica__resign_all(table, true);
+    } else {
+        LOG_INFO("node.writes.resumed", LOG_U64("after_ms", (now_ns - self->stalled_ns) / 1000000));
+    }
+}
+
+void replica__debt_turn(struct replica_table *table) {
+    struct replica_debt *self = &table->debt;
+    if (self->config.debts == NULL) { return; }
+    const uint64_t now_ns = env_now(table->config.env);
+    if (now_ns >= self->look_ns) { look(table, now_ns); }
+    follow_stall(table, now_ns);
+    tell(table, now_ns);
+    self->turn_size = 0;
+    self->catches_up = self->held_back;
+    if (self->held_back && !self->stalled) {
+        self->held_back = false;
+        wake_held_back(table);
+    }
+}
+
+// Without a stall, the side channel's beat brings enough turns.
+uint64_t replica__debt_deadline(const struct replica_table *table) {
+    if (table->debt.stalled) { return table->debt.look_ns; }
+    return table->debt.held_back ? env_now(table->config.env) : UINT64_MAX;
+}
