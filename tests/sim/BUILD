@@ -103,6 +103,20 @@ lightcone_cc_test(
 )
 
 lightcone_cc_library(
+    name = "expiry_judge",
+    testonly = True,
+    srcs = ["expiry_judge.c"],
+    hdrs = ["expiry_judge.h"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_test(
+    name = "expiry_judge_test",
+    srcs = ["expiry_judge_test.c"],
+    deps = [":expiry_judge"],
+)
+
+lightcone_cc_library(
     name = "world",
     testonly = True,
     srcs = [
@@ -114,6 +128,8 @@ lightcone_cc_library(
         "clients_counts.c",
         "clients_deliveries.c",
         "clients_effects.c",
+        "clients_expiry.c",
+        "clients_expiry_wire.c",
         "clients_grants.c",
         "clients_ids.c",
         "clients_past.c",
@@ -125,6 +141,7 @@ lightcone_cc_library(
         "clients_txn_wire.c",
         "clients_watches.c",
         "damage.c",
+        "debts.c",
         "faults.c",
         "losses.c",
         "net.c",
@@ -139,6 +156,7 @@ lightcone_cc_library(
         "trace.c",
         "upgrade.c",
         "waits.c",
+        "workers.c",
         "world.c",
     ],
     hdrs = [
@@ -149,12 +167,14 @@ lightcone_cc_library(
         "clients_counts.h",
         "clients_deliveries.h",
         "clients_effects.h",
+        "clients_expiry.h",
         "clients_grants.h",
         "clients_ids.h",
         "clients_past.h",
         "clients_txn.h",
         "clients_watches.h",
         "damage.h",
+        "debts.h",
         "faults.h",
         "losses.h",
         "net.h",
@@ -169,10 +189,12 @@ lightcone_cc_library(
         "trace.h",
         "upgrade.h",
         "waits.h",
+        "workers.h",
         "world.h",
     ],
     deps = [
         ":audit",
+        ":expiry_judge",
         ":list_append_check",
         ":txn_judges",
         "//api/node:node_core",

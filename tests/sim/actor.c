@@ -101,7 +101,7 @@ static void on_done(struct sim_call *call, const struct router_result *result) {
     const bool served = result != NULL && result->status == STATUS_OK;
     uint64_t pause_ns = prng_between(&self->prng, 1, world->plan.think_ns_max + AGAIN_NS);
     if (served && prng_chance(&self->prng, 1, 2)) { pause_ns = 1; }
-    sim_world_put(world, &self->step, world->now_ns + pause_ns);
+    sim_world_put(world, &self->step, world->now_ns + pause_ns + self->rest_ns);
 }
 
 static void on_step(struct sim_world *world, struct sim_event *event) {

@@ -13,7 +13,8 @@ struct sim_actor {
     struct sim_call call;  // first
     struct prng prng;
     struct sim_event step;
-    bool outlasts;  // it goes on when the clients stop
+    uint64_t rest_ns;  // added to the pause behind an answer; `told` may set it
+    bool outlasts;     // it goes on when the clients stop
     // Fills in the next call. False ends the actor.
     bool (*ask)(struct sim_actor *self);
     // Takes the answer: NULL when the gateway has crashed.

@@ -72,7 +72,8 @@ static struct past past_of(struct engine *store, const struct shard_descriptor *
     struct walk walk;
     for (walk_open(&walk, store, shard); walk_next(&walk);) {
         if (hlc_before(gc, walk.version.ts)) { continue; }
-        if (walk.row != row && walk.version.kind != MVCC_DELETE) {
+        const bool ended = walk.version.expires.v != 0 && walk.version.expires.v <= gc.v;
+        if (walk.row != row && walk.version.kind != MVCC_DELETE && !ended) {
             past.sum += hash64(walk.value, hash64(walk.stored, 0));
         } else {
             past.rest++;
@@ -154,6 +155,27 @@ void sim_archive_turn(struct sim_archive *self, struct sim_node *node) {
 
 // --- Compactions ---
 
+// Sweeps tell a shard of its expiries. One of them stays under way until the next time.
+static void sweep(struct sim_archive *self) {
+    struct apply *apply = node_core_apply(self->node->core);
+    struct apply_sweep **it = &self->sweeps[self->node->position];
+    do {
+        while (*it != NULL && !apply_sweep_is_over(*it)) {
+            (void)apply_sweep_step(*it);
+        }
+        if (*it != NULL) { apply_sweep_end(apply, *it); }
+        *it = apply_sweep_begin(apply);
+        if (*it != NULL) { (void)apply_sweep_step(*it); }
+    } while (*it != NULL && prng_chance(&self->prng, 7, 8));
+    sim_node_touch(self->node);
+}
+
+void sim_archive_lost(struct sim_archive *self, struct sim_node *node, bool fell) {
+    struct apply_sweep **it = &self->sweeps[node->position];
+    if (*it != NULL && !fell) { apply_sweep_end(node_core_apply(node->core), *it); }
+    *it = NULL;
+}
+
 static void on_compaction(struct sim_world *world, struct sim_event *event) {
     struct sim_archive *self = (struct sim_archive *)event;
     self->node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
@@ -168,6 +190,8 @@ static void on_compaction(struct sim_world *world, struct sim_event *event) {
     self->dropped += dropped;
     SIM_NOTE(world, self->node, SIM_TRACE_FLUSH, "compacted", dropped, 0, 0);
     if (dropped > 0) { replica_table_each(node_core_table(self->node->core), compare, self); }
+    if (dropped > 0) { sim_workers_wake(self->node); }
+    if (world->plan.seed >= SIM_SEED_EXPIRY && !sim_node_is_paused(self->node)) { sweep(self); }
     sim_engine_compaction_begin(self->node->data_engine, &self->prng);
 }
 

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "tests/sim/node.h"
+#include "txn/apply/apply_sweep.h"
 
 enum { SIM_ARCHIVE_SHARDS_MAX = 256 };
 
@@ -18,8 +19,9 @@ struct sim_archive {
     struct engine *store;
     struct hlc_ts archived[SIM_ARCHIVE_SHARDS_MAX];  // by the id of the shard
     struct hlc_ts seen[SIM_NODES_MAX][SIM_ARCHIVE_SHARDS_MAX];
-    struct sim_node *node;  // that is being looked at
-    uint64_t dropped;       // by compactions
+    struct apply_sweep *sweeps[SIM_NODES_MAX];  // under way
+    struct sim_node *node;                      // that is being looked at
+    uint64_t dropped;                           // by compactions
     bool ended;
 };
 
@@ -28,6 +30,8 @@ void sim_archive_deinit(struct sim_archive *self);
 void sim_archive_start(struct sim_archive *self);
 // Judges the replicas of a node whose frontiers have moved.
 void sim_archive_turn(struct sim_archive *self, struct sim_node *node);
+// Ends the sweep of a node whose core is about to go. That of one that fell is only forgotten.
+void sim_archive_lost(struct sim_archive *self, struct sim_node *node, bool fell);
 // Waits until the silent shards have nothing but their live rows left, and ends the compactions.
 void sim_archive_finish(struct sim_archive *self);
 // Afterwards: gives each store all its versions back, for an audit.

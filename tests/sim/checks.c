@@ -352,6 +352,7 @@ static void check_gone(struct sim_checks *self) {
         struct sim_shard_record *record = &self->shards[i];
         if (!record->seen[position] && record->open[position]) {
             note_removal(self, record);
+            sim_workers_wake(self->node);
             record->incarnations[position] = 0;
         }
         record->open[position] = record->seen[position];
@@ -410,6 +411,9 @@ static void look(void *ctx, struct replica *replica) {
     check_whole(self, record, &f);
     check_leader(self, record, &f);
     check_report(self, record, &f);
+    if (f.health == RAFT_HOLLOW && !record->hollow[self->node->position]) {
+        sim_workers_wake(self->node);
+    }
     record->hollow[self->node->position] = f.health == RAFT_HOLLOW;
     uint64_t *commit = &record->commits[self->node->position];
     if (f.commit < *commit && f.health == RAFT_WHOLE) {
@@ -674,6 +678,16 @@ bool sim_checks_is_hollow(const struct sim_checks *self, const struct sim_node *
     for (uint32_t i = 0; i < self->shard_count; i++) {
         if (!shard_id_equal(self->shards[i].id, shard)) { continue; }
         return self->shards[i].hollow[node->position];
+    }
+    return false;
+}
+
+bool sim_checks_was_replaced(struct sim_checks *self, const struct sim_node *node,
+                             struct shard_id shard, uint64_t term) {
+    const struct sim_leader *leaders = record_of(self, shard)->leaders;
+    if (term >= SIM_TERMS_MAX || leaders[term].node != node->id.v) { return false; }
+    for (uint64_t later = term + 1; later < SIM_TERMS_MAX; later++) {
+        if (leaders[later].node != 0) { return true; }
     }
     return false;
 }

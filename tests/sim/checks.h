@@ -110,3 +110,6 @@ struct sim_node *sim_checks_holder(struct sim_checks *self, struct shard_id shar
 void sim_checks_print(struct sim_checks *self);
 // After convergence: digests of all shards on all nodes.
 void sim_checks_equality(struct sim_checks *self);
+// Tells whether the node has led that term of the shard, and a later term has had a leader.
+bool sim_checks_was_replaced(struct sim_checks *self, const struct sim_node *node,
+                             struct shard_id shard, uint64_t term);

@@ -128,7 +128,7 @@ static void encode_commit(struct sim_client *self, const struct sim_op *op, stru
                           struct sim_call *call) {
     uint8_t keys[SIM_OP_ITEMS_MAX][SIM_KEY_SIZE];
     uint8_t values[SIM_OP_ITEMS_MAX + 1][8 + VALUE_PAD_MAX];
-    struct command_mutation mutations[SIM_OP_ITEMS_MAX];
+    struct command_mutation mutations[SIM_OP_ITEMS_MAX] = {0};
     for (uint32_t i = 0; i < op->item_count; i++) {
         mutations[i].key = sim_key(self->world, op->items[i].key, keys[i]);
         mutations[i].kind = op->items[i].value == 0 ? COMMAND_DELETE : COMMAND_PUT;
@@ -143,7 +143,10 @@ static void encode_commit(struct sim_client *self, const struct sim_op *op, stru
     if (self->range) {
         mutations[0].kind = COMMAND_DELETE_RANGE;
         mutations[0].key = sim_shard_start(self->world, op->shard, ends[0]);
-        mutations[0].value = sim_shard_start(self->world, op->shard + 1, ends[1]);
+        // The judge of clients_expiry.h knows every delete of its keys.
+        mutations[0].value = self->world->plan.seed < SIM_SEED_EXPIRY
+                                 ? sim_shard_start(self->world, op->shard + 1, ends[1])
+                                 : sim_load_key(self->world, op->shard, 'X', 0, ends[1]);
     }
     struct command_commit commit = {.txn = id,
                                     .condition_count = op->conditional ? 1 : 0,

@@ -44,7 +44,7 @@ static struct command_trace trace_of(const struct sim_job *job, uint8_t parent) 
 static void encode_job(struct sim_call *call, const struct sim_job *job, uint16_t number) {
     uint8_t keys[MUTATIONS_MAX][SIM_KEY_SIZE];
     struct buf values[MUTATIONS_MAX];
-    struct command_mutation mutations[MUTATIONS_MAX];
+    struct command_mutation mutations[MUTATIONS_MAX] = {0};
     const uint8_t payload[] = {(uint8_t)(number >> 8), (uint8_t)number};
     const uint32_t count = job->emit_count + (job->consumes != NULL ? 3U : 2U);
     for (uint16_t i = 0; i < count; i++) {

@@ -12,7 +12,7 @@ enum { MS = 1000000, IDLE_US = 2000000 };
 #define FINISH_NS   UINT64_C(200000000000)
 
 static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
-    return hash64(row->value, hash64_u64(seed + row->found) + row->version.v);
+    return hash64(row->value, hash64_u64(seed + row->found + row->expires.v) + row->version.v);
 }
 
 // A delete that has been collected has no timestamp any more.
@@ -106,7 +106,8 @@ void sim_watches_deinit(struct sim_world *world) {
 static struct command_row row_at(struct apply *state, struct slice key, struct hlc_ts ts) {
     struct mvcc_version version = {0};
     const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
-    return (struct command_row){found, .value = version.value, .version = version.ts};
+    return (struct command_row){found, .value = version.value, .version = version.ts,
+                                .expires = version.expires};
 }
 
 // Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.

@@ -33,6 +33,7 @@ HLC = "tests/unit/dataplane/hlc/"
 SPLITS = 40000000
 LOSSES = 60000000
 RETENTION = 70000000
+EXPIRY = 90000000
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),

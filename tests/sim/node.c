@@ -333,7 +333,9 @@ static void stop_core(struct sim_node *self) {
     self->up = false;
     cancel_events(self);
     sim_calls_lost(self->world, self);
+    sim_archive_lost(&self->world->archive, self, false);
     node_core_destroy(self->core);
+    sim_workers_stop(self, false);
     raftlog_destroy(self->log);
     self->core = NULL;
     self->log = NULL;
@@ -365,6 +367,8 @@ void sim_node_fell(struct sim_node *self) {
     }
     self->up = false;
     cancel_events(self);
+    sim_archive_lost(&world->archive, self, true);
+    sim_workers_stop(self, true);
     self->core = NULL;
     self->log = NULL;
     self->group = NULL;
@@ -432,6 +436,8 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->env = &self->env;
     config->data = self->data_engine;
     config->log = self->log;
+    config->log_engine = self->log_engine;
+    config->jobs = sim_workers_start(self);
     config->support_duration_ns = plan->support_ns;
     config->support_interval_ns = plan->support_ns / 10;
     config->support_record_ns = self->record_ns;

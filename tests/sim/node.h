@@ -11,6 +11,7 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/workers.h"
 
 struct sim_world;
 struct sim_event;
@@ -65,6 +66,7 @@ struct sim_node {
     bool data_full;            // the data store has no room: the node stops itself
     uint64_t sync_scale;       // how much slower than the plan says
 
+    struct sim_workers workers;
     struct env env;
     struct node_core *core;
     uint32_t spoken;                         // newest cluster version of the release it runs

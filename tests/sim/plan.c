@@ -409,6 +409,17 @@ static void draw_retention(struct sim_plan *self) {
     if (self->digest_ns == 0 && self->seed % 4 != 0) { self->digest_ns = 1000000000; }
 }
 
+// Seven of eight worlds have workers, and half of all have debts.
+static void draw_slow_stores(struct sim_plan *self) {
+    struct prng prng;
+    prng_init(&prng, self->seed ^ UINT64_C(0x73746f726573));
+    if (self->seed < SIM_SEED_EXPIRY) { return; }
+    if (prng_chance(&prng, 1, 2)) { self->debt_every_ns = prng_between(&prng, 500, 5000) * MS; }
+    if (prng_chance(&prng, 1, 8)) { return; }
+    self->miss_one_of = UINT32_C(1) << prng_below(&prng, 5);
+    self->pause_one_of = UINT32_C(8) << prng_below(&prng, 5);
+}
+
 void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
@@ -428,6 +439,7 @@ void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed
     draw_splits(self);
     draw_operations(self);
     draw_retention(self);
+    draw_slow_stores(self);
     self->faults &= faults_allowed;
     clear_absent(self);
 }
@@ -497,6 +509,8 @@ void sim_plan_print(const struct sim_plan *self) {
     if (self->counts) { (void)printf(" counts"); }
     if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
     if (self->streams) { (void)printf(" streams"); }
+    if (self->pause_one_of != 0) { (void)printf(" workers"); }
+    if (self->debt_every_ns != 0) { (void)printf(" debts"); }
     if (self->sleeper) { (void)printf(" sleeper"); }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }

@@ -128,8 +128,11 @@ struct sim_plan {
     uint64_t flush_slow_ns;  // flushes take this much longer
     uint64_t disk_slow_ns;   // thresholds of the watchdog: this, four times and sixteen times it
     uint64_t frontier_ns;
-    uint64_t retention_ms;  // of the keyspace, once the load has set it; 0 = nothing is collected
-    uint64_t kept_us;       // outcomes and records of transactions; 0 = as long as in production
+    uint64_t retention_ms;   // of the keyspace, once the load has set it; 0 = nothing is collected
+    uint64_t kept_us;        // outcomes and records of transactions; 0 = as long as in production
+    uint32_t miss_one_of;    // moves of a cursor, for one that is not cached
+    uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
+    uint64_t debt_every_ns;  // on average; 0 = no store is ever in debt
 
     // Clients.
     bool busy;  // as much as the clients can, for a shorter time
@@ -171,13 +174,15 @@ struct sim_plan {
 // a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well,
 // in version 6. From SIM_SEED_LOSSES on majorities are lost, and the keyspace is erased in the end.
 // From SIM_SEED_RETENTION on old versions are collected, in version 8. From SIM_SEED_GRANTS on
-// grants and tokens change, in version 9.
+// grants and tokens change, in version 9. From SIM_SEED_EXPIRY on keys expire, workers read and
+// stores are in debt, in version 10.
 enum {
     SIM_SEED_SPLITS = 40000000,
     SIM_SEED_OPERATIONS = 50000000,
     SIM_SEED_LOSSES = 60000000,
     SIM_SEED_RETENTION = 70000000,
-    SIM_SEED_GRANTS = 80000000
+    SIM_SEED_GRANTS = 80000000,
+    SIM_SEED_EXPIRY = 90000000
 };
 
 // Returns the version that the newest program of the world speaks.
@@ -185,7 +190,8 @@ static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
     if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
     if (self->seed < SIM_SEED_LOSSES) { return CLUSTER_VERSION_6; }
     if (self->seed < SIM_SEED_RETENTION) { return CLUSTER_VERSION_7; }
-    return self->seed < SIM_SEED_GRANTS ? CLUSTER_VERSION_8 : CLUSTER_VERSION_9;
+    if (self->seed < SIM_SEED_GRANTS) { return CLUSTER_VERSION_8; }
+    return self->seed < SIM_SEED_EXPIRY ? CLUSTER_VERSION_9 : CLUSTER_VERSION_MAX;
 }
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

@@ -103,6 +103,10 @@ void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report
     self->recoveries += result->recoveries;
     self->collected += result->collected;
     self->revoked += result->revoked;
+    self->expired += result->expired;
+    self->fenced += result->fenced;
+    self->jobs += result->jobs;
+    self->stalls += result->stalls;
     self->events += result->events;
     self->faults += result->faults;
     self->virtual_ns += result->virtual_ns;
@@ -123,6 +127,11 @@ void sim_totals_print(const struct sim_totals *self, double cpu_seconds) {
     if (self->recoveries > 0) { (void)printf("recoveries %" PRIu64 "\n", self->recoveries); }
     if (self->collected > 0) { (void)printf("collected %" PRIu64 "\n", self->collected); }
     if (self->revoked > 0) { (void)printf("revoked %" PRIu64 "\n", self->revoked); }
+    if (self->expired + self->jobs + self->stalls > 0) {
+        (void)printf("expired %" PRIu64 ", fenced %" PRIu64 ", jobs %" PRIu64 ", stalls %" PRIu64
+                     "\n",
+                     self->expired, self->fenced, self->jobs, self->stalls);
+    }
     const struct sim_txn_stats *txns = &self->txns;
     (void)printf("transactions: ok %" PRIu64 " (%" PRIu64 " over several shards), aborted %" PRIu64
                  ", unknown %" PRIu64 "; reads %" PRIu64 " (%" PRIu64

@@ -44,6 +44,10 @@ struct sim_totals {
     uint64_t recoveries;
     uint64_t collected;
     uint64_t revoked;
+    uint64_t expired;
+    uint64_t fenced;
+    uint64_t jobs;
+    uint64_t stalls;
     uint64_t events;
     uint64_t faults;
     uint64_t virtual_ns;

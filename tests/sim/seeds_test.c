@@ -50,6 +50,10 @@ static bool reached_all(const struct sim_range *range, const struct sim_totals *
     if (totals->recoveries == 0) { missed = "a recovery"; }
     if (totals->collected == 0) { missed = "a compaction that drops something"; }
     if (totals->revoked == 0) { missed = "a grant that is removed"; }
+    if (totals->expired == 0) { missed = "a key that has expired"; }
+    if (totals->fenced == 0) { missed = "a commit of a lock's former owner"; }
+    if (totals->jobs == 0) { missed = "a job of a worker"; }
+    if (totals->stalls == 0) { missed = "a stalled store"; }
     if (missed != NULL) { (void)printf("FAILED: no world reached %s\n", missed); }
     return missed == NULL;
 }
@@ -67,14 +71,14 @@ int main(int argc, char **argv) {
         run(seed, &totals);
     }
     // A sixth as many worlds in which shards split, as many with the driver, with losses, and with
-    // retention; half of that with grants.
+    // retention; half of that with grants, and as many with expiry.
     for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 6; i++) {
         const uint64_t offset = (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS);
         run(SIM_SEED_SPLITS + offset, &totals);
         run(SIM_SEED_OPERATIONS + offset, &totals);
         run(SIM_SEED_LOSSES + offset, &totals);
         run(SIM_SEED_RETENTION + offset, &totals);
-        if (i % 4 < 2) { run(SIM_SEED_GRANTS + offset, &totals); }
+        run((i % 4 < 2 ? SIM_SEED_GRANTS : SIM_SEED_EXPIRY) + offset, &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);

@@ -36,10 +36,13 @@ static struct slice draw_key(struct sim_splits *self) {
     static const struct {
         size_t size;
         char bytes[4];
-    } tails[] = {{1, "1"},  {1, "2"},  {1, "3"},     {1, "5"},     {1, "A"}, {2, "B1"},
-                 {2, "B3"}, {2, "B6"}, {3, "E\0\1"}, {1, "F"},     {1, "L"}, {2, "L2"},
-                 {2, "L4"}, {2, "L7"}, {3, "M\0\1"}, {3, "M\0\2"}, {1, "S"}};
-    const size_t tail = prng_below(&self->prng, sizeof(tails) / sizeof(tails[0]));
+    } tails[] = {{1, "1"},  {1, "2"},  {1, "3"},     {1, "5"},     {1, "A"},    {2, "B1"},
+                 {2, "B3"}, {2, "B6"}, {3, "E\0\1"}, {1, "F"},     {1, "L"},    {2, "L2"},
+                 {2, "L4"}, {2, "L7"}, {3, "M\0\1"}, {3, "M\0\2"}, {1, "S"},    {1, "X"},
+                 {1, "X"},  {1, "X"},  {1, "X"},     {3, "X\0\2"}, {3, "X\0\4"}};
+    enum { OF_EXPIRY = 6 };  // the last ones: they leave keys that expire on shards of their own
+    const size_t unused = self->world->plan.seed < SIM_SEED_EXPIRY ? OF_EXPIRY : 0;
+    const size_t tail = prng_below(&self->prng, sizeof(tails) / sizeof(tails[0]) - unused);
     const uint32_t shard = (uint32_t)prng_below(&self->prng, self->world->plan.shard_count);
     const struct slice start = sim_shard_start(self->world, shard, self->key);
     memcpy(self->key + start.size, tails[tail].bytes, tails[tail].size);

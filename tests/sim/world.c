@@ -191,6 +191,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_counts_init(&self->counts, self);
     sim_past_init(&self->past, self);
     sim_grants_init(&self->grants, self);
+    sim_expiry_init(self);
     sim_archive_init(&self->archive, self);
 }
 
@@ -198,6 +199,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
 // them.
 static void world_deinit(struct sim_world *self) {
     sim_faults_stop(&self->faults);
+    sim_debts_stop(self);
     for (uint32_t i = 0; i < self->plan.node_count; i++) {
         sim_node_deinit(&self->nodes[i]);
     }
@@ -213,6 +215,7 @@ static void world_deinit(struct sim_world *self) {
     sim_actor_deinit(&self->counts.actor);
     sim_past_deinit(&self->past);
     sim_actor_deinit(&self->grants.actor);
+    sim_expiry_deinit(self);
     sim_archive_deinit(&self->archive);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -409,11 +412,13 @@ static void load(struct sim_world *self) {
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
     if (self->plan.seed >= SIM_SEED_GRANTS) { sim_actor_start(&self->grants.actor); }
+    sim_expiry_start(self);
     sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
     if (self->plan.sleeper) { sleep_an_hour(self); }
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "faults", 0, 0, 0);
     sim_faults_start(&self->faults);
+    sim_debts_start(self);
     sim_operator_start(&self->operator);
     sim_splits_start(&self->splits);
     sim_steward_start(&self->steward);
@@ -502,6 +507,7 @@ static bool is_at_rest(struct sim_world *self) {
 static void settle(struct sim_world *self) {
     if (self->failed) { return; }
     self->clients_stop = true;
+    sim_debts_stop(self);
     if (!settle_majority(self)) { return; }
     self->broken = 0;
     self->steward.last_client_done = true;
@@ -585,6 +591,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     sim_effects_audit(self);
     sim_counts_audit(&self->counts);
     sim_past_audit(&self->past);
+    sim_expiry_audit(self);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);
     }
@@ -608,6 +615,12 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->recoveries = self->losses.recoveries;
     out->collected = self->archive.dropped;
     out->revoked = self->grants.removed;
+    out->expired = self->expiry.history.ended_rows;
+    out->fenced = self->expiry.history.fenced;
+    out->stalls = self->debts.stalls;
+    for (uint32_t i = 0; i < self->plan.node_count; i++) {
+        out->jobs += self->nodes[i].workers.returned;
+    }
     out->upgrades = self->upgrade.raised;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {
         out->splits += self->checks.shards[i].split_off;

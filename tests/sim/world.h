@@ -13,11 +13,13 @@
 #include "tests/sim/clients_counts.h"
 #include "tests/sim/clients_deliveries.h"
 #include "tests/sim/clients_effects.h"
+#include "tests/sim/clients_expiry.h"
 #include "tests/sim/clients_grants.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_past.h"
 #include "tests/sim/clients_txn.h"
 #include "tests/sim/clients_watches.h"
+#include "tests/sim/debts.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
 #include "tests/sim/losses.h"
@@ -63,6 +65,8 @@ struct sim_world {
     struct sim_counts counts;
     struct sim_past past;
     struct sim_grants grants;
+    struct sim_expiry expiry;
+    struct sim_debts debts;
     struct sim_archive archive;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones
@@ -95,7 +99,11 @@ struct sim_result {
     uint64_t recoveries;
     uint64_t collected;  // records that compactions have dropped
     uint64_t revoked;    // grants and tokens that were removed
-    uint64_t upgrades;   // of the cluster's version
+    uint64_t expired;    // rows that clients found ended
+    uint64_t fenced;     // commits of former owners of a lock
+    uint64_t jobs;       // of workers
+    uint64_t stalls;
+    uint64_t upgrades;  // of the cluster's version
     uint64_t applied;
     uint64_t digests;
     uint32_t undecided;

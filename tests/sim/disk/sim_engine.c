@@ -9,6 +9,7 @@
 #include "tests/sim/disk/sim_engine.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "tests/sim/disk/sim_tree.h"
 
@@ -23,6 +24,9 @@ struct sim_engine {
     uint32_t root_capacity;
     uint64_t durable;
     bool full;
+    uint32_t debt;
+    uint32_t miss_one_of;
+    uint64_t cache_moves;
     struct engine_filters *filters;
     // The compaction under way: its input, and the keys that it will drop.
     struct sim_node *compacted;
@@ -54,6 +58,7 @@ struct sim_cursor {
     struct sim_item item;
     enum engine_family family;
     bool point;
+    bool cache_only;
     bool valid;
     enum status status;
 };
@@ -188,6 +193,13 @@ static struct slice prefix_of(struct slice full) {
 
 // After each move: an item of another family, or prefix, is the end; a rotten one is an error.
 static void land(struct sim_cursor *self, bool found) {
+    struct sim_engine *engine = self->engine;
+    if (self->cache_only && engine->miss_one_of != 0 &&
+        hash64_u64(++engine->cache_moves) % engine->miss_one_of == 0) {
+        self->valid = false;
+        self->status = STATUS_NOT_CACHED;
+        return;
+    }
     self->valid = found && self->item.key.data[0] == (uint8_t)(self->family + 1);
     if (self->valid && self->point) {
         self->valid = slice_equal(prefix_of(self->item.key), prefix_of(buf_slice(&self->sought)));
@@ -202,6 +214,11 @@ static void cursor_refresh(struct engine_cursor *base) {
     self->root = sim_tree_ref(self->engine->root);
     self->valid = false;
     self->status = STATUS_OK;
+}
+
+static void cursor_reach(struct engine_cursor *base, enum engine_reach reach) {
+    cursor_of(base)->cache_only = reach == ENGINE_REACH_CACHE;
+    cursor_refresh(base);
 }
 
 static void cursor_seek(struct engine_cursor *base, struct slice key) {
@@ -261,6 +278,7 @@ static struct engine_cursor *create_cursor(struct engine *base, enum engine_fami
                                            bool point) {
     static const struct engine_cursor_ops ops = {
         .refresh = cursor_refresh,
+        .reach = cursor_reach,
         .seek = cursor_seek,
         .seek_for_prev = cursor_seek_for_prev,
         .next = cursor_next,
@@ -389,6 +407,10 @@ static void engine_op_pressure(struct engine *base, struct engine_pressure *out)
     *out = (struct engine_pressure){.disk_free_size = self->full ? 0 : free_size};
 }
 
+static uint32_t engine_op_debt(struct engine *base) {
+    return engine_of(base)->debt;
+}
+
 // --- Compactions ---
 
 static void give_up_compaction(struct sim_engine *self) {
@@ -483,6 +505,7 @@ struct engine *sim_engine_create(const struct sim_engine_options *options) {
         .flush = engine_op_flush,
         .approximate_size = engine_op_approximate_size,
         .pressure = engine_op_pressure,
+        .debt = engine_op_debt,
         .set_filters = engine_op_set_filters,
         .compact = engine_op_compact,
     };
@@ -541,6 +564,14 @@ void sim_engine_crash_at(struct engine *engine, uint64_t sequence) {
 
 void sim_engine_set_full(struct engine *engine, bool full) {
     engine_of(engine)->full = full;
+}
+
+void sim_engine_set_misses(struct engine *engine, uint32_t one_of) {
+    engine_of(engine)->miss_one_of = one_of;
+}
+
+void sim_engine_set_debt(struct engine *engine, uint32_t debt) {
+    engine_of(engine)->debt = debt;
 }
 
 // Changes an item in place: in the newest state and in each that a crash may leave. Rot is not a

@@ -50,6 +50,10 @@ uint64_t sim_engine_crash(struct engine *engine, struct prng *prng);
 void sim_engine_crash_at(struct engine *engine, uint64_t sequence);
 // Writes give STATUS_NO_SPACE while full (also those that only remove); flushes too.
 void sim_engine_set_full(struct engine *engine, bool full);
+// Lets one in so many moves of a cursor on the cache alone end with STATUS_NOT_CACHED; 0 = none.
+void sim_engine_set_misses(struct engine *engine, uint32_t one_of);
+// Sets what engine_debt tells. Writes go on as before: writers are to ask first.
+void sim_engine_set_debt(struct engine *engine, uint32_t debt);
 // Bit rot that the checksum catches: reading this key gives STATUS_CORRUPT until it is written
 // anew. STATUS_NOT_FOUND when there is no such key.
 NODISCARD enum status sim_engine_corrupt(struct engine *engine, enum engine_family family,
