@@ -16,6 +16,7 @@ enum {
     PORT_MAX = 65535,
     PORT_DIGITS_MAX = 5,
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
+    CREATE_TTL_MARK = 1,  // behind the splits: a default ttl follows
 };
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -45,7 +46,9 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     for (uint32_t i = 0; i < self->split_count; i++) {
         codec_put_slice(w, self->splits[i]);
     }
-    if (self->ttl_ms != 0) { codec_put_varint(w, self->ttl_ms); }
+    if (self->ttl_ms == 0) { return; }
+    codec_put_u8(w, CREATE_TTL_MARK);
+    codec_put_varint(w, self->ttl_ms);
 }
 
 void catalog_raise_version_encode(struct codec_writer *w,
@@ -83,6 +86,7 @@ static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalo
     create->split_count = (uint32_t)count;
     create->splits = out->splits;
     if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
+    if (codec_get_u8(r) != CREATE_TTL_MARK) { codec_fail(r); }
     create->ttl_ms = codec_get_varint(r);
     if (create->ttl_ms == 0) { codec_fail(r); }
 }

@@ -6,6 +6,8 @@ import signal
 import subprocess
 import unittest
 
+import grpc
+
 from cluster import LIGHTCONE, ROOT, wait
 from command_case import CommandCase
 from shell_test import Terminal
@@ -75,9 +77,9 @@ class CommandTest(ExpiryCase):
                      *(step["rows"] for step in self.ask("txn run $KS -", steps)["results"])):
             self.assertEqual([(row.get("expires_at"), row.get("expires_at_text")) for row in rows], [(str(FAR_TS), FAR), (None, None)])
         for line in ("kv scan $KS", watch, "txn run $KS -", "shell $KS"):
-            self.assertRegex(self.sh(f"lightcone {line} --verbose", steps, says="").decode(), rf"a\t1\tends at {re.escape(FAR)}\n.*b\t2\n")
+            self.assertRegex(self.sh(f"lightcone {line} --verbose", steps, says=".*").decode(), rf"a\t1\tends at {re.escape(FAR)}\n.*b\t2\n")
             for words in ("", "--verbose --quiet"):
-                self.assertNotIn(b"ends", self.sh(f"lightcone {line} {words}", steps, says=""))
+                self.assertNotIn(b"ends", self.sh(f"lightcone {line} {words}", steps, says=".*"))
         self.assertEqual(self.sh("lightcone kv scan $KS", says="rows with an end: 1;"), b"a\t1\nb\t2\n")
         self.assertEqual(self.sh("lightcone kv get $KS a"), b"1")
         self.assertEqual(self.sh("lightcone kv get $KS a --verbose", says=r"ends at 2090\S+, in about \d+d\n"), b"1")
@@ -147,7 +149,10 @@ class BackupTest(ExpiryCase):
 
         def filled():
             names = [item["name"] for item in self.ask("keyspace list")["keyspaces"] if item["name"].startswith(f"restoring-{name}-")]
-            return names[0] if names and "b" in self.scan(names[0]) else None
+            try:
+                return names[0] if names and "b" in self.scan(names[0]) else None
+            except grpc.RpcError:  # it has no leader yet, or has its name by now
+                return None
         wait(lambda: process.poll() is not None or filled())
         process.send_signal(signal.SIGSTOP)
         return process, filled()

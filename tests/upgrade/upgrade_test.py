@@ -10,6 +10,7 @@ import pathlib
 import queue
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import grpc
@@ -398,6 +399,29 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual([old.data_service.Commit(request, timeout=30).timestamp for request in earlier], times)
             end = put(old, "some", b"a", b"1").timestamp + (alter.ttl_ms * 1000 << 12)
             self.assertEqual(ends(new), {b"a": end, **dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0)})
+
+    def test_backups_between_version_9_and_today_lose_no_end(self):
+        former = str(FORMER[9] / "lightcone")
+        with begin([NEW]) as new, begin([str(FORMER[9] / "lightconed")]) as old, tempfile.TemporaryDirectory() as folder:
+            def run(program, cluster, line, refusal=None):
+                done = subprocess.run([program, "--address", cluster.addresses, *line.split()], cwd=folder, capture_output=True, text=True,
+                                      timeout=60, check=False)
+                self.assertEqual(done.returncode, 1 if refusal else 0, f"{line}: {done.stderr}")
+                self.assertIn(refusal or "", done.stderr)
+            new.found()
+            old.found().create("some", 1, replicas=1)
+            put(old.nodes[0], "some", b"a", b"1")
+            run(former, old, "backup create some --to saved")
+            run(clusters.LIGHTCONE, new, "backup restore saved --into some")
+            run(clusters.LIGHTCONE, new, "backup create some --to saved --since last")
+            run(former, old, "backup restore saved --into plain")
+            self.assertEqual(get(old.nodes[0], "plain", b"a"), b"1")
+            run(clusters.LIGHTCONE, new, "kv put some a 1 --ttl 1h")
+            run(clusters.LIGHTCONE, new, "backup create some --to saved --since last")
+            run(former, new, "backup restore saved --into other", "a newer release")
+            for line in "backup restore saved --into other", "keyspace create other --ttl 1h":
+                run(clusters.LIGHTCONE, old, line, "cluster upgrade")
+            run(clusters.LIGHTCONE, old, "keyspace alter some --ttl 1h --retention 1d", "former release")
 
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):

@@ -158,10 +158,8 @@ static void test_a_shard_has_a_bounded_number_of_pins(void **state) {
     assert_int_equal(pin(COMMAND_PINS_MAX, 0), STATUS_OK);
 }
 
-static void test_the_right_half_has_frontier_and_pins(void **state) {
-    (void)state;
-    const uint64_t gc = frontier(&f, run(&f, OPS(PUT("x", "1"))));
-    assert_int_equal(pin(7, 0), STATUS_OK);
+// The right half is shard 17.
+static void split_at_m(void) {
     const struct log_entry entry = {
         ++f.index[0], 1, FIXTURE_EPOCH, {++f.clock.v}, .kind = LOG_ENTRY_COMMAND};
     struct apply_result result;
@@ -169,6 +167,13 @@ static void test_the_right_half_has_frontier_and_pins(void **state) {
                      &(struct state_split){&entry, &(struct shard_split){{17}, .key = KEY("m")}, 10,
                                            SLICE_LITERAL("base")},
                      &result);
+}
+
+static void test_the_right_half_has_frontier_and_pins(void **state) {
+    (void)state;
+    const uint64_t gc = frontier(&f, run(&f, OPS(PUT("x", "1"))));
+    assert_int_equal(pin(7, 0), STATUS_OK);
+    split_at_m();
     fixture_flush(&f);
     crash(&f);
     struct command_space space;
@@ -467,6 +472,44 @@ static void test_an_expired_version_counts_until_the_frontier_has_passed_it(void
     assert_int_equal(digest(&f), digest(&other));
 }
 
+static void test_a_shard_that_splits_under_its_sweep_keeps_its_expiries(void **state) {
+    (void)state;
+    const struct hlc_ts end = hlc_from_wall(104 * HOUR_US);
+    struct hlc_ts want;
+    (void)frontier(&f, run(&f, OPS(PUT_UNTIL("x", "1", end.v))));
+    fixture_flush(&f);
+    struct apply_sweep *sweep = apply_sweep_begin(f.apply);
+    split_at_m();
+    while (!apply_sweep_is_over(sweep)) {
+        (void)apply_sweep_step(sweep);
+    }
+    apply_sweep_end(f.apply, sweep);
+    assert_true(apply_frontier_due(f.apply, (struct shard_id){17}, 106 * HOUR_US, HOUR_US, &want));
+    assert_int_equal(want.v, end.v);
+}
+
+static void test_a_pin_holds_expiries_back_without_entries(void **state) {
+    (void)state;
+    (void)run(&f, OPS(PUT_UNTIL("a", "1", hlc_from_wall(102 * HOUR_US).v)));
+    (void)stay_silent(100, 102);
+    assert_int_equal(
+        order(&f, (struct command_retain){COMMAND_RETAIN_PIN, {0}, 1, 5 * HOUR_US, "a test"}),
+        STATUS_OK);
+    assert_int_equal(stay_silent(102, 106), 0);
+    assert_int_equal(stay_silent(106, 108), 1);
+}
+
+static void test_a_snapshot_has_expiries_but_nothing_that_has_expired(void **state) {
+    (void)state;
+    const uint64_t end = f.clock.v + 100;
+    (void)run(&f, OPS(PUT_UNTIL("a", "1", end), PUT_UNTIL("b", "1", end + 100)));
+    f.clock.v = end;
+    (void)frontier(&f, end);
+    send_in_place();
+    assert_int_equal(versions(&other), 1);
+    assert_int_equal(digest(&other), digest(&f));
+}
+
 static void test_keys_that_only_expire_leave_rocksdb_without_a_write(void **state) {
     enum { KEYS = 10000 };
     struct scratch_dir dir;
@@ -538,6 +581,9 @@ int main(void) {
         TEST(test_a_snapshot_behind_the_filters_does_not_rely_on_their_material),
         TEST(test_a_silent_shard_follows_its_expiries_and_no_further),
         TEST(test_an_expired_version_counts_until_the_frontier_has_passed_it),
+        TEST(test_a_shard_that_splits_under_its_sweep_keeps_its_expiries),
+        TEST(test_a_pin_holds_expiries_back_without_entries),
+        TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
     };
