@@ -48,6 +48,8 @@ struct state_machine {
     // Largest index whose effects the store holds now (after a restart: what the last flush kept).
     // 0 = none.
     uint64_t (*applied)(void *ctx, struct shard_id shard);
+    // Tells of entries that go to the log, before they are applied. Changes no state. May be NULL.
+    void (*foresee)(void *ctx, const struct log_entry *entries, uint32_t count);
     // Applies one entry of any kind (EMPTY too: it moves the applied index). Effects may be
     // buffered until end().
     void (*apply)(void *ctx, struct shard_id shard, const struct log_entry *entry,

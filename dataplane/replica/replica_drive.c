@@ -97,6 +97,9 @@ static void act_persist(struct replica *self, const struct raft_action *action) 
         .entry_count = count,
     };
     self->table->config.log->submit(self->table->config.log->ctx, &write, 1);
+    if (self->machine->foresee != NULL) {
+        self->machine->foresee(self->machine->ctx, write.entries, count);
+    }
     replica__collect_release(self, count);
 }
 

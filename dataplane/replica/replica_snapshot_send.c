@@ -44,7 +44,7 @@
 #define RETRY_NS      UINT64_C(250000000)  // after a failure, or when the receiver had no place
 #define FILL_NS       UINT64_C(10000000)   // between two batches of empty entries
 #define CHUNK_WAY_NS  UINT64_C(4000000)    // what a chunk takes of a link of 32 MB/s
-#define UNREAD_NS     UINT64_C(2000000)  // a chunk that a job reads is asked for each turn, and then
+#define UNREAD_NS     UINT64_C(2000000)    // between two looks for a chunk that a job reads
 #define PACE_BURST_NS UINT64_C(50000000)
 enum {
     WHOLE_RUN_MAX = 4 * REPLICA_CHUNKS_MAX,

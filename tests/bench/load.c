@@ -81,8 +81,22 @@ bool load_next(struct load *load, struct load_operation *out) {
     return true;
 }
 
+// Waits until the next operation is due. Returns when its time begins to count: one that is late
+// has been held up by the one before.
+static uint64_t load_pace(struct load *load) {
+    const uint64_t now_ns = program_now_ns();
+    if (load->config.rate == 0 || !atomic_load(&load->measuring)) { return now_ns; }
+    const uint64_t due_ns = load->due_ns != 0 ? load->due_ns : now_ns;
+    load->due_ns = due_ns + 1000000000 / load->config.rate;
+    if (due_ns <= now_ns) { return due_ns; }
+    const uint64_t wait_ns = due_ns - now_ns;
+    (void)nanosleep(
+        &(struct timespec){(time_t)(wait_ns / 1000000000), (long)(wait_ns % 1000000000)}, NULL);
+    return program_now_ns();
+}
+
 static void load_start(struct load *load, uint32_t slot) {
-    load->started_ns[slot] = program_now_ns();
+    load->started_ns[slot] = load_pace(load);
     load->driver->start(load, slot);
 }
 
@@ -174,6 +188,8 @@ static const char load_usage[] =
     "  --outstanding N                  operations in flight (64)\n"
     "  --keys N  --value-size N         (100000, 128)\n"
     "  --seconds N  --warmup-ms N       (5, 500)\n"
+    "  --rate N                         operations a second, while measuring (no bound)\n"
+    "  --seed N                         of the choice of keys (1)\n"
     "  --read-percent N                 of mixed (90)\n"
     "  --keyspace NAME                  of lightcone (bench)\n"
     "  --preload                        put every key first\n"
@@ -190,6 +206,8 @@ enum load_option {
     OPTION_VALUE_SIZE,
     OPTION_SECONDS,
     OPTION_WARMUP,
+    OPTION_RATE,
+    OPTION_SEED,
     OPTION_READ_PERCENT,
     OPTION_KEYSPACE,
     OPTION_PRELOAD,
@@ -221,6 +239,10 @@ static bool load_option(struct load_config *config, int option, char *value) {
         return program_number(value, 1, 86400, &config->seconds);
     case OPTION_WARMUP:
         return program_number(value, 0, 60000, &config->warmup_ms);
+    case OPTION_RATE:
+        return program_number(value, 0, 1000000, &config->rate);
+    case OPTION_SEED:
+        return program_number(value, 0, UINT32_MAX, &config->seed);
     case OPTION_READ_PERCENT:
         return program_number(value, 0, 100, &config->read_percent);
     case OPTION_KEYSPACE:
@@ -258,6 +280,8 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
         {"value-size", required_argument, NULL, OPTION_VALUE_SIZE},
         {"seconds", required_argument, NULL, OPTION_SECONDS},
         {"warmup-ms", required_argument, NULL, OPTION_WARMUP},
+        {"rate", required_argument, NULL, OPTION_RATE},
+        {"seed", required_argument, NULL, OPTION_SEED},
         {"read-percent", required_argument, NULL, OPTION_READ_PERCENT},
         {"keyspace", required_argument, NULL, OPTION_KEYSPACE},
         {"preload", no_argument, NULL, OPTION_PRELOAD},
@@ -290,12 +314,13 @@ int main(int argc, char **argv) {
                                         .value_size = 128,
                                         .seconds = 5,
                                         .warmup_ms = 500,
+                                        .seed = 1,
                                         .read_percent = 90};
     if (!load_arguments(argc, argv, &load->config)) {
         (void)fputs(load_usage, stderr);
         return 2;
     }
-    prng_init(&load->prng, 1);
+    prng_init(&load->prng, load->config.seed);
     histogram_init(&load->histogram);
     load->value = mem_alloc(load->config.value_size + 1);
     memset(load->value, 'v', load->config.value_size);

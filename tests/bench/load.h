@@ -41,6 +41,8 @@ struct load_config {
     uint32_t seconds;
     uint32_t warmup_ms;
     uint32_t read_percent;  // of mixed
+    uint32_t rate;          // operations a second at most; 0 = no bound
+    uint32_t seed;
     bool preload;
     bool via_gateway;
     const char *region;  // where the client says it is; NULL = nowhere
@@ -75,6 +77,7 @@ struct load {
     struct prng prng;
     uint8_t *value;
     uint64_t *started_ns;  // by slot
+    uint64_t due_ns;       // of the next operation, under a rate
     uint32_t preload_next;
     atomic_bool preloading;
     atomic_bool measuring;

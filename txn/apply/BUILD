@@ -12,6 +12,7 @@ lightcone_cc_library(
         "apply_digest.c",
         "apply_effect.c",
         "apply_export.c",
+        "apply_export.h",
         "apply_filter.c",
         "apply_garbage.h",
         "apply_internal.h",
@@ -29,6 +30,8 @@ lightcone_cc_library(
         "apply_store.c",
         "apply_sweep.c",
         "apply_touched.c",
+        "apply_warm.c",
+        "apply_warm.h",
     ],
     hdrs = [
         "apply.h",

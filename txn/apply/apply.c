@@ -14,6 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_warm.h"
 
 #include <string.h>
 
@@ -29,6 +30,11 @@ enum {
 static uint64_t port_applied(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
     return apply__shard(self, id)->written;
+}
+
+static void port_foresee(void *ctx, const struct log_entry *entries, uint32_t count) {
+    const struct apply *self = ctx;
+    if (self->warm != NULL) { apply_warm_entries(self->warm, entries, count); }
 }
 
 static void port_apply(void *ctx, struct shard_id id, const struct log_entry *entry,
@@ -136,6 +142,7 @@ struct apply *apply_create(struct engine *engine) {
     self->kept_us = APPLY_OUTCOME_KEPT_US;
     self->port = (struct state_machine){.ctx = self,
                                         .applied = port_applied,
+                                        .foresee = port_foresee,
                                         .apply = port_apply,
                                         .end = port_end,
                                         .remove = port_remove,
@@ -149,6 +156,7 @@ struct apply *apply_create(struct engine *engine) {
 
 void apply_destroy(struct apply *self) {
     if (self == NULL) { return; }
+    apply_warm_destroy(self->warm);
     apply__filters_end(self);
     apply__shards_destroy(self);
     mem_free(self->unswept);
@@ -188,6 +196,8 @@ struct mvcc_reader *apply_reader(struct apply *self) {
 
 void apply_set_jobs(struct apply *self, const struct jobs *jobs) {
     self->jobs = jobs;
+    apply_warm_destroy(self->warm);
+    self->warm = jobs != NULL ? apply_warm_create(self->engine, jobs) : NULL;
 }
 
 const struct jobs *apply_jobs(const struct apply *self) {

@@ -15,6 +15,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
+#include "txn/apply/apply_export.h"
 #include "txn/apply/apply_internal.h"
 
 enum {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The chunks of a snapshot on their way out. Where there are jobs, one reads the next chunk while
 // the one before is sent. It is a short job: a repair must go on however busy the node is.
+#include "txn/apply/apply_export.h"
+
 #include "dataplane/base/mem.h"
-#include "txn/apply/apply_internal.h"
 
 enum { CHUNK_SIZE_MAX = 1 << 30 };
 

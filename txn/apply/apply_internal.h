@@ -46,6 +46,7 @@ struct apply {
     bool reader_stale;  // something was written since its last refresh
     struct state_machine port;
     const struct jobs *jobs;  // may be NULL
+    struct apply_warm *warm;  // with jobs
     uint64_t lives;           // of shards, given out so far
     struct apply_touched touched;
     struct apply_decided decided;
@@ -173,12 +174,6 @@ struct apply_shard *apply__ranged_shard(struct apply *self, struct shard_id id,
 struct snapshot_stage apply__stage(const struct apply *self, struct shard_id shard);
 // Removes all of it, and the records of the shard itself, in the batch.
 void apply__drop(struct apply *self, struct apply_shard *shard);
-// Makes a cursor for each span, for a walk over all of it. Together they show this moment.
-void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
-                         const struct apply__spans *spans, struct engine_cursor **out);
-// Takes over a view of storage/snapshot, and returns what the port gives out (apply_export.c).
-struct state_export *apply__export_of(struct state_export *view);
-void apply__export_port(struct state_machine *port);
 // Fills in the part of the port that is about snapshots.
 void apply__snapshot_port(struct state_machine *port);
 

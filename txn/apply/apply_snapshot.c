@@ -24,6 +24,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_export.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/outbox/outbox.h"
 

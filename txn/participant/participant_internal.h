@@ -24,6 +24,7 @@ struct participant_served {
 };
 
 enum {
+    PARTICIPANT_RESUMES = 256,
     PARTICIPANT_SPARES_MAX = 64,
     PARTICIPANT_SPARE_SIZE_MAX = 1 << 16,
     PARTICIPANT_KEPT_BYTES_MAX = 64 << 20
@@ -44,11 +45,12 @@ struct participant {
     struct waitroom *room;
     struct participant_claims claims;
     struct participant_latches latches;
-    struct participant_pause *pauses;  // of shards that are about to split
-    size_t kept_bytes;                 // payloads of requests that wait
-    struct participant_job *jobs;      // that are not abandoned
-    struct engine_view cache;          // of the store, for reads on the loop
-    struct mvcc_reader *cache_reader;  // NULL until a read needs it
+    struct participant_pause *pauses;       // of shards that are about to split
+    size_t kept_bytes;                      // payloads of requests that wait
+    struct participant_job *jobs;           // that are not abandoned
+    struct engine_view cache;               // of the store, for reads on the loop
+    struct mvcc_reader *cache_reader;       // NULL until a read needs it
+    uint64_t resumes[PARTICIPANT_RESUMES];  // of long jobs, each at its remainder
     uint64_t chores_due_ns;
     bool closing;
     struct participant_stats stats;
@@ -130,10 +132,12 @@ NODISCARD bool participant__read_returned(struct participant_exec *self,
 // jobs, it says STATUS_NOT_CACHED before it waits for the disk or walks far.
 struct mvcc_reader *participant__loop_reader(struct participant *self);
 void participant__loop_reader_end(struct participant *self);
-// Has a job make the walk that this reader could not, and gives it the walk's rows. True when there
-// is no room for one: *out says so.
+// Tells whether a scan begins where a page of a long job has ended lately, and forgets that.
+bool participant__continues_long_scan(struct participant_exec *self);
+// Has a job make the walk, and gives it the walk's rows. True when there is no room for one: *out
+// says so.
 NODISCARD bool participant__job_start(struct participant_exec *self,
-                                      const struct participant_walk *walk,
+                                      const struct participant_walk *walk, bool is_long,
                                       struct command_response *out);
 // Abandons the job of an execution, if it has one.
 void participant__job_end(struct participant_exec *self);

@@ -5,7 +5,8 @@
 //               '-------------------allowance spent--------------------------^
 //
 // Each stage begins anew, which wastes one allowance at most. Only short jobs fill the cache, so a
-// page that asks for many rows skips that stage. Keys are never a long job: a request bounds them.
+// page that begins where a long job has ended is a long job at once. Keys are never a long job: a
+// request bounds them.
 //
 // A job has copies of all that it reads but the store. An execution that ends before its job just
 // abandons it, so cancelling, removing a replica and stopping never wait for a thread.
@@ -16,7 +17,7 @@
 
 #define CHORES_NS UINT64_C(100000000)
 
-enum { SHORT_STEPS = 1024, SHORT_BYTES = 256 << 10, SHORT_ROWS = 1000 };
+enum { SHORT_STEPS = 512, SHORT_BYTES = 128 << 10 };
 
 struct participant_job {
     struct job job;                 // first
@@ -88,6 +89,9 @@ static void done(struct job *job) {
         if (jobs_submit(apply_jobs(exec->participant->config.apply), job) == STATUS_OK) { return; }
     }
     detach(self);
+    if (job->rank == JOB_LONG && self->walk.resume != 0) {
+        exec->participant->resumes[self->walk.resume % PARTICIPANT_RESUMES] = self->walk.resume;
+    }
     story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_NODE);
     struct command_response response = {0};
     if (too_long) { refuse_overloaded(&response); }
@@ -96,24 +100,28 @@ static void done(struct job *job) {
     if (ended) { participant__exec_answer(exec, &response); }
 }
 
-static enum job_rank rank_of(const struct participant_walk *walk, bool spent) {
-    const enum command_subject subject = command_traits(walk->kind).subject;
-    if (subject == COMMAND_OF_KEYS) { return JOB_SHORT; }
+bool participant__continues_long_scan(struct participant_exec *self) {
     struct command_scan scan;
-    const bool many = subject == COMMAND_OF_RANGE &&
-                      command_scan_decode(walk->payload, &scan) == STATUS_OK &&
-                      scan.row_limit > SHORT_ROWS;
-    return spent || many ? JOB_LONG : JOB_SHORT;
+    if (command_traits(self->kind).subject != COMMAND_OF_RANGE ||
+        command_scan_decode(self->payload, &scan) != STATUS_OK) {
+        return false;
+    }
+    const uint64_t place = participant__place(scan.reverse ? scan.end : scan.start);
+    uint64_t *noted = &self->participant->resumes[place % PARTICIPANT_RESUMES];
+    if (*noted != place) { return false; }
+    *noted = 0;
+    return true;
 }
 
 bool participant__job_start(struct participant_exec *self, const struct participant_walk *walk,
-                            struct command_response *out) {
+                            bool is_long, struct command_response *out) {
     struct participant *participant = self->participant;
     struct apply *apply = participant->config.apply;
     struct participant_job *job = mem_alloc(sizeof(*job));
     job->job.run = run;
     job->job.done = done;
-    job->job.rank = rank_of(walk, participant->cache.spent);
+    job->job.rank =
+        is_long && command_traits(walk->kind).subject != COMMAND_OF_KEYS ? JOB_LONG : JOB_SHORT;
     job->exec = self;
     job->store = apply_store(apply);
     job->payload = bytes_copy(walk->payload);

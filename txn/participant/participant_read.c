@@ -229,8 +229,13 @@ static bool read_versions(struct participant_exec *self, struct replica *replica
                                     .contact = self->contact,
                                     .gc = self->gc,
                                     .rows = participant__buf_take(self->participant)};
+    if (participant__continues_long_scan(self)) {
+        return participant__job_start(self, &walk, true, out);
+    }
     participant__walk(&walk);
-    if (walk.status == STATUS_NOT_CACHED) { return participant__job_start(self, &walk, out); }
+    if (walk.status == STATUS_NOT_CACHED) {
+        return participant__job_start(self, &walk, self->participant->cache.spent, out);
+    }
     return walk_ended(self, replica, &walk, out);
 }
 

@@ -229,6 +229,7 @@ static enum status scan_rows(struct participant_walk *self,
         return st;
     }
     page_end(&page, &part);
+    self->resume = page.resume.size > 0 ? participant__place(page.resume) : 0;
     // A page is bounded far below what the rows may hold.
     ASSERT(page.w.status == STATUS_OK || page.w.status == STATUS_RESOURCE_EXHAUSTED);
     *out_detail = "no memory for the rows";

@@ -7,6 +7,7 @@
 // See:        txn/participant/README.md; tests/unit/txn/participant/participant_job_test.c
 #pragma once
 
+#include "dataplane/base/checksum.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command.h"
 
@@ -22,10 +23,15 @@ struct participant_walk {
     struct buf rows;
     struct hlc_ts uncertain;
     struct hlc_ts soonest;  // the first expiry among the rows; zero = none
+    uint64_t resume;        // the place at which a scan goes on; 0 = it has ended
     enum status status;     // not OK: the request is refused with `detail`
     const char *detail;
 };
 
+// Returns a number for a key at which a page begins; never 0.
+static inline uint64_t participant__place(struct slice key) {
+    return hash64(key, 0) | UINT64_C(1) << 63;
+}
 // Walks from the beginning, whatever an earlier walk has found.
 void participant__walk(struct participant_walk *self);
 // participant_versions.c

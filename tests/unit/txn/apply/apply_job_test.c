@@ -131,6 +131,35 @@ static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
     job_abandon(apply_middle_start(f.apply, ONE, NULL, NULL));
 }
 
+static void foresee(const struct op *ops) {
+    const struct log_entry entry = {.kind = LOG_ENTRY_COMMAND,
+                                    .payload = fixture_commit(&f, fixture_id(7777), ops)};
+    m->foresee(m->ctx, &entry, 1);
+}
+
+static void test_keys_that_entries_will_read_are_looked_up_ahead(void **state) {
+    (void)state;
+    apply_set_jobs(f.apply, &jobs.port);
+    foresee(OPS(PUT("k001", "v")));
+    m->foresee(m->ctx,
+               &(struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = SLICE_LITERAL("?")}, 1);
+    assert_int_equal(jobs.count, 0);
+    foresee(OPS(EXISTS("k001"), PUT("k001", "v")));
+    foresee(OPS(COUNT_UP("n")));
+    foresee(OPS(COUNT_UP("m")));
+    fake_jobs_finish(&jobs);
+    assert_int_equal(jobs.accepted[JOB_SHORT], 2);
+    // All of this store is cached: jobs become rare.
+    for (int i = 0; i < 1000; i++) {
+        foresee(OPS(COUNT_UP("n")));
+        fake_jobs_finish(&jobs);
+    }
+    assert_in_range(jobs.accepted[JOB_SHORT], 9, 20);
+    while (jobs.count == 0) {
+        foresee(OPS(COUNT_UP("n")));  // for the teardown
+    }
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -138,6 +167,7 @@ int main(void) {
         TEST(test_digest_of_jobs_is_that_of_its_moment),
         TEST(test_snapshot_of_jobs_has_the_same_bytes),
         TEST(test_walks_may_be_closed_under_their_jobs),
+        TEST(test_keys_that_entries_will_read_are_looked_up_ahead),
         TEST(test_middle_of_a_job_counts_while_the_range_stays),
     };
     return cmocka_run_group_tests_name("apply_job", tests, NULL, NULL);

@@ -215,8 +215,18 @@ static void test_scans_go_by_their_length(void **state) {
         scan_takes(5000, reverse, 0, 1);
         cold = true;
         scan_takes(10, reverse, 1, 0);
-        scan_takes(5000, reverse, 0, 1);
+        scan_takes(5000, reverse, 1, 1);
     }
+}
+
+static void test_pages_after_a_long_one_pass_the_cache_by(void **state) {
+    (void)state;
+    load(3000, false);
+    scan_takes(1001, false, 1, 1);
+    world_scan(node(1), fresh(), &(struct command_scan){.start = KEY("b1000"), .row_limit = 1000});
+    assert_int_equal(jobs.items[0]->rank, JOB_LONG);
+    fake_jobs_finish(&jobs);
+    ends_with(STATUS_OK);
 }
 
 static void test_deleted_keys_count_as_a_long_walk(void **state) {
@@ -258,7 +268,7 @@ static void test_full_queue_is_overloaded(void **state) {
 // CHECKED_BEFORE
 static void test_frontier_that_passes_the_snapshot_refuses_the_read(void **state) {
     (void)state;
-    read_cold(1, (struct command_snapshot){.at = first});
+    read_cold(1, (struct command_snapshot){.consistency = COMMAND_AT, .at = first});
     const struct hlc_ts second = put(KEY("a"), "2");
     world_run(world, 100);
     world_frontier(world, WORLD_LEFT, second);
@@ -409,6 +419,7 @@ int main(void) {
         TEST(test_cached_read_needs_no_job),
         TEST(test_read_keeps_its_snapshot_while_writes_go_on),
         TEST(test_scans_go_by_their_length),
+        TEST(test_pages_after_a_long_one_pass_the_cache_by),
         TEST(test_deleted_keys_count_as_a_long_walk),
         TEST(test_damage_is_told_from_a_job),
         TEST(test_full_queue_is_overloaded),
