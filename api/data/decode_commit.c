@@ -51,7 +51,7 @@ static const char *const data_mutation_names[COMMAND_MUTATION_KIND_COUNT] = {
     [COMMAND_DELETE_RANGE] = "delete_range",
     [COMMAND_MERGE] = "merge"};
 
-// Put and PutExpiring{key, value}, Delete{key}, DeleteRange{start, end}: two byte fields, numbers 1 and 2.
+// Put and PutExpiring{key, value}, Delete{key}, DeleteRange{start, end}: byte fields 1 and 2.
 static bool data_mutation_fields(struct slice message, struct command_mutation *out) {
     struct proto_reader r;
     struct proto_field field;
@@ -197,9 +197,9 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     if (!found) {
         char name[DATA_FIELD_SIZE];
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
-        return data__refuse(
-            refusal, STATUS_INVALID_ARGUMENT, name, 0,
-            "the mutation is none of put, put_expiring, delete, delete_range, merge, assign, emit and consume");
+        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
+                            "the mutation is none of put, put_expiring, delete, delete_range, "
+                            "merge, assign, emit and consume");
     }
     if ((int)out->kind == DATA_FIELD_PUT_EXPIRING) {
         out->kind = COMMAND_PUT;

@@ -50,7 +50,10 @@ class ExpiryTest(unittest.TestCase):
         self.cluster.create(self.name, 2, splits=[b"m"], **more)
 
     def alter(self, **fields):
-        return self.node.admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=self.name, **fields), timeout=30).keyspace
+        altered = self.node.admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=self.name, **fields), timeout=30).keyspace
+        # The answer does not wait for a node that has been silent.
+        wait(lambda: all(altered in node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces for node in self.cluster.nodes))
+        return altered
 
     def request(self, *mutations, **more):
         return pb.CommitRequest(keyspace=self.name, mutations=mutations, **{"txn_id": os.urandom(16), **more})
@@ -237,7 +240,7 @@ class ExpiryTest(unittest.TestCase):
             self.assertEqual(self.scan(), rows)
             sent += [(mutations, self.commit(*mutations)) for mutations in shapes]
         for mutations, first in sent[:len(shapes)]:
-            other = put((mutations[0].put.key or mutations[0].put_expiring.key), ttl_ms=5)
+            other = put(mutations[0].put.key or mutations[0].put_expiring.key, ttl_ms=5)
             with self.assertRaises(grpc.RpcError) as refused:
                 self.commit(other, *mutations[1:], txn_id=first.txn_id)
             self.assertEqual(detail(refused.exception).status, "INVALID_ARGUMENT")

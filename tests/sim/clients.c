@@ -351,6 +351,10 @@ static struct sim_node *draw_gateway(struct sim_client *self) {
     if (stays) { first = self->index % world->plan.node_count; }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
+        // A few draws of a decommissioned node would use up the time of the final check.
+        if (self->final && world->plan.seed >= SIM_SEED_EXPIRY && sim_losses_is_outcast(node)) {
+            continue;
+        }
         if (!sim_node_is_paused(node) && serves(self, node)) { return node; }
     }
     return NULL;

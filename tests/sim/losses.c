@@ -207,12 +207,14 @@ bool sim_losses_are_recovered(struct sim_world *world) {
     return catalog != NULL;
 }
 
+bool sim_losses_is_outcast(const struct sim_node *node) {
+    const struct catalog *catalog = sim_newest_catalog(node->world);
+    return catalog != NULL && node->up && catalog_node_is_gone(catalog, node->id);
+}
+
 bool sim_losses_has_outcast(const struct sim_world *world) {
-    const struct catalog *catalog = sim_newest_catalog(world);
-    for (uint32_t i = 0; catalog != NULL && i < world->plan.node_count; i++) {
-        if (world->nodes[i].up && catalog_node_is_gone(catalog, world->nodes[i].id)) {
-            return true;
-        }
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (sim_losses_is_outcast(&world->nodes[i])) { return true; }
     }
     return false;
 }

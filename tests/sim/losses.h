@@ -30,5 +30,6 @@ void sim_losses_start(struct sim_losses *self);
 bool sim_losses_are_recovered(struct sim_world *world);
 // Tells whether a node runs that has given its place up. A process would have stopped itself.
 bool sim_losses_has_outcast(const struct sim_world *world);
+bool sim_losses_is_outcast(const struct sim_node *node);
 // Deletes, restores, deletes and erases the keyspace while nodes crash. Nothing of it may be left.
 void sim_losses_erase(struct sim_losses *self);

@@ -500,7 +500,9 @@ static bool settle_majority(struct sim_world *self) {
     return within(self, longest, clients_idle, "a write and a read on every shard");
 }
 
+// The steward is yet to wipe a decommissioned node, and the audits look into every node.
 static bool is_at_rest(struct sim_world *self) {
+    if (self->plan.seed >= SIM_SEED_EXPIRY && sim_losses_has_outcast(self)) { return false; }
     return converged(self) && sim_splits_are_settled(self) && sim_effects_are_resolved(self);
 }
 
