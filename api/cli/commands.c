@@ -63,6 +63,8 @@ const struct commands_noun commands_nouns[] = {
     {"txn", "transactions"},
     {"outbox", "effects that commits ask for"},
     {"watch", "changes as they are committed"},
+    {"lock", "run a command while holding a lock"},
+    {"elect", "run a command as the one leader"},
     {"history", "the versions of a key"},
     {"shell", "statements and commands, one after the other"},
     {"trace", "how a transaction went over the nodes"},

@@ -134,6 +134,8 @@ bool commands_stands_alone(const char *noun);
     X(outbox_dead_back)      \
     X(outbox_dead_drop)      \
     X(watch)                 \
+    X(lock)                  \
+    X(elect)                 \
     X(history)               \
     X(trace)                 \
     X(shell)                 \

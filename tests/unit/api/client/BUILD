@@ -76,6 +76,16 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "client_lock_test",
+    srcs = ["client_lock_test.c"],
+    tags = ["net"],
+    deps = [
+        ":world",
+        "//deploy/bazel/sys:pthread",
+    ],
+)
+
 PUBLIC = [
     "//api/client/public:include/lightcone.h",
     "//api/client/public:liblightcone.so.0",

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+// Takes a lock and gives it back. Each take has an owner of its own, so a commit of an earlier one
+// that arrives late finds no key that names it.
+#include "api/client/lock_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+// A request gets this long even when the caller's wait is about to end, or the lock is lost.
+enum { REQUEST_MS_MIN = 2000 };
+
+struct taking {
+    struct lc_lock *lock;
+    const struct lc_lock_options *options;
+    struct lc_observer *observer;
+    uint64_t until_ns;
+    bool given_up;
+    struct err err;
+};
+
+uint64_t lc_lock_token(const struct lc_lock *self) {
+    return self->token;
+}
+
+const char *lc_lock_owner(const struct lc_lock *self) {
+    return self->owner;
+}
+
+struct lc_condition lc_lock_condition(const struct lc_lock *self) {
+    return (struct lc_condition){
+        .kind = LC_VALUE_EQUALS, .key = self->key, .value = slice_from_string(self->owner)};
+}
+
+// --- Giving back ---
+
+static enum status give_back(struct lc_lock *self, uint32_t timeout_ms, struct err *err) {
+    const struct lc_condition mine = lc_lock_condition(self);
+    const struct lc_mutation remove = {.kind = LC_DELETE, .key = self->key};
+    const struct lc_commit commit = {.keyspace = self->keyspace,
+                                     .conditions = &mine,
+                                     .condition_count = 1,
+                                     .mutations = &remove,
+                                     .mutation_count = 1};
+    struct lc_reply reply;
+    (void)!lc_commit_wait(self->client, &commit, timeout_ms, &reply);
+    const enum status st = lc__lock_result(&reply, err);
+    return st == STATUS_CONDITION_FAILED
+               ? err_set(err, st, "the key has expired, or was deleted or overwritten")
+               : st;
+}
+
+static void destroy(struct lc_lock *self) {
+    (void)pthread_mutex_destroy(&self->mu);
+    mem_free(self);
+}
+
+enum status lc_lock_release(struct lc_lock *self, struct err *err) {
+    if (self == NULL) { return STATUS_OK; }
+    const bool held = lc_lock_held(self, NULL);
+    lc__lock_keeper_stop(self);
+    // The key of a lost lock may be there still: a keep can arrive after the deadline.
+    const enum status st = give_back(self, held ? 0 : REQUEST_MS_MIN, err);
+    destroy(self);
+    return st;
+}
+
+// --- Taking ---
+
+static uint32_t request_ms(const struct taking *self) {
+    const uint32_t ms_max = self->lock->client->timeout_ms;
+    if (self->options->wait_ms == 0 || ms_max <= REQUEST_MS_MIN) { return ms_max; }
+    const uint32_t ms = lc__lock_ms_until(self->until_ns, ms_max);
+    return ms < REQUEST_MS_MIN ? REQUEST_MS_MIN : ms;
+}
+
+static bool goes_on(struct taking *self) {
+    const struct lc_lock_options *options = self->options;
+    if (self->given_up || lc__lock_now_ns() >= self->until_ns) { return false; }
+    self->given_up =
+        options->waiting != NULL && !options->waiting(options->ctx, &self->observer->holder);
+    return !self->given_up;
+}
+
+// Returns whether to try again after the error, and pauses before that.
+static bool outlasts(struct taking *self, enum status st) {
+    if (!lc__lock_is_passing(st) || !goes_on(self)) { return false; }
+    (void)poll(NULL, 0, LC_LOCK_PAUSE_MS);
+    return true;
+}
+
+static void draw_owner(struct lc_lock *self) {
+    uint64_t random[2];
+    char digits[LC_OWNER_DIGITS + 1];
+    if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random)) {
+        FATAL("the kernel gives no random bytes");
+    }
+    (void)snprintf(digits, sizeof(digits), "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
+    memcpy(self->owner, digits, LC_OWNER_DIGITS);
+}
+
+// Sends one take, and sends it again under its id for as long as its outcome is unknown.
+static enum status put_owner(struct taking *self) {
+    struct lc_lock *lock = self->lock;
+    uint8_t txn[LC_TXN_ID_SIZE];
+    lc_txn_id_make(txn);
+    draw_owner(lock);
+    const struct lc_condition absent = {.kind = LC_ABSENT, .key = lock->key};
+    const struct lc_mutation put =
+        lc_mutation_put_for(lock->key, slice_from_string(lock->owner), lock->ttl_ms);
+    const struct lc_commit commit = {.keyspace = lock->keyspace,
+                                     .txn = txn,
+                                     .conditions = &absent,
+                                     .condition_count = 1,
+                                     .mutations = &put,
+                                     .mutation_count = 1};
+    lock->sent_ns = lc__lock_now_ns();
+    for (bool unknown = false;;) {
+        struct lc_reply reply;
+        (void)!lc_commit_wait(lock->client, &commit, request_ms(self), &reply);
+        const bool settled = reply.result.status == STATUS_CANCELLED && reply.result.known;
+        lc__lock_shun(lock->client, lock->keyspace, lock->key, &reply.result);
+        lock->token = reply.result.timestamp;
+        const enum status st = lc__lock_result(&reply, &self->err);
+        unknown = unknown || st == STATUS_UNKNOWN_OUTCOME;
+        if (!unknown || settled || st == STATUS_OK || st == STATUS_CONDITION_FAILED) { return st; }
+        if (!outlasts(self, st)) { break; }
+    }
+    (void)give_back(lock, REQUEST_MS_MIN, NULL);
+    if (!lc__lock_is_passing(self->err.status)) { return self->err.status; }
+    return err_set(&self->err, STATUS_UNKNOWN_OUTCOME, "the key may stay taken for one ttl: %s",
+                   self->err.message);
+}
+
+// A take that was answered late leaves little of the ttl, or none: a keep has to confirm it.
+static enum status take_once(struct taking *self) {
+    struct lc_lock *lock = self->lock;
+    const enum status st = put_owner(self);
+    const uint64_t ttl_ns = lock->ttl_ms * LC_LOCK_MS;
+    if (st != STATUS_OK || lc__lock_now_ns() < lock->sent_ns + ttl_ns / 3) { return st; }
+    if (lc__lock_keep(lock, lock->ttl_ms, NULL) == STATUS_OK &&
+        lc__lock_now_ns() < lock->sent_ns + ttl_ns) {
+        return STATUS_OK;
+    }
+    (void)give_back(lock, REQUEST_MS_MIN, NULL);
+    return err_set(&self->err, STATUS_DEADLINE_EXCEEDED,
+                   "the cluster answers too slowly for a ttl of %u ms", lock->ttl_ms);
+}
+
+// Returns OK once the key has been seen free.
+static enum status await_free(struct taking *self) {
+    const struct lc_holder *holder = &self->observer->holder;
+    for (;;) {
+        const enum status st = lc__observer_read(self->observer, request_ms(self), &self->err);
+        if (st != STATUS_OK || !holder->found) { return st; }
+        for (bool due = false; !due;) {
+            if (!goes_on(self)) {
+                return err_set(&self->err, STATUS_CONDITION_FAILED, "the lock is held by %s%s%s",
+                               holder->owner, holder->text[0] == '\0' ? "" : " ", holder->text);
+            }
+            const uint64_t pause_ns = lc__lock_after(LC_LOCK_PAUSE_MS);
+            due = lc__observer_sleep(self->observer,
+                                     pause_ns < self->until_ns ? pause_ns : self->until_ns);
+        }
+    }
+}
+
+static enum status take(struct taking *self) {
+    for (;;) {
+        enum status st = take_once(self);
+        if (st == STATUS_OK) { return st; }
+        if (st == STATUS_CONDITION_FAILED) { st = await_free(self); }
+        if (st != STATUS_OK && !outlasts(self, st)) { return st; }
+    }
+}
+
+static enum status check(const struct lc_lock_options *options, const char *text, struct err *err) {
+    if (options->key.size == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key of a lock is empty");
+    }
+    if (options->ttl_ms != 0 &&
+        (options->ttl_ms < LC_LOCK_TTL_MS_MIN || options->ttl_ms > LC_LOCK_TTL_MS_MAX)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the ttl of a lock is 100 ms to 24 h");
+    }
+    if (text != NULL && strlen(text) > LC_LEADER_TEXT_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the text of a leader has at most %d bytes",
+                       LC_LEADER_TEXT_MAX);
+    }
+    return STATUS_OK;
+}
+
+static struct lc_lock *make(struct lc_client *client, const struct lc_lock_options *options,
+                            const char *text) {
+    struct lc_lock *self = mem_alloc(sizeof(*self) + options->key.size);
+    memcpy(self + 1, options->key.data, options->key.size);
+    *self = (struct lc_lock){.client = client,
+                             .keyspace = options->keyspace,
+                             .key = slice_make(self + 1, options->key.size),
+                             .ttl_ms = options->ttl_ms == 0 ? LC_LOCK_TTL_MS : options->ttl_ms,
+                             .mu = PTHREAD_MUTEX_INITIALIZER};
+    if (text != NULL) {
+        (void)snprintf(self->owner + LC_OWNER_DIGITS, sizeof(self->owner) - LC_OWNER_DIGITS, " %s",
+                       text);
+    }
+    return self;
+}
+
+enum status lc_campaign(struct lc_client *client, const struct lc_lock_options *options,
+                        const char *text, struct lc_lock **out_lock, struct err *err) {
+    *out_lock = NULL;
+    enum status st = check(options, text, err);
+    if (st != STATUS_OK) { return st; }
+    struct taking taking = {.lock = make(client, options, text),
+                            .options = options,
+                            .observer = lc_observe(client, options->keyspace, options->key),
+                            .until_ns = lc__lock_after(options->wait_ms)};
+    st = take(&taking);
+    if (st == STATUS_OK) {
+        st = lc__lock_keeper_start(taking.lock, &taking.err);
+        if (st != STATUS_OK) { (void)give_back(taking.lock, 0, NULL); }
+    }
+    lc_observer_close(taking.observer);
+    if (st == STATUS_OK) {
+        *out_lock = taking.lock;
+        return st;
+    }
+    destroy(taking.lock);
+    return taking.given_up ? err_set(err, STATUS_CANCELLED, "the wait for the lock was given up")
+                           : err_set(err, st, "%s", taking.err.message);
+}
+
+enum status lc_lock_take(struct lc_client *client, const struct lc_lock_options *options,
+                         struct lc_lock **out_lock, struct err *err) {
+    return lc_campaign(client, options, NULL, out_lock, err);
+}
