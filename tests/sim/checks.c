@@ -99,6 +99,10 @@ void sim_checks_lost(struct sim_checks *self, struct sim_node *node, uint64_t ke
             record->removed[position] = removals[*count].before;
             record->incarnations[position] = 0;
         }
+        // A replica that has lived in memory alone has promised nothing, and is forgotten.
+        if (record->opened_at[position] >= kept && record->unwritten[position]) {
+            record->incarnations[position] = 0;
+        }
     }
 }
 
@@ -339,6 +343,8 @@ static void check_identity(struct sim_checks *self, struct sim_shard_record *rec
     }
     if (known != 0) { note_removal(self, record); }
     record->incarnations[position] = f->incarnation;
+    record->opened_at[position] = sim_engine_sequence(self->node->log_engine);
+    record->unwritten[position] = f->durable == 0;
     record->whole[position] = false;
     record->walked[position] = 0;
     record->commits[position] = 0;
