@@ -230,6 +230,21 @@ static void test_client_retries_what_is_safe(void **state) {
     lc_reply_free(&reply);
 }
 
+// Goal: no attempt comes before the 50 ms that the node names.
+static void test_client_waits_as_long_as_it_is_told(void **state) {
+    struct world *world = *state;
+    struct lc_reply reply;
+    struct timespec from;
+    struct timespec to;
+    fake_node_fail(world->node, COMMAND_COMMIT, STATUS_OVERLOADED, 3);
+    clock_gettime(CLOCK_MONOTONIC, &from);
+    assert_int_equal(lc_put_wait(world->client, FAKE_KEYSPACE, text("a"), text("1"), &reply),
+                     STATUS_OK);
+    clock_gettime(CLOCK_MONOTONIC, &to);
+    assert_true((to.tv_sec - from.tv_sec) * 1000 + (to.tv_nsec - from.tv_nsec) / 1000000 >= 150);
+    lc_reply_free(&reply);
+}
+
 // Goal: after an answer of unknown outcome, a refusal of the repeat does not make it ABORTED.
 static void test_client_unknown_stays_unknown(void **state) {
     struct world *world = *state;
@@ -632,6 +647,7 @@ int main(void) {
         BOTH(test_client_txn_status),
         BOTH(test_client_refusals_name_the_field),
         BOTH(test_client_retries_what_is_safe),
+        BOTH(test_client_waits_as_long_as_it_is_told),
         BOTH(test_client_unknown_stays_unknown),
         BOTH(test_client_deadline_of_a_silent_node),
         BOTH(test_client_goes_around_a_dead_leader),
