@@ -162,7 +162,7 @@ static void test_a_range_delete_neither_counts_nor_deletes_what_has_expired(void
         (void)snprintf(key, sizeof(key), "k%05d", i);
         (void)run(OPS(PUT_UNTIL(key, "1", MANY_END)));
     }
-    (void)run(OPS(PUT_UNTIL("l", "1", 2 * MANY_END)));
+    (void)run(OPS(PUT_UNTIL("l", "1", UINT64_C(2) * MANY_END)));
     assert_int_equal(fixture_run(&f, 1, OPS(DELETE_RANGE("a", "z"))).status,
                      STATUS_RESOURCE_EXHAUSTED);
     next_entry_at(MANY_END + 1);
