@@ -61,7 +61,8 @@ def drop_files(node: Node) -> None:
 
 def load(node: Node, *words: str, idle: bool = False, **options: object) -> subprocess.Popen[bytes]:
     flags = [f"--{name}={value}" for name, value in options.items()]
-    return subprocess.Popen([*(IDLE if idle else []), LOAD, "--address", node.rpc, *words, *flags], stdout=subprocess.PIPE)
+    return subprocess.Popen([*(IDLE if idle else []), LOAD, "--address", node.rpc, *words, *flags], stdout=subprocess.PIPE,
+                            stderr=subprocess.DEVNULL)
 
 
 def result(process: subprocess.Popen[bytes]) -> dict[str, float]:
@@ -125,7 +126,7 @@ def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[st
 
 def measure(node: Node, rows: int, options: argparse.Namespace) -> None:
     fixed = {"reads": options.reads, "scans": options.scans, "export MiB": options.export}
-    mixes = {"alone": {}, "fixed rate": fixed, "full speed": dict.fromkeys(fixed, 0)}
+    mixes: dict[str, dict[str, int]] = {"alone": {}, "fixed rate": fixed, "full speed": dict.fromkeys(fixed, 0)}
     if options.each:
         mixes |= {f"{name} only": {name: rate} for name, rate in fixed.items()}
     runs: dict[str, list[dict[str, float]]] = {name: [] for name in mixes}

@@ -38,7 +38,8 @@ test('a key is gone at its end', async () => {
   assert.deepEqual(timeOf(expiresAt), timeOf(at + 50n * MS));
   while (await db.get('a'));
   assert.deepEqual([await db.get('a', { at: expiresAt - 1n }), await db.get('a', { at: expiresAt })], [Buffer.from('v'), undefined]);
-  await db.put('x', 'v', { expiresAt: new Date(0) });
+  await assert.rejects(db.put('x', 'v', { expiresAt: new Date(0) }), /before 2001/);
+  await db.put('x', 'v', { expiresAt: new Date('2020-01-01') });
   assert.equal(await db.get('x'), undefined);
 });
 

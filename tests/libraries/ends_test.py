@@ -20,7 +20,7 @@ LATER = datetime.datetime(2100, 1, 2, 3, 4, 5, 678901, datetime.timezone.utc)
 
 class EndsTest(LibraryCase):
     def set_default(self):
-        self.cluster.nodes[0].admin.KeyspaceAlter(pb.KeyspaceAlterRequest(name=self.name, ttl_ms=3600000), timeout=60)
+        self.cluster.nodes[0].admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=self.name, ttl_ms=3600000), timeout=60)
         wait(lambda: self.db.put("default", "") and self.db.get_row("default").expires_at, 60, "the default at the node")
 
     def test_the_same_in_javascript(self):
@@ -58,7 +58,9 @@ class EndsTest(LibraryCase):
         self.assertEqual([db.get("a", at=end - 1), db.get("a", at=end)], [b"v", None])
         db.put("x", "w", expires_at=db.get_row("x").expires_at)
         self.assertEqual(time_of(db.get_row("x").expires_at), LATER)
-        db.put("x", "w", expires_at=datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc))
+        for mistaken in (datetime.datetime.fromtimestamp(0), 1900000000):
+            self.assertRaisesRegex(lightcone.InvalidArgument, "before 2001", db.put, "x", "w", expires_at=mistaken)
+        db.put("x", "w", expires_at=datetime.datetime(2020, 1, 1))
         self.assertEqual(list(db.scan()), [])
 
     def test_a_transaction_takes_conditions(self):

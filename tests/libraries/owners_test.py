@@ -19,7 +19,7 @@ class Owners:
     def ask(self, job, *words):
         """Returns the job's answers."""
         def answers():
-            return [line[word] for line in job.lines[before:] for word in words if word in line]
+            return [line[word] for line in job.lines[before:] for word in line if word in words]
         before = len(job.lines)
         job.process.stdin.write("".join(f"{word}\n" for word in words).encode())
         job.process.stdin.flush()
