@@ -195,6 +195,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
         .server = self->server,
         .loop = node_loop(self->node),
         .env = node_env(self->node),
+        .jobs = node_jobs(self->node),
         .commit_size_max = options->commit_size_max,
     };
     self->data = data_create(&data);

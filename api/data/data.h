@@ -14,6 +14,7 @@
 #include "api/rpc/rpc.h"
 #include "dataplane/loop/loop.h"
 #include "dataplane/port/env.h"
+#include "dataplane/port/job.h"
 #include "txn/gateway/gateway.h"
 
 struct data;
@@ -24,6 +25,7 @@ struct data_config {
     struct gateway *gateway;
     struct hlc_clock *hlc;
     const struct env *env;
+    const struct jobs *jobs;  // write large pages of scans; NULL = the loop does
     struct node_id self;
     uint64_t commit_size_max;     // encoded bytes of one commit; 0 = SHARD_COMMIT_SIZE_MAX
     uint32_t items_max;           // requests in flight of all Batch streams; 0 = 16384

@@ -11,6 +11,9 @@
 //
 // Where answers are slow to come, as from a leader in another region, one command fetches as many
 // pages as an answer holds: each command costs a round trip.
+//
+// Encoding and sending a MiB takes a millisecond, so a job does that for large pages. Meanwhile
+// the loop only notes what it hears: that the next page is wanted, or that the client went away.
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -20,7 +23,12 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { DATA_SCAN_PAYLOAD_MAX = 3 * SHARD_KEY_SIZE_MAX, DATA_SCAN_FAR_NS = 20000000 };
+enum {
+    DATA_SCAN_PAYLOAD_MAX = 3 * SHARD_KEY_SIZE_MAX,
+    DATA_SCAN_FAR_NS = 20000000,
+    DATA_SCAN_JOB_SIZE = 32 << 10,
+    DATA_SCAN_LONG_SIZE = 256 << 10,
+};
 
 // State of a call.
 struct data_scan {
@@ -40,6 +48,12 @@ struct data_scan {
     struct command_certificate certificate;  // of that answer
     struct codec_reader rows;                // of that answer, those not sent yet
     struct bytes *kept;                      // holds them between two pages; NULL = none are left
+    struct data_page page;                   // the latest one written
+    enum status status;                      // of writing it
+    struct job job;
+    struct buf out;  // of the job
+    bool writing;    // the job has `out`, `page`, `status`, `rows` and `left`
+    bool wanted;     // the next page, while it does
     bool observed;
     bool running;
     bool cancelled;
@@ -79,7 +93,7 @@ static void data_scan_post(struct data_scan *state) {
     loop_post_completion(state->data->config.loop, &state->task);
 }
 
-// Keeps the rows that the page has not taken, beyond the life of their answer.
+// Keeps the rows that no page has taken, beyond the life of their answer.
 static void data_scan_keep_rest(struct data_scan *state) {
     const size_t size = codec_remaining(&state->rows);
     if (size == 0) {
@@ -91,11 +105,80 @@ static void data_scan_keep_rest(struct data_scan *state) {
     }
 }
 
-// Sends a page, and ends the call after the last.
+// Adds the next page to the header in `out`, and has the call gather both. On the loop or in a job.
+static void data_scan_write(struct data_scan *state, struct buf *out) {
+    struct data_page *page = &state->page;
+    struct proto_writer w;
+    proto_writer_init(&w, out);
+    state->status = data__encode_page(&w, &state->rows, &state->request.scan, page);
+    if (page->rows > state->left) { state->status = STATUS_CORRUPT; }  // no more were asked for
+    state->left -= page->rows;
+    page->more = page->more && state->left > 0;
+    if (state->status == STATUS_OK && (page->rows > 0 || !page->more)) {
+        state->status = rpc_gather(rpc_call_of(state), buf_slice(out));
+    }
+}
+
+// Ends the call after the last page. Returns whether another follows.
+static bool data_scan_written(struct data_scan *state) {
+    if (state->status != STATUS_OK) {
+        data_scan_fail_status(state, state->status);
+        return false;
+    }
+    if (!state->page.more) {
+        state->finished = true;
+        rpc_finish(rpc_call_of(state));
+        return false;
+    }
+    data_scan_resume(state, state->page.resume);
+    data_scan_keep_rest(state);
+    return true;
+}
+
+static void data_scan_job_run(struct job *job) {
+    struct data_scan *state = data_scan_of(job, offsetof(struct data_scan, job));
+    data_scan_write(state, &state->out);
+    buf_deinit(&state->out);
+    if (state->status == STATUS_OK) { rpc_flush(rpc_call_of(state)); }
+}
+
+// The server ends its calls before the node stops, so this job is never abandoned.
+static void data_scan_job_done(struct job *job) {
+    struct data_scan *state = data_scan_of(job, offsetof(struct data_scan, job));
+    ASSERT(!job_is_abandoned(job));
+    state->writing = false;
+    if (state->cancelled) {
+        data_scan_fail_status(state, STATUS_CANCELLED);
+    } else if (data_scan_written(state) && (state->wanted || state->page.rows == 0)) {
+        data_scan_post(state);
+    }
+    state->wanted = false;
+    rpc_call_unref(rpc_call_of(state));
+}
+
+// Has a job write a large page, behind that header. False when the loop has to.
+static bool data_scan_job_start(struct data_scan *state, struct slice header) {
+    const struct jobs *jobs = state->data->config.jobs;
+    const size_t size = codec_remaining(&state->rows);
+    if (jobs == NULL || size < DATA_SCAN_JOB_SIZE) { return false; }
+    data_scan_keep_rest(state);
+    state->job.run = data_scan_job_run;
+    state->job.done = data_scan_job_done;
+    state->job.rank = size < DATA_SCAN_LONG_SIZE ? JOB_SHORT : JOB_LONG;
+    buf_init(&state->out, DATA_RESPONSE_SIZE_MAX);
+    if (buf_append(&state->out, header) != STATUS_OK ||
+        jobs_submit(jobs, &state->job) != STATUS_OK) {
+        buf_deinit(&state->out);
+        return false;
+    }
+    state->writing = true;
+    rpc_call_ref(rpc_call_of(state));
+    return true;
+}
+
 static void data_scan_send(struct data_scan *state) {
     struct rpc_call *call = rpc_call_of(state);
     struct data *data = state->data;
-    struct data_page page;
     struct proto_writer w;
     struct err err;
     if (access_need_again(call, &err) != STATUS_OK) {
@@ -106,24 +189,14 @@ static void data_scan_send(struct data_scan *state) {
     buf_reset(&data->out);
     proto_writer_init(&w, &data->out);
     data__put_header(data, &w, &state->certificate);
-    enum status st = data__encode_page(&w, &state->rows, &state->request.scan, &page);
-    if (page.rows > state->left) { st = STATUS_CORRUPT; }  // no more were asked for
-    state->left -= page.rows;
-    bool more = page.more && state->left > 0;
-    bool sends = page.rows > 0 || !more;
-    if (st == STATUS_OK && sends) { st = rpc_gather(call, buf_slice(&data->out)); }
-    if (st != STATUS_OK) {
-        data_scan_fail_status(state, st);
+    if (w.status != STATUS_OK) {
+        data_scan_fail_status(state, w.status);
         return;
     }
-    if (!more) {
-        state->finished = true;
-        rpc_finish(call);
-        return;
-    }
-    data_scan_resume(state, page.resume);
-    data_scan_keep_rest(state);
-    if (sends) {
+    if (data_scan_job_start(state, buf_slice(&data->out))) { return; }
+    data_scan_write(state, &data->out);
+    if (!data_scan_written(state)) { return; }
+    if (state->page.rows > 0) {
         rpc_flush(call);
     } else {
         data_scan_post(state);
@@ -190,7 +263,9 @@ static void data_scan_page(struct data_scan *state) {
 static void data_scan_run(struct loop_task *task) {
     struct data_scan *state = data_scan_of(task, offsetof(struct data_scan, task));
     struct rpc_call *call = rpc_call_of(state);
-    if (!state->finished) {
+    if (state->writing) {
+        state->wanted = true;
+    } else if (!state->finished) {
         enum status st =
             state->observed ? STATUS_OK : data__observe(state->data, state->request.hlc);
         state->observed = true;
@@ -211,7 +286,7 @@ static void data_scan_cancel_run(struct loop_task *task) {
     state->cancelled = true;
     if (state->running) {
         gateway_cancel(state->data->config.gateway, &state->call);
-    } else if (!state->finished) {
+    } else if (!state->finished && !state->writing) {
         data_scan_fail_status(state, STATUS_CANCELLED);
     }
     rpc_call_unref(call);

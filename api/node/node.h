@@ -65,6 +65,8 @@ void node_stop(struct node *self);
 void node_destroy(struct node *self);
 
 struct loop *node_loop(struct node *self);
+// Loop: runs work beside it.
+const struct jobs *node_jobs(struct node *self);
 // Loop. Its wall clock is the one that the core goes by, once there is a core.
 const struct env *node_env(const struct node *self);
 // Loop, development only: what is added to the machine's clock.

@@ -30,6 +30,10 @@ enum status node__reads_open(struct node *self, struct err *err) {
     return pool_create(&config, &self->reads.pool, err);
 }
 
+const struct jobs *node_jobs(struct node *self) {
+    return pool_jobs(self->reads.pool);
+}
+
 void node__reads_measure(struct node *self) {
     static const char *const names[] = {[JOB_SHORT] = "short", [JOB_LONG] = "long"};
     for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {

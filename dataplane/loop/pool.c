@@ -1,18 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: a mutex, a condition and a list for each rank. Jobs that have run gather in one more
-// list, and one task takes them all to the loop.
+// list, and a bell has the loop take them all.
 //
 // Long jobs have threads of their own because a thread without privileges cannot raise its priority
 // again. The loop must not wait for a lock that such a thread holds while it is off the processor,
-// so the lock of a rank covers a few pointers, and the list of finished jobs has none.
+// so the lock of a rank covers a few pointers, and the list of finished jobs has none. For the same
+// reason the bell is not the loop's own: libuv spins until the thread that rings it has left the
+// call, and the loop has just taken that thread's processor.
 #include "dataplane/loop/pool.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/thread.h"
 
+#include <uv.h>
+
+#include <errno.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 struct pool_queue {
     pthread_mutex_t mu;  // a leaf; guards all of the queue, and `job` of its threads
@@ -31,7 +38,9 @@ struct pool_thread {
 };
 
 struct pool {
-    struct loop_task task;  // first; posted by the thread that makes `finished` non-empty
+    int bell;  // an eventfd, written by the thread that makes `finished` non-empty
+    uv_poll_t ear;
+    bool listens;
     struct pool_config config;
     struct jobs port;
     struct pool_queue queues[JOB_RANK_COUNT];
@@ -41,7 +50,7 @@ struct pool {
     bool stopped;
 };
 
-// pthread calls fail only when used wrongly here: each failure is a bug.
+// The calls that are checked fail only when used wrongly here: each failure is a bug.
 static void check(int rc) {
     ASSERT(rc == 0);
 }
@@ -54,9 +63,14 @@ static void call_done(struct job *job) {
     }
 }
 
-static void deliver(struct loop_task *task) {
-    struct pool *self = (struct pool *)(void *)task;
-    if (self->stopped) { return; }
+// The bell is cleared before the list is taken, so a job that comes later rings it again.
+static void deliver(uv_poll_t *ear, int status, int events) {
+    struct pool *self = ear->data;
+    eventfd_t rings = 0;
+    (void)status;
+    (void)events;
+    (void)eventfd_read(self->bell, &rings);
+    loop_note_work(self->config.loop);
     struct job *oldest = NULL;
     for (struct job *job = atomic_exchange(&self->finished, NULL); job != NULL;) {
         struct job *next = job->next;
@@ -72,7 +86,7 @@ static void finish(struct pool *self, struct job *job) {
     do {
         job->next = before;
     } while (!atomic_compare_exchange_weak(&self->finished, &before, job));
-    if (before == NULL) { loop_post_completion(self->config.loop, &self->task); }
+    if (before == NULL) { check(eventfd_write(self->bell, 1)); }
 }
 
 // Waits for a job; NULL when the pool stops.
@@ -143,7 +157,6 @@ static int start_threads(struct pool *self, enum job_rank rank) {
 enum status pool_create(const struct pool_config *config, struct pool **out, struct err *err) {
     ASSERT(config->loop != NULL && config->waiting_max > 0);
     struct pool *self = mem_alloc(sizeof(*self));
-    self->task.run = deliver;
     self->config = *config;
     self->port = (struct jobs){self, submit};
     uint32_t count = 0;
@@ -154,13 +167,18 @@ enum status pool_create(const struct pool_config *config, struct pool **out, str
         check(pthread_cond_init(&self->queues[rank].work, NULL));
     }
     self->threads = mem_alloc_array(count, sizeof(self->threads[0]));
-    int rc = start_threads(self, JOB_SHORT);
+    self->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int rc = self->bell < 0 ? errno : start_threads(self, JOB_SHORT);
     if (rc == 0) { rc = start_threads(self, JOB_LONG); }
+    if (rc == 0) { rc = -uv_poll_init(loop_uv(config->loop), &self->ear, self->bell); }
     if (rc != 0) {
         pool_stop(self);
         pool_destroy(self);
-        return err_set(err, STATUS_IO, "a thread for reads (read.threads): %s", strerror(rc));
+        return err_set(err, STATUS_IO, "the threads for reads (read.threads): %s", strerror(rc));
     }
+    self->ear.data = self;
+    self->listens = true;
+    check(uv_poll_start(&self->ear, UV_READABLE, deliver));
     *out = self;
     return STATUS_OK;
 }
@@ -172,6 +190,7 @@ const struct jobs *pool_jobs(struct pool *self) {
 void pool_stop(struct pool *self) {
     ASSERT(!self->stopped);
     self->stopped = true;
+    if (self->listens) { uv_close((uv_handle_t *)&self->ear, NULL); }
     for (uint32_t i = 0; i < self->thread_count; i++) {
         struct pool_thread *thread = &self->threads[i];
         struct pool_queue *queue = &self->queues[thread->rank];
@@ -195,6 +214,7 @@ void pool_destroy(struct pool *self) {
         check(pthread_cond_destroy(&self->queues[rank].work));
         check(pthread_mutex_destroy(&self->queues[rank].mu));
     }
+    if (self->bell >= 0) { (void)close(self->bell); }
     mem_free(self->threads);
     mem_free(self);
 }

@@ -2,7 +2,7 @@
 // pool.h - threads that run the jobs of one loop: the real port of dataplane/port/job.h.
 // Invariants: I1 each rank has a queue and threads of its own, and begins its jobs in order. I2 at
 //             most waiting_max jobs of a rank wait. I3 done runs once for each accepted job.
-// Ownership:  jobs are the submitter's memory; the loop outlives pool_stop.
+// Ownership:  jobs are the submitter's memory; the loop has ended before pool_destroy.
 // Thread:     the loop's, but pool_stats (any), and pool_create and pool_destroy (the owner).
 // See:        dataplane/loop/README.md; tests/unit/dataplane/loop/pool_test.c
 #pragma once
@@ -29,7 +29,7 @@ struct pool_stats {
     uint32_t waiting;
 };
 
-// Starts the threads. STATUS_IO with a text when the kernel refuses one.
+// Starts the threads, before the loop runs. STATUS_IO with a text when the kernel refuses.
 NODISCARD enum status pool_create(const struct pool_config *config, struct pool **out,
                                   struct err *err);
 const struct jobs *pool_jobs(struct pool *self);

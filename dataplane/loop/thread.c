@@ -11,10 +11,12 @@
 
 #include <sched.h>
 #include <stdbool.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum {
     BACK_NICE = 10,
+    BACK_SLICE_NS = 20000000,
     MEAN_OF = 16,
     BURST_MAX = 64,  // what one turn may count for
     GATHER_FROM = 5 * MEAN_OF,
@@ -37,10 +39,22 @@ static void set_policy(int from, int to) {
     if (sched_getscheduler(0) == from) { (void)sched_setscheduler(0, to, &param); }
 }
 
-// Linux keeps a nice value for each thread. SCHED_IDLE would starve a scan on a busy node.
+// Linux keeps a nice value for each thread. SCHED_IDLE would starve a scan on a busy node. From
+// Linux 6.12 on, a woken thread interrupts the running one only if its own slice is the shorter.
 void thread_stands_back(void) {
-    set_policy(SCHED_OTHER, SCHED_BATCH);
-    (void)!nice(BACK_NICE);
+    struct {  // sched_attr, which the C library does not declare
+        uint32_t size;
+        uint32_t policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t runtime_ns;
+        uint64_t deadline_ns;
+        uint64_t period_ns;
+    } attr = {sizeof(attr), SCHED_BATCH, .nice = nice(BACK_NICE), .runtime_ns = BACK_SLICE_NS};
+    if (sched_getscheduler(0) == SCHED_OTHER && attr.nice >= 0) {
+        (void)syscall(SYS_sched_setattr, 0, &attr, 0);
+    }
 }
 
 void thread_rests(void) {

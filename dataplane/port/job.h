@@ -21,7 +21,7 @@ enum job_rank {
 };
 
 struct job {
-    void (*run)(struct job *self);  // may read the store, and never writes it
+    void (*run)(struct job *self);  // never writes the store
     void (*done)(struct job *self);
     enum job_rank rank;
     // Set by job_abandon. `run` may then end early or be left out, and `done` only frees the job.

@@ -124,6 +124,12 @@ def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[st
     return {**{f"{op} {p}": told[op][f"{p}_us"] for op in PROBES for p in ("p50", "p99")}, **{name: done[name][0] for name in rates}}
 
 
+def start_beside(node: Node) -> None:
+    """Starts the node in this session: Linux may share the processor between sessions first, whatever the priorities."""
+    with node.log.open("ab") as log:
+        node.process = subprocess.Popen([node.program, "--config", node.config], stdout=log, stderr=log)
+
+
 def measure(node: Node, rows: int, options: argparse.Namespace) -> None:
     fixed = {"reads": options.reads, "scans": options.scans, "export MiB": options.export}
     mixes: dict[str, dict[str, int]] = {"alone": {}, "fixed rate": fixed, "full speed": dict.fromkeys(fixed, 0)}
@@ -154,7 +160,8 @@ def main() -> None:
     cluster = Cluster(1)
     node = cluster.nodes[0]
     node.config.write_text(node.config.read_text().replace("cache_mb: 16", f"cache_mb: {options.cache}"))
-    with cluster:
+    with cluster.directory, contextlib.closing(node):
+        start_beside(node)
         cluster.found().create("cold", SHARDS, 1, splits=[key(rows * i // SHARDS) for i in range(1, SHARDS)])
         cluster.create("hot", 1, 1).create("written", 1, 1)
         result(load(node, "--preload", op="get", keyspace="hot", keys=HOT_KEYS, seconds=1))  # before the import: they go into files
