@@ -3,11 +3,13 @@
 // the thread rests as long as it has worked, and longer if it walked more than its rate.
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/loop/thread.h"
 
 enum { BYTES_PER_S = 32 << 20, SLACK_NS = 100000000 };
 
 static void run(struct worker_job *job) {
     struct node_sweep_job *self = (struct node_sweep_job *)job;
+    thread_stands_back(THREAD_A_TENTH);
     const uint64_t begin_ns = loop_monotonic_ns();
     const uint64_t paced_ns = apply_sweep_step(self->sweep) * 1000000000 / BYTES_PER_S;
     const uint64_t busy_ns = 2 * (loop_monotonic_ns() - begin_ns);

@@ -111,7 +111,7 @@ static void *thread_main(void *arg) {
     const struct pool_config *config = &self->pool->config;
     struct pool_queue *queue = &self->pool->queues[self->rank];
     (void)pthread_setname_np(pthread_self(), self->rank == JOB_LONG ? "walker" : "reader");
-    if (self->rank == JOB_LONG) { thread_stands_back(); }
+    thread_stands_back(self->rank == JOB_LONG ? THREAD_A_TENTH : THREAD_A_QUARTER);
     for (struct job *job = NULL; (job = take(self, queue)) != NULL;) {
         if (!job_is_abandoned(job)) {
             config->run != NULL ? config->run(config->ctx, job) : job->run(job);

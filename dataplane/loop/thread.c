@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 enum {
-    BACK_NICE = 10,
     BACK_SLICE_NS = 20000000,
     MEAN_OF = 16,
     BURST_MAX = 64,  // what one turn may count for
@@ -41,7 +40,10 @@ static void set_policy(int from, int to) {
 
 // Linux keeps a nice value for each thread. SCHED_IDLE would starve a scan on a busy node. From
 // Linux 6.12 on, a woken thread interrupts the running one only if its own slice is the shorter.
-void thread_stands_back(void) {
+void thread_stands_back(enum thread_share share) {
+    static _Thread_local bool stands_back;
+    if (stands_back) { return; }
+    stands_back = true;
     struct {  // sched_attr, which the C library does not declare
         uint32_t size;
         uint32_t policy;
@@ -51,7 +53,7 @@ void thread_stands_back(void) {
         uint64_t runtime_ns;
         uint64_t deadline_ns;
         uint64_t period_ns;
-    } attr = {sizeof(attr), SCHED_BATCH, .nice = nice(BACK_NICE), .runtime_ns = BACK_SLICE_NS};
+    } attr = {sizeof(attr), SCHED_BATCH, .nice = nice((int)share), .runtime_ns = BACK_SLICE_NS};
     if (sched_getscheduler(0) == SCHED_OTHER && attr.nice >= 0) {
         (void)syscall(SYS_sched_setattr, 0, &attr, 0);
     }

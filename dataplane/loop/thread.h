@@ -17,5 +17,8 @@ void thread_worked(uint32_t count);
 // else is busy.
 void thread_rests(void);
 
-// From now on the thread never interrupts another, and gets a tenth of the share of a busy one.
-void thread_stands_back(void);
+// Nice values: the share of a core that a thread gets beside a busy one.
+enum thread_share { THREAD_A_QUARTER = 5, THREAD_A_TENTH = 10 };
+// From now on the thread never interrupts another, and others interrupt it. Only the first call of
+// a thread counts.
+void thread_stands_back(enum thread_share share);

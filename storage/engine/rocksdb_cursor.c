@@ -111,6 +111,9 @@ static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
     self->reach = reach;
     rocksdb_readoptions_set_read_tier(self->options,
                                       reach == ENGINE_REACH_CACHE ? TIER_CACHE : TIER_ALL);
+    // RocksDB 7.8 forgets the tier for the parts of an index. It keeps a deadline, and one that has
+    // passed refuses every read of a file.
+    rocksdb_readoptions_set_deadline(self->options, reach == ENGINE_REACH_CACHE ? 1 : 0);
     rocksdb_readoptions_set_fill_cache(self->options, reach != ENGINE_REACH_BULK);
     rocksdb_readoptions_set_fill_cache(self->merged_options, reach != ENGINE_REACH_BULK);
     renew(self);
@@ -260,14 +263,18 @@ static struct slice ops_value(const struct engine_cursor *base) {
     return slice_make(value, size);
 }
 
+static bool is_miss(const char *error) {
+    const struct slice text = slice_from_string(error);
+    return slice_has_prefix(text, SLICE_LITERAL("Result incomplete")) ||
+           slice_has_prefix(text, SLICE_LITERAL("Operation timed out"));
+}
+
 static enum status ops_status(const struct engine_cursor *base) {
     const struct rocksdb_cursor *self = const_self_of(base);
-    static const char incomplete[] = "Result incomplete";
     if (self->blind) { return STATUS_NOT_CACHED; }
     char *error = NULL;
     rocksdb_iter_get_error(self->plain, &error);
-    if (error != NULL && self->reach == ENGINE_REACH_CACHE &&
-        strncmp(error, incomplete, sizeof(incomplete) - 1) == 0) {
+    if (error != NULL && self->reach == ENGINE_REACH_CACHE && is_miss(error)) {
         rocksdb_free(error);
         return STATUS_NOT_CACHED;
     }

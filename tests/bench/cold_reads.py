@@ -4,7 +4,7 @@
 
 Two probes ask one after the other at a fixed rate; an answer that is late also counts against the requests that it held up.
 Phases with and without other readers take turns. Those readers stand for clients on other machines, so they get the
-processor only when nothing else wants it. The store's files are dropped from the kernel's cache all the time.
+processor only when nothing else wants it. The store's files are dropped from the kernel's cache before each phase.
 """
 import argparse
 import base64
@@ -103,18 +103,14 @@ def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[st
     def short_scan() -> float:
         return float(bool(list(scan(pb.ScanRequest(keyspace="cold", start=key(random.randrange(rows)), limit=SCAN_ROWS)))))
 
-    def drop() -> float:
-        drop_files(node)
-        return 1
-
+    drop_files(node)
     export = pages()
     steps = {"scans": short_scan, "export MiB": lambda: len(next(export)) / (1 << 20)}
     done: dict[str, list[float]] = {name: [] for name in rates}
     with contextlib.ExitStack() as stack:
-        stack.enter_context(repeated(drop, 1, []))
         for name in steps.keys() & rates.keys():
             stack.enter_context(repeated(steps[name], rates[name], done[name]))
-        points = load(node, idle=True, op="get", keyspace="cold", keys=rows, seconds=seconds, seed=random.randrange(1 << 30),
+        points = load(node, idle=True, op="get", keyspace="cold", keys=rows, seconds=seconds + 1, seed=random.randrange(1 << 30),
                       rate=rates["reads"], outstanding=4 if rates["reads"] else 16) if "reads" in rates else None
         probes = {op: load(node, op=op, keyspace=keyspace, keys=HOT_KEYS, seconds=seconds, rate=rate, outstanding=1)
                   for op, (keyspace, rate) in PROBES.items()}

@@ -85,7 +85,7 @@ bool load_next(struct load *load, struct load_operation *out) {
 // has been held up by the one before.
 static uint64_t load_pace(struct load *load) {
     const uint64_t now_ns = program_now_ns();
-    if (load->config.rate == 0 || !atomic_load(&load->measuring)) { return now_ns; }
+    if (load->config.rate == 0 || atomic_load(&load->preloading)) { return now_ns; }
     const uint64_t due_ns = load->due_ns != 0 ? load->due_ns : now_ns;
     load->due_ns = due_ns + 1000000000 / load->config.rate;
     if (due_ns <= now_ns) { return due_ns; }
@@ -188,7 +188,7 @@ static const char load_usage[] =
     "  --outstanding N                  operations in flight (64)\n"
     "  --keys N  --value-size N         (100000, 128)\n"
     "  --seconds N  --warmup-ms N       (5, 500)\n"
-    "  --rate N                         operations a second, while measuring (no bound)\n"
+    "  --rate N                         operations a second (no bound)\n"
     "  --seed N                         of the choice of keys (1)\n"
     "  --read-percent N                 of mixed (90)\n"
     "  --keyspace NAME                  of lightcone (bench)\n"

@@ -112,7 +112,8 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
     } else if (self->ask(self)) {
         const uint64_t most = world->plan.deadline_ns_max;
-        self->call.budget_ns = prng_between(&self->prng, most / 4, most);
+        self->call.budget_ns =
+            self->budget_ns != 0 ? self->budget_ns : prng_between(&self->prng, most / 4, most);
         sim_call_begin(&self->call, gateway, 0);
     }
 }

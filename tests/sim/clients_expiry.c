@@ -5,6 +5,8 @@
 //
 // Owners take, keep and give back one lock, and write under it. Now and then they freeze for longer
 // than its ttl, and go on as if they still held it.
+//
+// Patient readers scan what any replica may serve, and outwait the longest pause of a worker.
 #include "tests/sim/clients_expiry.h"
 
 #include "dataplane/base/assert.h"
@@ -17,6 +19,8 @@
 #define MS UINT64_C(1000000)
 
 enum { CALLS_MAX = 2500, TTL_MS_MAX = 2000, REST_MS = 2500, PAUSE_MS_MAX = 80 };
+
+enum { PATIENCE_MS = 10000, READER_REST_MS = 400 };
 
 _Static_assert(SIM_SHARDS_MAX *SIM_EXPIRY_KEYS < EXPIRY_KEYS_MAX, "sets of keys are bits");
 
@@ -223,10 +227,46 @@ static void told_owner(struct sim_expiry_client *self) {
                                                   : ttl_ns - prng_below(prng, 30 * MS);
 }
 
-// --- Both ---
+// --- Patient readers ---
+
+static void ask_patiently(struct sim_expiry_client *self) {
+    const struct sim_world *world = world_of(self);
+    struct prng *prng = &self->actor.prng;
+    const uint32_t first = draw_shard(self) * SIM_EXPIRY_KEYS;
+    struct command_snapshot snapshot = {.consistency = COMMAND_ANY};
+    if (world->expiry.latest.v != 0 && prng_chance(prng, 1, 4)) {
+        snapshot.consistency = COMMAND_AT;
+        snapshot.at.v =
+            world->expiry.latest.v - prng_below(prng, span_of(world->plan.retention_ms));
+    }
+    self->scans = true;
+    self->reverse = prng_chance(prng, 1, 2);
+    for (uint32_t i = 0; i < SIM_EXPIRY_KEYS; i++) {
+        self->call->rows[self->call->row_count++].key = first + i;
+    }
+    sim_expiry_set_read(self, snapshot);
+}
+
+static bool is_reader(const struct sim_expiry_client *self) {
+    return self - world_of(self)->expiry.clients >= SIM_EXPIRY_USERS + SIM_EXPIRY_OWNERS;
+}
+
+bool sim_expiry_is_patient(const struct sim_node *node) {
+    const struct sim_world *world = node->world;
+    for (uint32_t i = 0; i < SIM_EXPIRY_CLIENTS; i++) {
+        const struct sim_expiry_client *it = &world->expiry.clients[i];
+        if (is_reader(it) && it->actor.call.active && it->actor.call.node == node &&
+            world->now_ns - it->call->begun_ns <= world->plan.turn_ns_max) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// --- All ---
 
 static bool is_owner(const struct sim_expiry_client *self) {
-    return self - world_of(self)->expiry.clients >= SIM_EXPIRY_USERS;
+    return self - world_of(self)->expiry.clients >= SIM_EXPIRY_USERS && !is_reader(self);
 }
 
 static bool ask(struct sim_actor *actor) {
@@ -236,7 +276,7 @@ static bool ask(struct sim_actor *actor) {
     if (history->call_count == CALLS_MAX) { return false; }
     self->call = &history->calls[history->call_count++];
     self->call->begun_ns = world_of(self)->now_ns;
-    (is_owner(self) ? ask_owner : ask_user)(self);
+    (is_reader(self) ? ask_patiently : is_owner(self) ? ask_owner : ask_user)(self);
     return true;
 }
 
@@ -298,6 +338,7 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     struct sim_expiry_client *self = (struct sim_expiry_client *)actor;
     struct sim_world *world = world_of(self);
     struct expiry_call *call = self->call;
+    if (world->expiry.judged) { return; }
     call->ended_ns = world->now_ns;
     if (result != NULL && result->status == STATUS_CORRUPT) {
         sim_fail(world, "expiry: a call was answered CORRUPT");
@@ -316,6 +357,7 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     world->expiry.latest = hlc_larger(world->expiry.latest, (struct hlc_ts){call->at});
     actor->rest_ns = prng_below(&actor->prng, 2) * prng_below(&actor->prng, PAUSE_MS_MAX * MS);
     if (is_owner(self)) { told_owner(self); }
+    if (is_reader(self)) { actor->rest_ns = prng_below(&actor->prng, READER_REST_MS * MS); }
 }
 
 void sim_expiry_init(struct sim_world *world) {
@@ -323,6 +365,7 @@ void sim_expiry_init(struct sim_world *world) {
         struct sim_actor *actor = &world->expiry.clients[i].actor;
         *actor = (struct sim_actor){.ask = ask, .told = told};
         sim_actor_init(actor, world, "expiry", i);
+        if (is_reader(&world->expiry.clients[i])) { actor->budget_ns = PATIENCE_MS * MS; }
     }
 }
 
@@ -344,6 +387,7 @@ void sim_expiry_start(struct sim_world *world) {
 void sim_expiry_audit(struct sim_world *world) {
     struct expiry_history *history = &world->expiry.history;
     if (history->calls == NULL) { return; }
+    world->expiry.judged = true;
     for (uint32_t i = 0; i < history->call_count; i++) {  // a read may still be under way
         if (history->calls[i].told != EXPIRY_SERVED) { history->calls[i].row_count = 0; }
     }

@@ -10,7 +10,8 @@
 #include "tests/sim/actor.h"
 #include "tests/sim/expiry_judge.h"
 
-enum { SIM_EXPIRY_USERS = 3, SIM_EXPIRY_CLIENTS = SIM_EXPIRY_USERS + 2 };
+enum { SIM_EXPIRY_USERS = 3, SIM_EXPIRY_OWNERS = 2, SIM_EXPIRY_READERS = 4 };
+enum { SIM_EXPIRY_CLIENTS = SIM_EXPIRY_USERS + SIM_EXPIRY_OWNERS + SIM_EXPIRY_READERS };
 // The keys of each shard: those of the users, then one that owners write, then the lock.
 enum { SIM_EXPIRY_GUARDED = 3, SIM_EXPIRY_LOCK, SIM_EXPIRY_KEYS };
 
@@ -28,11 +29,14 @@ struct sim_expiry {
     struct sim_expiry_client clients[SIM_EXPIRY_CLIENTS];
     struct hlc_ts latest;  // that an answer has brought
     struct expiry_history history;
+    bool judged;  // later answers are not looked at
 };
 
 void sim_expiry_init(struct sim_world *world);
 void sim_expiry_deinit(struct sim_world *world);
 void sim_expiry_start(struct sim_world *world);
+// Tells whether a patient reader has just sent a call to this node.
+bool sim_expiry_is_patient(const struct sim_node *node);
 // Needs stores with all versions.
 void sim_expiry_audit(struct sim_world *world);
 

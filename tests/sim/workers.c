@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Most pauses are those of a disk. A few outlast leases and retentions, and end early when the node
-// removes data, so that the job's caller still waits for what it then finds.
+// Most pauses are those of a disk. A few outlast leases and retentions, above all those of jobs
+// whose client is patient enough to get the answer.
 #include "tests/sim/workers.h"
 
 #include "dataplane/base/checksum.h"
@@ -10,7 +10,7 @@
 
 #define MS UINT64_C(1000000)
 
-enum { JOBS_MAX = 24, PAUSE_MS_MAX = 4000 };
+enum { JOBS_MAX = 24, PAUSE_MS_MAX = 4000, PATIENT_MS_MAX = 8000 };
 
 struct sim_work {
     struct sim_event event;  // first
@@ -25,6 +25,10 @@ static void pause_job(struct sim_work *self) {
     uint64_t most_ns = MS / 2;
     if (!world->net.calm && prng_chance(prng, 1, world->plan.pause_one_of)) {
         most_ns = PAUSE_MS_MAX * MS >> 2 * prng_below(prng, 3);
+    }
+    if (!world->net.calm && !self->ran && self->job->rank == JOB_SHORT &&
+        sim_expiry_is_patient(self->event.node)) {
+        most_ns = PATIENT_MS_MAX * MS;
     }
     sim_world_put(world, &self->event, world->now_ns + prng_between(prng, 1, most_ns));
 }

@@ -25,5 +25,5 @@ struct sim_workers {
 const struct jobs *sim_workers_start(struct sim_node *node);
 // Ends the jobs of a core that has been destroyed. Those of one that fell are only forgotten.
 void sim_workers_stop(struct sim_node *node, bool fell);
-// Ends the pauses: the node has just removed data that a job may want.
+// Ends the pauses: the node has just emptied or removed a replica.
 void sim_workers_wake(struct sim_node *node);

@@ -189,6 +189,7 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
 static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct stretch *out) {
     struct engine_cursor *cursor =
         engine_cursor_create_below(self->engine, span->family, span->end);
+    engine_cursor_reach(cursor, ENGINE_REACH_BULK);
     engine_cursor_seek(cursor, self->next != NULL ? bytes_slice(self->next) : span->start);
     bytes_unref(self->next);
     self->next = NULL;

@@ -89,7 +89,7 @@ static void test_each_job_comes_back_once(void **state) {
     const int own = getpriority(PRIO_PROCESS, 0);
     for (uint32_t i = 0; i < JOBS; i++) {
         assert_int_equal(jobs[i].done, ROUNDS);
-        assert_true(i % 2 ? jobs[i].nice > own || own == 19 : jobs[i].nice == own);
+        assert_true(jobs[i].nice == 19 || jobs[i].nice == own + (i % 2 ? 10 : 5));
     }
 }
 

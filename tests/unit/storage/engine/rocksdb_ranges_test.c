@@ -496,6 +496,25 @@ static void test_rocksdb_cursor_on_the_cache_never_ends_early(void **state) {
     engine_close(engine);
 }
 
+// Goal: a cursor on the cache alone reads no file, not even for a part of an index.
+static void test_rocksdb_cursor_on_the_cache_reads_no_index(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_view cache;
+    put_rows(engine, ENGINE_LOCAL, 0, 20 * ROWS);  // for an index of several parts
+    assert_int_equal(engine_flush(engine), STATUS_OK);
+    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("a"), SLICE_LITERAL("z"));
+    engine_close(engine);
+    engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    engine_view_init(&cache, engine, ENGINE_REACH_CACHE);
+    rocksdb_engine_count_blocks(true);
+    const uint64_t before = rocksdb_engine_blocks().read;
+    assert_not_cached(&cache.base);
+    assert_int_equal(rocksdb_engine_blocks().read, before);
+    rocksdb_engine_count_blocks(false);
+    engine_close(engine);
+}
+
 // Goal: rows that were removed by range do not come back to a cursor on the cache alone.
 static void test_rocksdb_cursor_on_the_cache_shows_no_removed_rows(void **state) {
     struct fixture *f = *state;
@@ -552,6 +571,7 @@ int main(void) {
         TEST(test_rocksdb_ranges_beside_damage_are_left),
         TEST(test_rocksdb_cursor_on_the_cache_never_ends_early),
         TEST(test_rocksdb_cursor_on_the_cache_shows_no_removed_rows),
+        TEST(test_rocksdb_cursor_on_the_cache_reads_no_index),
         TEST(test_view_ends_with_its_allowance),
         TEST(test_rocksdb_stores_have_threads_and_count_files),
     };
