@@ -91,12 +91,37 @@ static void test_a_version_that_the_store_has_removed_hides_nothing(void **state
     assert_int_equal(dropped(LIST(right), LIST(removed, right)), 0);
 }
 
+static void test_a_version_stays_until_the_frontier_has_reached_its_expiry(void **state) {
+    (void)state;
+    for (uint64_t expires = GC; expires <= GC + 1; expires++) {
+        struct engine *engine = sim_engine_create(&(struct sim_engine_options){0});
+        struct engine_batch *batch = engine_batch_create(engine);
+        const struct mvcc_version version = {
+            .ts = {5}, .prepared = {5}, .kind = MVCC_PUT, .expires = {expires}};
+        mvcc_put_version(batch, SLICE_LITERAL("a"), &version);
+        assert_int_equal(engine_write(engine, batch, true), STATUS_OK);
+        struct engine_cursor *seen = engine_cursor_create(engine, ENGINE_VERSION);
+        struct mvcc_dropper dropper = {{.gc = {GC}},
+                                       .view = engine_point_cursor_create(engine, ENGINE_VERSION),
+                                       .now = {GC + 5}};
+        engine_cursor_seek(seen, SLICE_EMPTY);
+        assert_int_equal(
+            mvcc_dropper_drops(&dropper, engine_cursor_key(seen), engine_cursor_value(seen)),
+            expires == GC);
+        engine_cursor_destroy(dropper.view);
+        engine_cursor_destroy(seen);
+        engine_batch_destroy(batch);
+        engine_close(engine);
+    }
+}
+
 int main(void) {
 #define TEST cmocka_unit_test
     const struct CMUnitTest tests[] = {
         TEST(test_all_above_the_frontier_counts_and_the_newest_value_below),
         TEST(test_a_delete_stays_while_the_store_has_something_older),
         TEST(test_a_version_that_the_store_has_removed_hides_nothing),
+        TEST(test_a_version_stays_until_the_frontier_has_reached_its_expiry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
