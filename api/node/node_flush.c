@@ -5,13 +5,15 @@
 // `data` has no WAL: what is not flushed is replayed from the raft log. A flush is due when the log
 // has grown by LOG_GROWTH since the last one, when a snapshot that was taken in waits for it, when
 // the catalogue changed (few bytes, wanted at once after a restart), or after a minute in which
-// anything was applied.
+// anything was applied. Each flush adds a file to level 0, however small: while writes are slowed
+// down, only a snapshot, a full disk or a much longer log asks for one.
 
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_debt.h"
 
-enum { FLUSH_LOG_GROWTH = 64 << 20 };
+enum { FLUSH_LOG_GROWTH = 64 << 20, FLUSH_LOG_GROWTH_SLOWED = 512 << 20 };
 #define FLUSH_CHECK_NS       UINT64_C(1000000000)
 #define FLUSH_PERIOD_NS      UINT64_C(60000000000)
 #define FLUSH_PERIOD_FULL_NS UINT64_C(5000000000)
@@ -38,6 +40,9 @@ static bool flush_wanted(struct node *self, uint64_t now_ns) {
     // What is flushed lets the raft log be trimmed, which is what makes room.
     bool full = self->room != REPLICA_ROOM_ENOUGH;
     bool period = now_ns >= self->flush_due_ns + (full ? FLUSH_PERIOD_FULL_NS : FLUSH_PERIOD_NS);
+    if (!full && replica_table_debt(node_core_table(self->core)).slows) {
+        return raftlog_size(self->log) > self->flush_log_size + FLUSH_LOG_GROWTH_SLOWED;
+    }
     self->flush_catalog_version = version;
     return grown || catalog || period;
 }

@@ -46,7 +46,8 @@ static bool slows(const struct replica_debt *self) {
 
 struct replica_debt_status replica_table_debt(const struct replica_table *self) {
     const char *state = slows(&self->debt) ? "slowed" : "free";
-    return (struct replica_debt_status){self->debt.own, self->debt.stalled ? "stalled" : state};
+    return (struct replica_debt_status){self->debt.own, self->debt.stalled ? "stalled" : state,
+                                        slows(&self->debt)};
 }
 
 const char *replica_table_debt_text(const struct replica_table *self) {

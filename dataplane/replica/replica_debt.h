@@ -35,6 +35,7 @@ void replica_table_watch_debt(struct replica_table *self, const struct replica_d
 struct replica_debt_status {
     uint32_t debt;      // of the store that is further behind
     const char *state;  // "free", "slowed" or "stalled"
+    bool slows;
 };
 struct replica_debt_status replica_table_debt(const struct replica_table *self);
 

@@ -170,6 +170,8 @@ static void set_data_options(rocksdb_options_t *options) {
         options, (size_t)2 * ROCKSDB_PENDING_GIB_STALL << 30);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);
     rocksdb_options_set_memtable_whole_key_filtering(options, 0);
+    // Else the last cursor to leave the inputs of a compaction deletes them, on the loop.
+    rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
     // Compacts a file with a long run of removals, as consumed effects leave: cursors step over
     // each.
     enum { RUN = 1 << 16 };

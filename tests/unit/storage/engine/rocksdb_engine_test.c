@@ -489,6 +489,42 @@ static void write_large(struct engine *engine, uint32_t number, size_t size) {
     engine_batch_destroy(batch);
 }
 
+static int count_tables(const char *path) {
+    DIR *dir = opendir(path);
+    assert_non_null(dir);
+    int count = 0;
+    for (const struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
+        count += strstr(e->d_name, ".sst") != NULL;
+    }
+    assert_int_equal(closedir(dir), 0);
+    return count;
+}
+
+// Goal: the loop's cursor is often the last user of a compaction's inputs, and deleting a gigabyte
+// takes a second.
+static void test_rocksdb_cursor_leaves_the_deleting_of_files_to_another_thread(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = must_open(f, f->path, ROCKSDB_ENGINE_DATA);
+    for (int i = 0; i < 2; i++) {
+        write_large(engine, 1, 100);
+        assert_int_equal(engine_flush(engine), STATUS_OK);
+    }
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOCAL);
+    engine_cursor_seek(cursor, SLICE_EMPTY);
+    rocksdb_compact_range(((struct rocksdb_engine *)(void *)engine)->db, NULL, 0, NULL, 0);
+    set_flush_threads(0);
+    const int before = count_tables(f->path);
+    engine_cursor_destroy(cursor);
+    const int after = count_tables(f->path);
+    set_flush_threads(2);
+    assert_int_equal(after, before);
+    for (int ms = 0; count_tables(f->path) == before; ms++) {
+        assert_true(ms < 60000);
+        (void)usleep(1000);
+    }
+    engine_close(engine);
+}
+
 // Goal: without threads nothing is flushed. The debt passes 1000 while two more memtables fit
 // without a delay, and it goes by itself once the threads are back.
 static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) {
@@ -547,6 +583,7 @@ int main(void) {
         TEST(test_rocksdb_store_of_another_program_is_refused),
         TEST(test_rocksdb_half_created_store_is_finished),
         TEST(test_rocksdb_data_is_in_full_debt_before_writers_wait),
+        TEST(test_rocksdb_cursor_leaves_the_deleting_of_files_to_another_thread),
         TEST(test_rocksdb_error_texts_become_statuses),
         TEST(test_rocksdb_lookups_of_what_is_not_there_read_nothing),
     };
