@@ -214,7 +214,7 @@ static uint64_t files_max(void) {
     return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
-enum { DEBT_STALL = 1000, DEBT_FILES = 20, DEBT_FILES_BEND = 18, DEBT_BEND = 900 };
+enum { DEBT_STALL = 1000, DEBT_FILES_BEND = 10, DEBT_BEND = 500 };
 
 static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
@@ -229,11 +229,11 @@ static uint64_t memtables_debt(struct rocksdb_engine *self) {
                   waiting * DEBT_STALL / ROCKSDB_WRITE_BUFFERS_MAX);
 }
 
-// The last tenth of `data` is long: flushes add small files there, however little is admitted.
+// The second half of `data` is long: it has to outlast a compaction, in which no file leaves.
 static uint64_t files_debt(struct rocksdb_engine *self) {
     const uint64_t files = files_at(self, 0);
     if (self->use == ROCKSDB_ENGINE_LOG) { return files * DEBT_STALL / ROCKSDB_LOG_FILES_SLOW; }
-    if (files <= DEBT_FILES_BEND) { return files * DEBT_STALL / DEBT_FILES; }
+    if (files <= DEBT_FILES_BEND) { return files * DEBT_BEND / DEBT_FILES_BEND; }
     return DEBT_BEND + (files - DEBT_FILES_BEND) * (DEBT_STALL - DEBT_BEND) /
                            (ROCKSDB_DATA_FILES_STALL - DEBT_FILES_BEND);
 }
