@@ -223,7 +223,7 @@ void apply_flush_done(struct apply *self, bool flushed) {
     sort_rows(&table->versions);
     sort_rows(&table->local);
     publish(self, table);
-    apply__sweeps_list(self);
+    self->flushed_since = true;
 }
 
 void apply__filters_revoke(struct apply *self, struct apply_shard *shard) {

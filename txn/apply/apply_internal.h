@@ -77,6 +77,7 @@ struct apply {
     struct apply_filters *filters;  // that the store has; may be NULL
     struct shard_id *unswept;       // shards that wait for a sweep
     uint32_t unswept_count;
+    bool flushed_since;  // they were listed
 };
 
 // A space of outcomes and records that a SPLIT has closed, as one shard lists it.
@@ -242,8 +243,6 @@ void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct h
 // Keeps new filters off the shard's keys and records, which change in another way than by entries.
 void apply__filters_revoke(struct apply *self, struct apply_shard *shard);
 void apply__filters_end(struct apply *self);
-// Lists the shards whose sweep the latest flush has made due.
-void apply__sweeps_list(struct apply *self);
 
 // --- Digests (apply_digest.c) ---
 

@@ -57,8 +57,10 @@ static bool outcomes_are_due(const struct apply *self, const struct apply_shard 
            apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.timestamp);
 }
 
-void apply__sweeps_list(struct apply *self) {
-    if (self->unswept_count > 0) { return; }  // each shard has its turn before any has a second
+// Lists the shards whose sweep a flush has made due. Each has its turn before any has a second.
+static void list_due(struct apply *self) {
+    if (self->unswept_count > 0 || !self->flushed_since) { return; }
+    self->flushed_since = false;
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!versions_are_due(it) && !outcomes_are_due(self, it)) { continue; }
         self->unswept = mem_realloc(self->unswept, (self->unswept_count + 1) * sizeof(it->id));
@@ -98,7 +100,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
 }
 
 struct apply_sweep *apply_sweep_begin(struct apply *self) {
-    while (self->unswept_count > 0) {
+    for (list_due(self); self->unswept_count > 0; list_due(self)) {
         struct apply_shard *shard = apply__shard(self, self->unswept[--self->unswept_count]);
         if (versions_are_due(shard) || outcomes_are_due(self, shard)) {
             return sweep_of(self, shard);

@@ -488,6 +488,20 @@ static void test_a_shard_that_splits_under_its_sweep_keeps_its_expiries(void **s
     assert_int_equal(want.v, end.v);
 }
 
+// Goal: a node that falls silent flushes no more, so its last flush has to count for every shard.
+static void test_a_shard_that_falls_due_while_others_wait_is_swept(void **state) {
+    (void)state;
+    (void)frontier(&f, run(&f, OPS(PUT("a", "1"), PUT("x", "1"))));
+    fixture_flush(&f);
+    split_at_m();
+    fixture_flush(&f);
+    uint32_t sweeps = 0;
+    for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(f.apply)) != NULL; sweeps++) {
+        apply_sweep_end(f.apply, sweep);
+    }
+    assert_int_equal(sweeps, 2);
+}
+
 static void test_a_pin_holds_expiries_back_without_entries(void **state) {
     (void)state;
     (void)run(&f, OPS(PUT_UNTIL("a", "1", hlc_from_wall(102 * HOUR_US).v)));
@@ -582,6 +596,7 @@ int main(void) {
         TEST(test_a_silent_shard_follows_its_expiries_and_no_further),
         TEST(test_an_expired_version_counts_until_the_frontier_has_passed_it),
         TEST(test_a_shard_that_splits_under_its_sweep_keeps_its_expiries),
+        TEST(test_a_shard_that_falls_due_while_others_wait_is_swept),
         TEST(test_a_pin_holds_expiries_back_without_entries),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
