@@ -163,6 +163,19 @@ static void place_replica(struct node_core *self, const struct shard_descriptor 
     (void)remove_if_removed(self, at);
 }
 
+// Tells whether the log has entries and no membership. The shard is then no right half, and only
+// the catalogue knows its members: a replica that opens without them would never campaign.
+static bool lacks_members(struct node_core *self, struct shard_id id) {
+    const struct log_store *log = raftlog_store(self->config.log);
+    struct log_membership found[LOG_MEMBERSHIPS_MAX];
+    uint32_t count = 0;
+    if (log->memberships(log->ctx, id, found, &count) != STATUS_OK) { return false; }
+    for (uint32_t i = 0; i < count; i++) {
+        bytes_unref(found[i].owner);
+    }
+    return count == 0 && bounds_of(self, id).last_index > 0;
+}
+
 // Opens a right half that the catalogue does not show here yet. Its log names the members.
 static void open_unreported(struct node_core *self, struct shard_id id, uint64_t incarnation) {
     const struct shard_range range = apply_range(self->apply, id);
@@ -192,7 +205,7 @@ static void place_ranged(struct node_core *self) {
             machine->remove(machine->ctx, id);
             continue;
         }
-        if (at == NULL && !machine->hollow(machine->ctx, id)) {
+        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id)) {
             open_unreported(self, id, written);
         }
         i++;
