@@ -294,7 +294,15 @@ def put_request(keyspace, key, value, **more):
 
 
 def put(node, keyspace, key, value, timeout=10, **more):
-    return node.data_service.Commit(put_request(keyspace, key, value, **more), timeout=timeout)
+    """Commits one put. While admission slows writes down it tries again, as the clients do."""
+    end = time.monotonic() + timeout
+    while True:
+        try:
+            return node.data_service.Commit(put_request(keyspace, key, value, **more), timeout=timeout)
+        except grpc.RpcError as error:
+            if not (error.details() or "").startswith("writes are slowed down") or time.monotonic() > end:
+                raise
+        time.sleep(0.05)
 
 
 def get(node, keyspace, key, timeout=10):
