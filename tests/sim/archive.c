@@ -5,6 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/world.h"
 
@@ -218,9 +219,16 @@ struct counting {
     uint64_t rest;
 };
 
+// A learner whose change of members never committed hears no frontier (docs/LIMITS.md).
+static bool is_left_behind(const struct sim_node *node, const struct replica *replica) {
+    const struct shard_descriptor *at =
+        catalog_shard(sim_newest_catalog(node->world), replica_shard(replica));
+    return at != NULL && replica_incarnation(replica) > at->config_epoch;
+}
+
 static void count_rest(void *ctx, struct replica *replica) {
     struct counting *self = ctx;
-    if (holds_rows(replica)) {
+    if (holds_rows(replica) && !is_left_behind(self->node, replica)) {
         self->rest += past_of(self->node->data_engine, replica_descriptor(replica), HLC_MAX).rest;
     }
 }

@@ -44,9 +44,11 @@ void sim_txn_lost(struct sim_txn_load *self, const struct sim_node *node, bool f
     }
 }
 
+// A node that takes the place of a wiped one counts its boots anew; the hold has ended by then.
 static bool is_there(const struct sim_txn_client *self) {
     const struct sim_txn_talk *talk = &self->talk;
-    return talk->node->up && talk->node->boot == talk->boot && !self->world->clients_stop;
+    return talk->node->up && talk->node->boot == talk->boot && talk->hold.gateway != NULL &&
+           !self->world->clients_stop;
 }
 
 // --- Reads ---
