@@ -247,8 +247,11 @@ void sim_deliveries_start(struct sim_world *world) {
 
 // --- The judge ---
 
+// The judge goes by the map of the first node, which the steward may replace meanwhile.
 static bool is_drained(struct sim_world *world) {
-    bool drained = true;
+    const struct sim_node *first = &world->nodes[0];
+    bool drained = first->up && first->core != NULL &&
+                   catalog_keyspace_count(node_core_catalog(first->core)) > 0;
     for (uint32_t i = 0; i < world->plan.shard_count && drained; i++) {
         uint8_t space[2][SIM_KEY_SIZE];
         const struct slice end = sim_shard_start(world, i + 1, space[1]);
