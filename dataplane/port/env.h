@@ -34,7 +34,7 @@ enum peer_message_type {
     PEER_CHANGES,         // the page that answers it
     PEER_BEAT,            // a node's health, and which nodes it hears; from version 6 on
     PEER_RECOVER,         // what is left of a shard without a majority; from version 7 on
-    PEER_DEBT,            // how far the sender's stores are behind; from version 10 on
+    PEER_DEBT,            // the sender is burdened, and its debt; from version 10 on
     PEER_MESSAGE_TYPE_COUNT
 };
 
@@ -68,7 +68,10 @@ static inline void env_send(const struct env *env, struct node_id peer, enum pee
 static inline bool env_crowded(const struct env *env, struct node_id peer) {
     return env->crowded != NULL && env->crowded(env->ctx, peer);
 }
+static inline uint32_t env_version(const struct env *env) {
+    return env->cluster_version != NULL ? *env->cluster_version : UINT32_MAX;
+}
 // True when all nodes of the cluster understand what this version brought.
 static inline bool env_has_version(const struct env *env, enum cluster_version version) {
-    return env->cluster_version == NULL || *env->cluster_version >= (uint32_t)version;
+    return env_version(env) >= (uint32_t)version;
 }

@@ -257,11 +257,9 @@ void command_scan_end_encode(struct codec_writer *w, bool more, struct slice res
 NODISCARD enum status command_scan_row_decode(struct codec_reader *r, struct command_row *out_row,
                                               bool *out_more, struct slice *out_resume);
 
-// Returns why a cluster below version 5 must not log the payload: its older replicas would not
+// Returns why a cluster of that version must not log the payload: its older replicas would not
 // decode it. NULL when they would, and for a payload that is corrupt anyway.
-const char *command_needs_version_5(enum command_kind kind, struct slice payload);
-// The same for version 10, which has brought expiry.
-const char *command_needs_version_10(enum command_kind kind, struct slice payload);
+const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version);
 
 // --- The envelope between gateway and replica ---
 enum command_method {

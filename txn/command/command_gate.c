@@ -66,7 +66,7 @@ static const char *of_acts(struct slice payload) {
     return why;
 }
 
-const char *command_needs_version_5(enum command_kind kind, struct slice payload) {
+static const char *needs_version_5(enum command_kind kind, struct slice payload) {
     if (kind == COMMAND_COMMIT) { return of_commit(payload); }
     if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) { return of_prepare(payload); }
     return kind == COMMAND_ACTS ? of_acts(payload) : NULL;
@@ -81,7 +81,7 @@ static bool has_expiry(struct slice commit) {
     return false;
 }
 
-const char *command_needs_version_10(enum command_kind kind, struct slice payload) {
+static const char *needs_version_10(enum command_kind kind, struct slice payload) {
     struct command_prepare_view prepare;
     const bool prepares = kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE;
     const bool expires = prepares ? command_prepare_decode(payload, &prepare) == STATUS_OK &&
@@ -89,4 +89,9 @@ const char *command_needs_version_10(enum command_kind kind, struct slice payloa
                                   : kind == COMMAND_COMMIT && has_expiry(payload);
     return expires ? "keys that expire need cluster version 10: run `lightcone cluster upgrade`"
                    : NULL;
+}
+
+const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version) {
+    const char *why = version < CLUSTER_VERSION_5 ? needs_version_5(kind, payload) : NULL;
+    return why == NULL && version < CLUSTER_VERSION_10 ? needs_version_10(kind, payload) : why;
 }

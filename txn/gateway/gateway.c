@@ -141,12 +141,7 @@ void gateway__start(struct gateway *self, struct router_call *call) {
     const bool before = self->may_start;
     self->may_start = true;
     fit_trace(self, call);
-    const char *too_new = env_has_version(self->config.env, CLUSTER_VERSION_5)
-                              ? NULL
-                              : command_needs_version_5(call->kind, call->payload);
-    if (too_new == NULL && !env_has_version(self->config.env, CLUSTER_VERSION_10)) {
-        too_new = command_needs_version_10(call->kind, call->payload);
-    }
+    const char *too_new = command_too_new(call->kind, call->payload, env_version(self->config.env));
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
     } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {

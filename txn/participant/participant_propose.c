@@ -191,12 +191,8 @@ void participant__note_proposed(struct participant_exec *self) {
 
 bool participant__propose(struct participant_exec *self, struct replica *replica,
                           struct command_response *out) {
-    const char *too_new = env_has_version(self->participant->config.env, CLUSTER_VERSION_5)
-                              ? NULL
-                              : command_needs_version_5(self->kind, self->payload);
-    if (too_new == NULL && !env_has_version(self->participant->config.env, CLUSTER_VERSION_10)) {
-        too_new = command_needs_version_10(self->kind, self->payload);
-    }
+    const char *too_new =
+        command_too_new(self->kind, self->payload, env_version(self->participant->config.env));
     if (too_new != NULL) {
         participant__refuse(out, STATUS_INVALID_ARGUMENT, too_new);
         return true;

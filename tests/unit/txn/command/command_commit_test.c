@@ -86,7 +86,7 @@ static void assert_needs_version_5(const struct command_commit *commit) {
     buf_init(&encoded, 1024);
     codec_writer_init(&writer, &encoded);
     command_commit_encode(&writer, commit);
-    assert_non_null(command_needs_version_5(COMMAND_COMMIT, buf_slice(&encoded)));
+    assert_non_null(command_too_new(COMMAND_COMMIT, buf_slice(&encoded), CLUSTER_VERSION_4));
     buf_deinit(&encoded);
 }
 

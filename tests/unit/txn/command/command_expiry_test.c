@@ -128,14 +128,15 @@ static const char *gate_of_prepare(struct command_expiry expiry) {
                                                          .participant_count = 1,
                                                          .participants = &KEY("a"),
                                                          .part = encode(expiry, 2)});
-    return command_needs_version_10(COMMAND_PREPARE, buf_slice(&outer));
+    return command_too_new(COMMAND_PREPARE, buf_slice(&outer), CLUSTER_VERSION_9);
 }
 
 static void test_an_expiry_needs_version_10(void **state) {
     (void)state;
-    assert_null(command_needs_version_10(COMMAND_COMMIT, encode(NEVER, 2)));
-    assert_non_null(command_needs_version_10(COMMAND_COMMIT, encode(DEFAULT(5), 2)));
-    assert_null(command_needs_version_10(COMMAND_COMMIT, SLICE_LITERAL("no commit")));
+    assert_null(command_too_new(COMMAND_COMMIT, encode(NEVER, 2), CLUSTER_VERSION_9));
+    assert_non_null(command_too_new(COMMAND_COMMIT, encode(DEFAULT(5), 2), CLUSTER_VERSION_9));
+    assert_null(command_too_new(COMMAND_COMMIT, SLICE_LITERAL("no commit"), CLUSTER_VERSION_9));
+    assert_null(command_too_new(COMMAND_COMMIT, encode(DEFAULT(5), 2), CLUSTER_VERSION_10));
     assert_null(gate_of_prepare(NEVER));
     assert_non_null(strstr(gate_of_prepare(AT(5)), "cluster upgrade"));
 }
