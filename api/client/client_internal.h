@@ -215,6 +215,8 @@ void lc__start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct l
 
 // --- client.c ---
 uint64_t lc__now_ns(void);
+// As pthread_create, but the thread leaves the program's signals to the program's own threads.
+int lc__thread_start(pthread_t *out, void *(*run)(void *ctx), void *ctx);
 // Between these two a batch may be started; false: the client is closing. The mutex is held.
 bool lc__may_start(struct lc_client *self);
 void lc__started(struct lc_client *self);          // takes the mutex

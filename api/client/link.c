@@ -12,7 +12,6 @@
 
 #include <grpc/grpc_security.h>
 
-#include <signal.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -189,12 +188,7 @@ static void lc_probe_start(struct lc_link *self) {
     lc_probe_join(self);
     self->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (self->stop_fd < 0) { return; }
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    self->probing = pthread_create(&self->thread, NULL, lc_probe_run, self) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    self->probing = lc__thread_start(&self->thread, lc_probe_run, self) == 0;
     if (!self->probing) {
         (void)close(self->stop_fd);
         self->stop_fd = -1;

@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
@@ -177,24 +176,13 @@ static void *keep_on(void *arg) {
     return NULL;
 }
 
-// Leaves the program's signals to its own threads.
-static int start_thread(struct lc_lock *self) {
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&self->keeper, NULL, keep_on, self);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error;
-}
-
 enum status lc__lock_keeper_start(struct lc_lock *self, struct err *err) {
     self->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
     self->stop_fd = self->timer_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
     int error = errno;
     if (self->stop_fd >= 0) {
         (void)set_timer(self, deadline_ns(self));
-        error = start_thread(self);
+        error = lc__thread_start(&self->keeper, keep_on, self);
         if (error == 0) { return STATUS_OK; }
         (void)close(self->stop_fd);
     }
