@@ -47,12 +47,13 @@ struct data_scan {
     bool far;                 // the latest answer was slow to come
     struct command_certificate certificate;  // of that answer
     struct codec_reader rows;                // of that answer, those not sent yet
-    struct bytes *kept;                      // holds them between two pages; NULL = none are left
+    struct buf *offered;                     // their memory, while the router's result lasts
+    struct buf kept;                         // holds them after that; empty = none are left
     struct data_page page;                   // the latest one written
     enum status status;                      // of writing it
     struct job job;
     struct buf out;  // of the job
-    bool writing;    // the job has `out`, `page`, `status`, `rows` and `left`
+    bool writing;    // the job has `out`, `page`, `status`, `rows`, `kept`, `bound` and `left`
     bool wanted;     // the next page, while it does
     bool observed;
     bool running;
@@ -93,16 +94,20 @@ static void data_scan_post(struct data_scan *state) {
     loop_post_completion(state->data->config.loop, &state->task);
 }
 
-// Keeps the rows that no page has taken, beyond the life of their answer.
+// Keeps the rows that no page has taken, beyond the life of their answer. A peer's are copied.
 static void data_scan_keep_rest(struct data_scan *state) {
     const size_t size = codec_remaining(&state->rows);
-    if (size == 0) {
-        bytes_unref(state->kept);
-        state->kept = NULL;
-    } else if (state->kept == NULL) {
-        state->kept = bytes_copy(codec_get_raw(&state->rows, size));
-        codec_reader_init(&state->rows, bytes_slice(state->kept));
+    if (size == 0 || state->kept.size > 0) { return; }
+    if (state->offered != NULL) {
+        state->kept = *state->offered;
+        *state->offered = (struct buf){0};
+        return;
     }
+    buf_init(&state->kept, size);
+    if (buf_append(&state->kept, codec_get_raw(&state->rows, size)) != STATUS_OK) {
+        FATAL("no memory for a page of %zu bytes", size);
+    }
+    codec_reader_init(&state->rows, buf_slice(&state->kept));
 }
 
 // Adds the next page to the header in `out`, and has the call gather both. On the loop or in a job.
@@ -117,6 +122,8 @@ static void data_scan_write(struct data_scan *state, struct buf *out) {
     if (state->status == STATUS_OK && (page->rows > 0 || !page->more)) {
         state->status = rpc_gather(rpc_call_of(state), buf_slice(out));
     }
+    if (state->status == STATUS_OK && page->more) { data_scan_resume(state, page->resume); }
+    if (codec_remaining(&state->rows) == 0) { buf_deinit(&state->kept); }
 }
 
 // Ends the call after the last page. Returns whether another follows.
@@ -130,7 +137,6 @@ static bool data_scan_written(struct data_scan *state) {
         rpc_finish(rpc_call_of(state));
         return false;
     }
-    data_scan_resume(state, state->page.resume);
     data_scan_keep_rest(state);
     return true;
 }
@@ -226,13 +232,17 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
         state->certificate = result->certificate;
         codec_reader_init(&state->rows, result->payload);
+        state->offered = result->rows;
+        rpc_call_ref(rpc_call_of(state));
         data_scan_send(state);
+        state->offered = NULL;
+        rpc_call_unref(rpc_call_of(state));
     }
 }
 
 static void data_scan_page(struct data_scan *state) {
     struct data *data = state->data;
-    if (state->kept != NULL) {
+    if (state->kept.size > 0) {
         data_scan_send(state);
         return;
     }
@@ -360,7 +370,7 @@ static void data_scan_released(void *ctx, struct rpc_call *call) {
     struct data_scan *state = rpc_call_state(call);
     (void)ctx;
     if (state->data != NULL) { buf_deinit(&state->payload); }
-    bytes_unref(state->kept);
+    buf_deinit(&state->kept);
 }
 
 void data__scan_register(struct data *self) {

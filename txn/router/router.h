@@ -53,6 +53,8 @@ struct router_result {
     // As in command_response: there are no rows, so the status is ABORTED_RETRY.
     struct hlc_ts uncertain;
     uint32_t retry_after_ms;  // OVERLOADED: as the leader said; 0 = it named no time
+    // The memory of `payload`, or NULL. The callee may take it, and leaves an empty buf then.
+    struct buf *rows;
 };
 
 // One request of a client. The fields before "private" are the caller's.

@@ -148,7 +148,9 @@ void router__finish(struct router_slot *slot, const struct router_result *result
         router_count_commit("one", result->status, router__now(self) - slot->started_ns);
     }
     struct buf rows = release(slot);
-    call->done(call, result);
+    struct router_result told = *result;
+    told.rows = rows.size > 0 && rows.data == result->payload.data ? &rows : NULL;
+    call->done(call, &told);
     participant_recycle(self->config.participant, &rows);
 }
 
