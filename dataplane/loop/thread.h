@@ -18,7 +18,7 @@ void thread_worked(uint32_t count);
 void thread_rests(void);
 
 // Nice values: the share of a core that a thread gets beside a busy one.
-enum thread_share { THREAD_A_QUARTER = 5, THREAD_A_TENTH = 10 };
+enum thread_share { THREAD_A_HALF = 0, THREAD_A_QUARTER = 5, THREAD_A_TENTH = 10 };
 // From now on the thread never interrupts another, and others interrupt it. Only the first call of
 // a thread counts.
 void thread_stands_back(enum thread_share share);

@@ -33,6 +33,7 @@ lightcone_cc_library(
     deps = [
         ":engine",
         "//dataplane/base",
+        "//dataplane/loop",
         "//deploy/bazel/sys:rocksdb",
     ],
 )

@@ -25,6 +25,7 @@
 // here can know; only a disk that lies about fdatasync does that.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/loop/thread.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
 
@@ -146,12 +147,31 @@ static rocksdb_block_based_table_options_t *table_options(const struct rocksdb_e
     return table;
 }
 
+static void *start_flush_threads(void *env) {
+    thread_stands_back(THREAD_A_HALF);
+    rocksdb_env_set_high_priority_background_threads(env, FLUSH_THREADS);
+    return NULL;
+}
+
 // One thread for the compactions of all stores would let one of `data` (up to 1.6 GiB) hold up
 // those of `log`, until its writer stands still.
+static void *start_compaction_threads(void *env) {
+    thread_stands_back(THREAD_A_QUARTER);
+    rocksdb_env_set_background_threads(env, COMPACTION_THREADS);
+    return NULL;
+}
+
+static void run_apart(void *(*run)(void *env), rocksdb_env_t *env) {
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, run, env) != 0) { FATAL("cannot start a thread"); }
+    (void)pthread_join(thread, NULL);
+}
+
+// RocksDB's threads are scheduled like the thread that starts them: requests interrupt them.
 static void set_threads(void) {
     rocksdb_env_t *env = rocksdb_create_default_env();
-    rocksdb_env_set_high_priority_background_threads(env, FLUSH_THREADS);
-    rocksdb_env_set_background_threads(env, COMPACTION_THREADS);
+    run_apart(start_flush_threads, env);
+    run_apart(start_compaction_threads, env);
     rocksdb_env_destroy(env);  // the wrapper alone
 }
 
@@ -203,10 +223,16 @@ static void set_common_options(const struct rocksdb_engine *self, rocksdb_option
 
 static enum status make_options(struct rocksdb_engine *self, struct err *err) {
     // These have no setter of their own in the C API.
-#define BY_NAME "track_and_verify_wals_in_manifest=true;verify_sst_unique_id_in_manifest=true"
+    // With strict_bytes_per_sync a flush or compaction has one MiB on its way to the disk, not all
+    // of a file: a sync of the log waits behind that.
+#define BY_NAME                                                                     \
+    "track_and_verify_wals_in_manifest=true;verify_sst_unique_id_in_manifest=true;" \
+    "strict_bytes_per_sync=true"
     // Each file of `data` meets the filter once a week, whatever else happens.
-    const char *by_name =
-        self->use == ROCKSDB_ENGINE_DATA ? BY_NAME ";periodic_compaction_seconds=604800" : BY_NAME;
+    // Its files reserve no room: what a file leaves unused is discarded again, at the disk's cost.
+    const char *by_name = self->use == ROCKSDB_ENGINE_DATA ? BY_NAME
+                              ";periodic_compaction_seconds=604800;allow_fallocate=false"
+                                                           : BY_NAME;
     rocksdb_options_t *plain = rocksdb_options_create();
     self->options = rocksdb_options_create();
     char *error = NULL;

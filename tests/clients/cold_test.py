@@ -75,6 +75,16 @@ class ColdTest(unittest.TestCase):
         self.assertGreater(self.metric("read_jobs_total", "short"), before[0])
         self.assertGreater(self.metric("read_jobs_total", "long"), before[1])
 
+    def test_work_in_the_background_gives_way_to_the_loop(self):
+        tasks = {}
+        for task in pathlib.Path(f"/proc/{self.node.process.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # gRPC's threads come and go
+                tasks[(task / "comm").read_text().strip()] = int(task.name)
+        own = os.getpriority(os.PRIO_PROCESS, 0)
+        for name, more in (("shard", 0), ("rocksdb:high", 0), ("rocksdb:low", 5), ("reader", 5), ("walker", 10)):
+            self.assertEqual(os.getpriority(os.PRIO_PROCESS, tasks[name]), min(19, own + more), name)
+        self.assertEqual(os.sched_getscheduler(tasks["rocksdb:high"]), os.SCHED_BATCH)
+
     def test_a_scan_that_hangs_holds_up_nothing_else(self):
         with concurrent.futures.ThreadPoolExecutor() as threads:
             with self.stopped("walker"):
