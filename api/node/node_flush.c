@@ -5,15 +5,23 @@
 // `data` has no WAL: what is not flushed is replayed from the raft log. A flush is due when the log
 // has grown by LOG_GROWTH since the last one, when a snapshot that was taken in waits for it, when
 // the catalogue changed (few bytes, wanted at once after a restart), or after a minute in which
-// anything was applied. Each flush adds a file to level 0, however small: while writes are slowed
-// down, only a snapshot, a full disk or a much longer log asks for one.
+// anything was applied.
+//
+// Each flush adds a file to level 0, however small. So the node flushes a memtable just before
+// RocksDB would, whose own flush trims nothing. While writes are slowed down, only that, a
+// snapshot, a full disk or a much longer log asks for one.
 
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_debt.h"
 
-enum { FLUSH_LOG_GROWTH = 64 << 20, FLUSH_LOG_GROWTH_SLOWED = 512 << 20 };
+enum {
+    FLUSH_LOG_GROWTH = 64 << 20,
+    FLUSH_LOG_GROWTH_SLOWED = 512 << 20,
+    FLUSH_MEMTABLE_PERCENT = 90,
+};
+#define FLUSH_LOOK_NS        UINT64_C(20000000)
 #define FLUSH_CHECK_NS       UINT64_C(1000000000)
 #define FLUSH_PERIOD_NS      UINT64_C(60000000000)
 #define FLUSH_PERIOD_FULL_NS UINT64_C(5000000000)
@@ -30,21 +38,29 @@ static void flush_done(struct worker_job *job) {
     flush->running = false;
     if (!flush->flushed) { LOG_WARN("node.flush.failed"); }
     node_core_flush_done(self->core, flush->flushed);
-    self->flush_log_size = raftlog_size(self->log);
+}
+
+static bool memtable_is_nearly_full(struct node *self, uint64_t now_ns) {
+    if (now_ns < self->flush_look_ns) { return false; }
+    self->flush_look_ns = now_ns + FLUSH_LOOK_NS;
+    struct engine_pressure pressure;
+    engine_pressure(self->data_engine, &pressure);
+    return pressure.memtable_percent >= FLUSH_MEMTABLE_PERCENT;
 }
 
 static bool flush_wanted(struct node *self, uint64_t now_ns) {
     uint64_t version = catalog_version(node_core_catalog(self->core));
-    bool grown = raftlog_size(self->log) > self->flush_log_size + FLUSH_LOG_GROWTH;
+    uint64_t growth = raftlog_stats(self->log).bytes - self->flush_logged;
+    bool ripe = growth > FLUSH_LOG_GROWTH / 2 && memtable_is_nearly_full(self, now_ns);
     bool catalog = version != self->flush_catalog_version;
     // What is flushed lets the raft log be trimmed, which is what makes room.
     bool full = self->room != REPLICA_ROOM_ENOUGH;
     bool period = now_ns >= self->flush_due_ns + (full ? FLUSH_PERIOD_FULL_NS : FLUSH_PERIOD_NS);
     if (!full && replica_table_debt(node_core_table(self->core)).slows) {
-        return raftlog_size(self->log) > self->flush_log_size + FLUSH_LOG_GROWTH_SLOWED;
+        return ripe || growth > FLUSH_LOG_GROWTH_SLOWED;
     }
     self->flush_catalog_version = version;
-    return grown || catalog || period;
+    return ripe || growth > FLUSH_LOG_GROWTH || catalog || period;
 }
 
 // --- The clock's mark, by the same thread: it waits for the disk as well.
@@ -146,6 +162,7 @@ void node__flush_on_time(struct node *self, uint64_t now_ns) {
     if (!soon && now_ns < self->flush_due_ns + FLUSH_CHECK_NS) { return; }
     if (!soon && !flush_wanted(self, now_ns)) { return; }
     self->flush_due_ns = now_ns;
+    self->flush_logged = raftlog_stats(self->log).bytes;
     if (!node_core_flush_begin(self->core)) { return; }
     self->flush_job.node = self;
     self->flush_job.job = (struct worker_job){.run = flush_run, .done = flush_done};

@@ -157,7 +157,8 @@ struct node {
     bool many_files;  // beside the limit; as told to the log
     uint64_t room_due_ns;
     uint64_t flush_due_ns;
-    uint64_t flush_log_size;  // of the raft log at the last flush
+    uint64_t flush_look_ns;
+    uint64_t flush_logged;  // bytes that the raft log had taken when the last flush began
     uint64_t flush_catalog_version;
     struct loop_sleeps sleeps;
     uint64_t entries_seen;  // of the raft log, at the end of the last turn
