@@ -4,13 +4,15 @@
 //   entry DIGEST applied -> view opened -> slice, slice, ... -> digest of that index
 //                               |
 //                               +-> dropped: the state goes (fence, snapshot, removal, closing),
-//                                   the disk fills up, the store fails
+//                                   the disk fills up, the store fails, writes outrun the walk
 //
 // The view has to be taken when the entry is applied, so every walk under way has one. All of a
 // node share one slice every WALK_STEP_NS and take turns: small shards are done in one, and a large
 // one does not hold them up. A view pins memtables and files that the store would drop. Hence the
-// bound on how many there are, and none while the disk fills up. Who drops
-// or passes over a digest says nothing, and the leader repeats the round.
+// bound on how many there are, and none while the disk fills up. Beside an import a view would soon
+// keep a second copy of the store, and removing that at once stalls the disk: a walk has to keep up
+// with what the node applies. A replica that drops or passes over a digest says nothing, and the
+// leader repeats the round.
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -57,8 +59,11 @@ bool replica__walk_open(struct replica *self) {
     struct state_digest *state = machine->digest_open(machine->ctx, self->descriptor.id);
     if (state == NULL) { return false; }
     struct replica_digest_walk *walk = mem_alloc(sizeof(*walk));
-    *walk = (struct replica_digest_walk){
-        .replica = self, .state = state, .index = self->applied, .opened_ns = replica__now(self)};
+    *walk = (struct replica_digest_walk){.replica = self,
+                                         .state = state,
+                                         .index = self->applied,
+                                         .opened_ns = replica__now(self),
+                                         .opened_at_size = table->applied_size};
     self->walk = walk;
     push(table, walk);
     table->walk_count++;
@@ -77,8 +82,8 @@ void replica__walk_drop(struct replica *self) {
 
 static void give_up(struct replica *self, enum status why) {
     MARK("replica.digest.given_up");
-    // A split ends the walk, and that is no fault.
-    if (why != STATUS_FAILED_PRECONDITION) {
+    // A split or a burst of writes ends the walk, and that is no fault.
+    if (why != STATUS_FAILED_PRECONDITION && why != STATUS_OVERLOADED) {
         LOG_WARN("replica.digest.failed", LOG_U64("shard", self->descriptor.id.v),
                  LOG_U64("index", self->walk->index), LOG_U64("size", self->walk->size),
                  LOG_STATUS("status", why));
@@ -109,6 +114,12 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
     return slice.size;
 }
 
+static bool is_outrun(const struct replica_table *table, const struct replica_digest_walk *walk) {
+    const uint64_t lag = table->config.digest_lag_size;
+    return table->applied_size - walk->opened_at_size >
+           walk->size + (lag != 0 ? lag : REPLICA_DIGEST_LAG_SIZE);
+}
+
 void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
     if (table->walk_head == NULL || now_ns < table->walk_due_ns) { return; }
     table->walk_due_ns = now_ns + WALK_STEP_NS;
@@ -118,6 +129,11 @@ void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
     while (table->walk_head != NULL && left > 0 && unready < table->walk_count) {
         if (table->room != REPLICA_ROOM_ENOUGH) {
             give_up(table->walk_head->replica, STATUS_NO_SPACE);
+            continue;
+        }
+        if (is_outrun(table, table->walk_head)) {
+            table->walk_head->replica->digest_asked = 0;  // the writes may be other shards'
+            give_up(table->walk_head->replica, STATUS_OVERLOADED);
             continue;
         }
         uint64_t size = go_on(table, left);

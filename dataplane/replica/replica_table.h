@@ -44,6 +44,8 @@ struct replica_table_config {
     // A leader asks for digests of no more state than this, over its shards. 0 = no bound.
     uint64_t digest_bytes_per_s;
     uint32_t digest_slice_size;  // what is digested at one go; 0 = REPLICA_DIGEST_SLICE_SIZE
+    // A digest is given up when the node has applied so much more than the digest has walked.
+    uint64_t digest_lag_size;  // 0 = REPLICA_DIGEST_LAG_SIZE
     // About how many bytes of state a shard has (may be NULL: unknown before its first digest).
     uint64_t (*state_size)(void *ctx, struct shard_id shard);
     // A peer speaks to a replica that is not open here, or to a later incarnation than the one that
@@ -60,6 +62,7 @@ struct replica_table_config {
 enum {
     REPLICA_TRIM_LAG_MAX = 65536,
     REPLICA_DIGEST_SLICE_SIZE = 64 << 10,
+    REPLICA_DIGEST_LAG_SIZE = 64 << 20,
     REPLICA_DIGEST_BYTES_PER_S = 1 << 20,
 };
 

@@ -292,6 +292,28 @@ static void test_digest_walk_ends_on_a_full_disk(void **state) {
     world_destroy(world);
 }
 
+// A view of the store keeps all files that compactions replace meanwhile.
+static void test_digest_walk_ends_when_writes_outrun_it(void **state) {
+    (void)state;
+    struct world *world = make(3);
+    world->digest_slice_size = 1;
+    world->digest_lag_size = 4 * WORLD_RECORD_SIZE;
+    run(world);
+    world_puts(world, 10);
+    assert_true(world_run_until(world, 1000, all_walk));
+    world_puts(world, 1);
+    assert_int_equal(mark_count("replica.digest.given_up"), 0);
+    for (uint32_t i = 1; i <= 1000; i++) {
+        assert_true(world_put(world));
+        if (i % 50 == 0) { world_run(world, 10); }
+    }
+    assert_int_equal(mark_count("replica.digest.given_up"), 3);
+    assert_int_equal(world_frontiers(world, 1).digest_index, 0);
+    world_run(world, 3000);
+    assert_int_not_equal(world_frontiers(world, 1).digest_index, 0);
+    world_destroy(world);
+}
+
 static void test_digest_of_a_damaged_store_is_given_up(void **state) {
     (void)state;
     struct world *world = start(3);
@@ -409,6 +431,7 @@ int main(void) {
         cmocka_unit_test(test_digest_walk_ends_with_the_state),
         cmocka_unit_test(test_digest_walk_ends_with_the_replica),
         cmocka_unit_test(test_digest_walk_ends_on_a_full_disk),
+        cmocka_unit_test(test_digest_walk_ends_when_writes_outrun_it),
         cmocka_unit_test(test_digest_of_a_damaged_store_is_given_up),
         cmocka_unit_test(test_digest_goes_on_however_long_it_takes),
         cmocka_unit_test(test_digest_walk_outlives_its_leader),

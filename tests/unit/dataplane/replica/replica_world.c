@@ -329,6 +329,7 @@ void world_start(struct world *self, uint32_t number, bool first_leader) {
         .digest_interval_ns = self->digest_interval_ns,
         .digest_bytes_per_s = self->digest_bytes_per_s,
         .digest_slice_size = self->digest_slice_size,
+        .digest_lag_size = self->digest_lag_size,
         .wanted = wanted,
     };
     node->table = replica_table_create(&config);

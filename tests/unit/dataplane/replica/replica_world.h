@@ -133,6 +133,7 @@ struct world {
     uint64_t digest_interval_ns;
     uint64_t digest_bytes_per_s;
     uint32_t digest_slice_size;
+    uint64_t digest_lag_size;
     uint64_t bytes_per_s;
     uint32_t chunk_pad;  // bytes added to each chunk
     bool diverged;       // the test spoils a state by hand: equality is checked at the end only
