@@ -93,6 +93,8 @@ struct node_core {
 
     struct node_watchdog watchdog;
     enum node_disk_state disk;  // what was acted upon
+    uint64_t slow_syncs;        // likewise
+    bool disk_kept_leaders;     // since their voters were burdened
 
     struct hlc_skew skew;
     enum hlc_skew_state skew_state;  // what was acted upon

@@ -2,10 +2,11 @@
 // node_disk.c - what a node does about a disk that does not keep up: it leads less, then not at
 // all.
 //
-// A slow disk gives leaderships away once, when it becomes slow. It may win an election later:
-// where all disks are slow somebody has to lead. A sick one asks for no support, so that its peers
-// stop counting on it, and never campaigns; it still follows and votes. The decision is in
-// node_watchdog.c, stopping the process is for who runs it.
+// A slow disk gives leaderships away when it becomes slow. Those that only a burdened node could
+// take are tried again with each slow sync. It may win an election later: where all disks are slow
+// somebody has to lead. A sick one asks for no support, so that its peers stop counting on it, and
+// never campaigns; it still follows and votes. The decision is in node_watchdog.c, stopping the
+// process is for who runs it.
 
 #include "api/node/node_core_internal.h"
 #include "dataplane/obs/metrics.h"
@@ -39,10 +40,16 @@ void node_core__disk_turn(struct node_core *self) {
     self->disk = node_watchdog_check(&self->watchdog, env_now(self->config.env));
     bool was_sick = before >= NODE_DISK_SICK;
     bool is_sick = self->disk >= NODE_DISK_SICK;
+    bool is_due = before == NODE_DISK_OK ||
+                  (self->disk_kept_leaders && self->slow_syncs != self->watchdog.slow_syncs);
+    self->slow_syncs = self->watchdog.slow_syncs;
+    replica_table_set_disk_lags(self->table,
+                                self->disk != NODE_DISK_OK || node_watchdog_lags(&self->watchdog));
     if (is_sick && !was_sick) {
+        self->disk_kept_leaders = false;
         replica_table_resign(self->table, true);
-    } else if (self->disk == NODE_DISK_SLOW && before == NODE_DISK_OK) {
-        replica_table_give_away(self->table, RAFT_REASON_DISK);
+    } else if (self->disk == NODE_DISK_SLOW && is_due) {
+        self->disk_kept_leaders = replica_table_give_away(self->table, RAFT_REASON_DISK);
     } else if (was_sick && !is_sick) {
         replica_table_set_sick(self->table, false);
     }

@@ -276,6 +276,9 @@ void node_core__operations_on_time(struct node_core *self, uint64_t now_ns) {
     note_wake(operations, now_ns);
     if (now_ns < operations->due_ns) { return; }
     look(operations, now_ns);
+    operations_bear_sickness(operations->operations, self->disk == NODE_DISK_SLOW &&
+                                                         self->disk_kept_leaders &&
+                                                         self->skew_state != HLC_SKEW_QUARANTINED);
     self->shy = operations_is_shy(operations->operations);
     operations->round_ns = now_ns;
     operations->due_ns = now_ns + (self->shy && operations->told.movable > 0 ? SOON_NS : SECOND);

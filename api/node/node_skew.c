@@ -112,7 +112,7 @@ void node_core__skew_turn(struct node_core *self, bool due) {
     // Unsure after a step of the clock: the answer is a round trip away.
     if (!isolated || !self->skew.settled) { return; }
     if (!self->gave_away) {
-        replica_table_give_away(self->table, RAFT_REASON_CLOCK);
+        (void)replica_table_give_away(self->table, RAFT_REASON_CLOCK);
         self->offer_due_ns = now_ns + OFFER_NS;
         self->gave_away = true;
     } else if (now_ns >= self->offer_due_ns) {

@@ -27,6 +27,7 @@
 
 enum {
     CHECKS_PER_SLOW = 5,   // of a pending sync, within slow_ns
+    LAGS_CHECKS = 2,       // after so many of them it lags
     STEP_PER_SLOW_MAX = 2  // slow_ns / this is the most that one step counts for
 };
 
@@ -64,7 +65,9 @@ static void look(struct node_watchdog *self, uint64_t now_ns) {
         MARK("watchdog.loop_slept");
         step_ns = step_ns_max;
     }
+    const bool was_slow = self->age_ns >= self->config.slow_ns;
     self->age_ns += step_ns;
+    self->slow_syncs += !was_slow && self->age_ns >= self->config.slow_ns;
     for (int state = (int)degree_of(self, self->age_ns); state > NODE_DISK_OK; state--) {
         self->seen_ns[state] = now_ns;
     }
@@ -113,6 +116,10 @@ uint64_t node_watchdog_deadline_ns(const struct node_watchdog *self) {
 
 uint64_t node_watchdog_pending_ns(const struct node_watchdog *self) {
     return self->pending ? self->age_ns : 0;
+}
+
+bool node_watchdog_lags(const struct node_watchdog *self) {
+    return node_watchdog_pending_ns(self) >= self->config.slow_ns / CHECKS_PER_SLOW * LAGS_CHECKS;
 }
 
 const char *node_disk_state_text(enum node_disk_state state) {

@@ -35,8 +35,9 @@ struct node_watchdog {
     uint64_t looked_ns;  // private: when the age below was brought up to date
     uint64_t age_ns;     // private: of the pending sync
     bool pending;
-    uint64_t last_ns;   // read-only: how long the latest finished sync took; 0 = none yet
-    uint64_t worst_ns;  // read-only: longest ever
+    uint64_t last_ns;     // read-only: how long the latest finished sync took; 0 = none yet
+    uint64_t worst_ns;    // read-only: longest ever
+    uint64_t slow_syncs;  // read-only: how many have lasted slow_ns
     uint64_t seen_ns[NODE_DISK_STATE_COUNT];  // private: when it was last as bad; 0 = never
 };
 
@@ -52,4 +53,6 @@ enum node_disk_state node_watchdog_check(struct node_watchdog *self, uint64_t no
 uint64_t node_watchdog_deadline_ns(const struct node_watchdog *self);
 // How long the pending sync has been under way, as of the latest call; 0 = none is pending.
 uint64_t node_watchdog_pending_ns(const struct node_watchdog *self);
+// Returns whether the pending sync is well on its way to slow_ns: early enough to tell peers.
+bool node_watchdog_lags(const struct node_watchdog *self);
 const char *node_disk_state_text(enum node_disk_state state);

@@ -38,6 +38,8 @@ void operations_look(struct operations *self, const struct operations_replicas *
 
 // Tells whether this node should lead nothing that another can: it is drained, leaving or sick.
 bool operations_is_shy(const struct operations *self);
+// While this node bears its sickness, that does not make it shy: the others are no better off.
+void operations_bear_sickness(struct operations *self, bool bears);
 // Hands over leaderships of this node: all when it is shy, else by region and by number.
 void operations_lead(struct operations *self, const struct operations_replicas *replicas);
 

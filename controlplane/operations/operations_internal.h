@@ -63,6 +63,7 @@ struct operations {
     int64_t started_ns;
     int64_t awake_ns;   // since then no look was long in coming
     int64_t handed_ns;  // when leaders were last handed over by region or number
+    bool bears_sickness;
     uint32_t node_count;
     struct operations_node nodes[CATALOG_NODES_MAX];
     uint32_t shard_count;  // in the order of ids

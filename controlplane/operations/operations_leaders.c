@@ -14,13 +14,20 @@ enum {
     EVEN_WITHIN_S = 300,
 };
 
+void operations_bear_sickness(struct operations *self, bool bears) {
+    self->bears_sickness = bears;
+}
+
 // Where all nodes are sick, all lead as if none were.
 bool operations_is_shy(const struct operations *self) {
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (own == NULL) { return false; }
     if (catalog_node_departs(own)) { return true; }
     if (operations__is_drained(self, own)) { return !MUTANT(DRAIN_LEADS); }
-    if (operations__node(self, self->self)->health.sickness == OPERATIONS_WELL) { return false; }
+    if (self->bears_sickness ||
+        operations__node(self, self->self)->health.sickness == OPERATIONS_WELL) {
+        return false;
+    }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         if (operations__may_lead(self, catalog_node_at(self->catalog, i))) { return true; }
     }

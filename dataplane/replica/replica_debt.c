@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_debt.c - looks at the debt of the stores, tells peers of it, and acts on it.
 //
-//   PEER_DEBT  varint debt      every TELL_NS while the sender slows writes; it counts for HEARD_NS
+//   PEER_DEBT  varint debt      every TELL_NS while the sender slows writes or its disk lags;
+//                               it counts for HEARD_NS
 //
 // A follower stores whatever its leaders admit, so its debt slows their large writes too, but never
 // stops them. A stalled store is not written to: committed entries stay in the log, as if their
@@ -22,6 +23,7 @@
 #define LOOK_STALLED_NS UINT64_C(1000000)
 #define TELL_NS         UINT64_C(50000000)
 #define HEARD_NS        UINT64_C(300000000)
+#define BURDENED_NS     UINT64_C(10000000000)  // after that: an import's debt comes in waves
 #define RESIGN_NS       UINT64_C(1000000000)
 #define CALM_NS         UINT64_C(10000000000)  // without debt, until the log says so
 enum {
@@ -38,6 +40,10 @@ void replica_table_watch_debt(struct replica_table *self,
         self->debt.config.limits =
             (struct replica_brake_limits){REPLICA_DEBT_SLOW, REPLICA_DEBT_STOP};
     }
+}
+
+void replica_table_set_disk_lags(struct replica_table *self, bool lags) {
+    self->debt.disk_lags = lags;
 }
 
 static bool slows(const struct replica_debt *self) {
@@ -88,7 +94,7 @@ static void look(struct replica_table *table, uint64_t now_ns) {
 // A node that has resigned says nothing: its shards go on without it.
 static void tell(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
-    if (!slows(self) || self->resigned || now_ns < self->tell_ns ||
+    if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->tell_ns ||
         !env_has_version(table->config.env, CLUSTER_VERSION_10)) {
         return;
     }
@@ -114,6 +120,17 @@ enum status replica__on_debt(struct replica_table *table, struct node_id from,
         peer->debt_until_ns = env_now(table->config.env) + HEARD_NS;
     }
     return STATUS_OK;
+}
+
+bool replica__is_burdened(const struct replica_table *table, struct node_id node) {
+    for (uint32_t i = 0; i < table->peer_count; i++) {
+        const struct replica_peer *peer = &table->peers[i];
+        if (node_id_equal(peer->node, node)) {
+            return peer->debt_until_ns != 0 &&
+                   env_now(table->config.env) < peer->debt_until_ns + BURDENED_NS;
+        }
+    }
+    return false;
 }
 
 // Raises *debt to that of the member that is furthest behind, and names it.

@@ -32,6 +32,9 @@ struct replica_debt_config {
 // Without this call the stores are never in debt.
 void replica_table_watch_debt(struct replica_table *self, const struct replica_debt_config *config);
 
+// While the syncs of the log lag, peers hear of it as they hear of debt. It slows no write.
+void replica_table_set_disk_lags(struct replica_table *self, bool lags);
+
 struct replica_debt_status {
     uint32_t debt;      // of the store that is further behind
     const char *state;  // "free", "slowed" or "stalled"

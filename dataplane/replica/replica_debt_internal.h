@@ -14,6 +14,7 @@ struct replica_debt {
     struct replica_brake brake;
     uint32_t own;
     bool stalled;
+    bool disk_lags;
     bool resigned;      // for this stall
     bool held_back;     // a replica has committed entries that it was not allowed to apply
     bool catches_up;    // in this turn
@@ -29,6 +30,8 @@ struct replica_debt {
 
 // False sets the proposal's time to try again.
 bool replica__admits(struct replica *self, struct replica_proposal *proposal);
+// Returns whether that node has lately told of slowed writes or slow syncs.
+bool replica__is_burdened(const struct replica_table *table, struct node_id node);
 // Ask before each entry. After false the replica is made dirty when it may go on.
 bool replica__may_apply(struct replica *self);
 void replica__note_applied(struct replica_table *table, uint64_t size);

@@ -6,6 +6,9 @@
 // to a voter that has everything; where there is none, or it does not take over in time, the leader
 // steps down, and the list of leaderships tells its followers so that none of them waits for
 // support to lapse. A shard with a single voter stays where it is: nobody else could lead it.
+//
+// Disks are often slow together: under one import, or on one storage system. A change of leaders
+// would then only add syncs, so a slow disk hands nothing to a node that is burdened too.
 
 #include "dataplane/replica/replica_resign.h"
 
@@ -29,18 +32,30 @@ static uint32_t voters_of(const struct replica *self) {
 
 // Targets are drawn by the shard's number, so that one node does not get them all; hashed, since
 // leaders of a keyspace were given out in turn by just that number.
-static bool offer(struct replica *self, uint64_t lag) {
+static bool offer(struct replica *self, uint64_t lag, bool spares_burdened) {
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t at = (hash64_u64(self->descriptor.id.v) + i) % members->count;
         struct node_id node = members->members[at].node;
         if (node_id_equal(node, self->table->config.self) ||
-            !raft_is_ready(self->raft, node, lag)) {
+            !raft_is_ready(self->raft, node, lag) ||
+            (spares_burdened && replica__is_burdened(self->table, node))) {
             continue;
         }
         struct raft_event event = {.type = RAFT_EVENT_TRANSFER};
         event.u.target = node;
         if (replica__step(self, &event) == STATUS_OK) { return true; }
+    }
+    return false;
+}
+
+static bool has_burdened_voter(const struct replica *self) {
+    const struct raft_membership *members = raft_members(self->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *member = &members->members[i];
+        if (member->role == RAFT_VOTER && replica__is_burdened(self->table, member->node)) {
+            return true;
+        }
     }
     return false;
 }
@@ -79,23 +94,31 @@ void replica__resign_all(struct replica_table *self, bool sick) {
         if (!can_leave(replica)) { continue; }
         replica->events.leave = sick ? RAFT_REASON_DISK : RAFT_REASON_STOP;
         // Whoever has everything hears of it before the release, and wins without a rival.
-        (void)offer(replica, 0);
+        (void)offer(replica, 0, false);
         step_down(replica);
     }
     self->resign_due_ns = 0;
     replica__share_releases(self);
 }
 
-void replica_table_give_away(struct replica_table *self, enum raft_reason reason) {
+bool replica_table_give_away(struct replica_table *self, enum raft_reason reason) {
+    const bool spares = reason == RAFT_REASON_DISK;
+    bool stays = false;
     uint64_t longest = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         if (!can_leave(replica)) { continue; }
-        replica->events.leave = reason;
-        replica->resign_term = raft_term(replica->raft);
         uint64_t patience = raft_transfer_ns(replica->raft);
         if (patience > longest) { longest = patience; }
-        if (!offer(replica, RESIGN_LAG_MAX)) {
+        const bool offered = offer(replica, RESIGN_LAG_MAX, spares);
+        if (!offered && spares && has_burdened_voter(replica)) {
+            MARK("replica.resign.others_are_burdened");
+            stays = true;
+            continue;
+        }
+        replica->events.leave = reason;
+        replica->resign_term = raft_term(replica->raft);
+        if (!offered) {
             MARK("replica.resign.nobody_is_ready");
             step_down(replica);
         }
@@ -103,12 +126,13 @@ void replica_table_give_away(struct replica_table *self, enum raft_reason reason
     // As long as raft itself waits for the target of a transfer.
     self->resign_due_ns = env_now(self->config.env) + longest;
     replica__share_releases(self);
+    return stays;
 }
 
 void replica_table_offer(struct replica_table *self, enum raft_reason reason) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
-        if (can_leave(replica) && offer(replica, 0)) { replica->events.leave = reason; }
+        if (can_leave(replica) && offer(replica, 0, false)) { replica->events.leave = reason; }
     }
 }
 

@@ -127,6 +127,25 @@ class SlowDiskTest(unittest.TestCase):
         self.assertNotIn("sick", self.states(slow))
         self.assertTrue(slow.alive)
 
+    def test_disks_that_are_slow_together_keep_their_leaders_until_one_is_alone(self):
+        cluster = self.cluster()
+        last, witness = cluster.nodes[1], cluster.nodes[0]
+        self.assertGreater(self.led_by(cluster, last, witness), 0)
+        with Load(cluster, "t") as load:
+            load.wait_for_progress(50)
+            for node in cluster.nodes:
+                self.sync_ms(node, 500)
+            wait(lambda: all("slow" in self.states(node) for node in cluster.nodes), 15, "three slow disks")
+            load.wait_for_progress(10)
+            self.assertEqual([line for node in cluster.nodes for line in node.log_text().splitlines() if "reason=disk" in line], [])
+            for node in (cluster.nodes[0], cluster.nodes[2]):
+                self.sync_ms(node, "")
+            wait(lambda: self.led_by(cluster, last, witness) == 0, 60, "a slow node that leads nothing")
+            self.assertIn("reason=disk", last.log_text())
+            self.sync_ms(last, "")
+            load.wait_for_progress(50)
+        load.check(cluster, 0)
+
     def test_a_sick_disk_counts_for_nobody_until_it_is_well(self):
         cluster = self.cluster()
         sick, witness = cluster.nodes[2], cluster.nodes[0]

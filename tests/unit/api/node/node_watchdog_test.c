@@ -62,7 +62,11 @@ static void test_node_watchdog_quick_syncs_are_no_matter(void **state) {
 static void test_node_watchdog_hanging_sync_is_noticed_at_each_threshold(void **state) {
     struct disk *disk = *state;
     node_watchdog_started(&disk->watchdog, disk->now_ns);
-    assert_int_equal(pass(disk, 499), NODE_DISK_OK);
+    assert_int_equal(pass(disk, 199), NODE_DISK_OK);
+    assert_false(node_watchdog_lags(&disk->watchdog));
+    assert_int_equal(pass(disk, 1), NODE_DISK_OK);
+    assert_true(node_watchdog_lags(&disk->watchdog));
+    assert_int_equal(pass(disk, 299), NODE_DISK_OK);
     assert_int_equal(pass(disk, 1), NODE_DISK_SLOW);
     assert_int_equal(node_watchdog_pending_ns(&disk->watchdog), 500 * MS);
     assert_int_equal(pass(disk, 2499), NODE_DISK_SLOW);
@@ -79,6 +83,8 @@ static void test_node_watchdog_long_sync_counts_when_it_is_over(void **state) {
     assert_int_equal(disk->watchdog.worst_ns, 700 * MS);
     assert_int_equal(node_watchdog_pending_ns(&disk->watchdog), 0);
     assert_int_equal(sync_of(disk, 3200), NODE_DISK_SICK);
+    assert_int_equal(sync_of(disk, 400), NODE_DISK_SICK);
+    assert_int_equal(disk->watchdog.slow_syncs, 2);
 }
 
 // Goal: one good sync does not make a good disk; ten seconds of them do, one degree after another.

@@ -217,6 +217,11 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
     assert_int_equal(world->handovers, 0);
     assert_false(operations_is_shy(world->nodes[2].operations));
     world->nodes[3].health.sickness = OPERATIONS_WELL;
+    operations_bear_sickness(world->nodes[2].operations, true);
+    world_run(world, 2);
+    assert_int_equal(world_leads(world, 1), 0);
+    assert_int_equal(world_leads(world, 2), 3);
+    operations_bear_sickness(world->nodes[2].operations, false);
     world_run(world, 2);
     assert_int_equal(world_leads(world, 3), 9);
     assert_true(world_says(world, OPERATIONS_NODE, 2, "turns of its loop are slow"));

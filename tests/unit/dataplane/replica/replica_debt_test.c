@@ -4,6 +4,7 @@
 #include "dataplane/replica/replica_debt.h"
 
 #include "dataplane/base/mem.h"
+#include "dataplane/replica/replica_resign.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
 
 #include <setjmp.h>
@@ -100,6 +101,39 @@ static bool second_is_refused(struct cluster *cluster) {
     const bool refused = propose(cluster, 0, LARGE, REPLICA_PACE_WHOLE) == STATUS_OVERLOADED;
     cluster_run(cluster, 1000);
     return refused;
+}
+
+static bool gives_away_but_stays(struct cluster *cluster, enum raft_reason reason) {
+    const bool stays = replica_table_give_away(cluster->nodes[0].table, reason);
+    cluster_turn(&cluster->nodes[0]);
+    cluster_run(cluster, 1000);
+    return stays;
+}
+
+static void test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened(void **state) {
+    struct cluster *cluster = *state;
+    replica_table_set_disk_lags(cluster->nodes[1].table, true);
+    cluster_run(cluster, 100);
+    assert_false(second_is_refused(cluster));
+    set_debt(cluster, 3, 600, 0);
+    cluster_run(cluster, 100);
+    assert_true(gives_away_but_stays(cluster, RAFT_REASON_DISK));
+    assert_int_equal(cluster_led(cluster, 1), SHARDS / 3);
+    set_debt(cluster, 3, 0, 0);
+    cluster_run(cluster, 8000);
+    assert_true(gives_away_but_stays(cluster, RAFT_REASON_DISK));
+    cluster_run(cluster, 2000);
+    assert_false(gives_away_but_stays(cluster, RAFT_REASON_DISK));
+    assert_int_equal(cluster_led(cluster, 3), 2 * SHARDS / 3);
+}
+
+static void test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading(void **state) {
+    struct cluster *cluster = *state;
+    set_debt(cluster, 2, 600, 0);
+    set_debt(cluster, 3, 600, 0);
+    cluster_run(cluster, 100);
+    assert_false(gives_away_but_stays(cluster, RAFT_REASON_CLOCK));
+    assert_int_equal(cluster_led(cluster, 1), 0);
 }
 
 static void test_replica_debt_of_a_follower_slows_until_it_resigns(void **state) {
@@ -218,6 +252,8 @@ int main(void) {
 #define DEBT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         DEBT_TEST(test_replica_debt_of_either_store_refuses_large_writes_only),
+        DEBT_TEST(test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened),
+        DEBT_TEST(test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading),
         DEBT_TEST(test_replica_debt_of_a_follower_slows_until_it_resigns),
         cmocka_unit_test(test_replica_debt_of_a_stranger_slows_nothing),
         DEBT_TEST(test_replica_debt_is_not_told_below_version_10),
