@@ -5,6 +5,7 @@
 Two probes ask one after the other at a fixed rate; an answer that is late also counts against the requests that it held up.
 Phases with and without other readers take turns. Those readers stand for clients on other machines, so they get the
 processor only when nothing else wants it. The store's files are dropped from the kernel's cache before each phase.
+As a control, the probes also ask a second node that has no other readers: its figures show what the load costs on this machine.
 """
 import argparse
 import base64
@@ -92,7 +93,7 @@ def repeated(step: Callable[[], float], rate: float, done: list[float]) -> Itera
         thread.join()
 
 
-def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[str, float]:
+def phase(node: Node, probed: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[str, float]:
     """Runs the probes beside the readers that `rates` names. Returns percentiles, and what those readers got a second."""
     scan = node.channel.unary_stream("/lightcone.v1.Data/Scan", request_serializer=pb.ScanRequest.SerializeToString)
 
@@ -112,7 +113,7 @@ def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[st
             stack.enter_context(repeated(steps[name], rates[name], done[name]))
         points = load(node, idle=True, op="get", keyspace="cold", keys=rows, seconds=seconds + 1, seed=random.randrange(1 << 30),
                       rate=rates["reads"], outstanding=4 if rates["reads"] else 16) if "reads" in rates else None
-        probes = {op: load(node, op=op, keyspace=keyspace, keys=HOT_KEYS, seconds=seconds, rate=rate, outstanding=1)
+        probes = {op: load(probed, op=op, keyspace=keyspace, keys=HOT_KEYS, seconds=seconds, rate=rate, outstanding=1)
                   for op, (keyspace, rate) in PROBES.items()}
         told = {op: result(process) for op, process in probes.items()}
         if points is not None:
@@ -120,21 +121,29 @@ def phase(node: Node, rows: int, seconds: int, rates: dict[str, int]) -> dict[st
     return {**{f"{op} {p}": told[op][f"{p}_us"] for op in PROBES for p in ("p50", "p99")}, **{name: done[name][0] for name in rates}}
 
 
-def start_beside(node: Node) -> None:
-    """Starts the node in this session: Linux may share the processor between sessions first, whatever the priorities."""
-    with node.log.open("ab") as log:
-        node.process = subprocess.Popen([node.program, "--config", node.config], stdout=log, stderr=log)
+@contextlib.contextmanager
+def probed_cluster(cache: int) -> Iterator[Cluster]:
+    """Yields a cluster of one node with the keyspaces of the probes."""
+    cluster = Cluster(1)
+    node = cluster.nodes[0]
+    node.config.write_text(node.config.read_text().replace("cache_mb: 16", f"cache_mb: {cache}"))
+    node.own_session = False
+    with cluster:
+        cluster.found().create("hot", 1, 1).create("written", 1, 1)
+        result(load(node, "--preload", op="get", keyspace="hot", keys=HOT_KEYS, seconds=1))  # before an import: they go into files
+        yield cluster
 
 
-def measure(node: Node, rows: int, options: argparse.Namespace) -> None:
+def measure(node: Node, control: Node, rows: int, options: argparse.Namespace) -> None:
     fixed = {"reads": options.reads, "scans": options.scans, "export MiB": options.export}
     mixes: dict[str, dict[str, int]] = {"alone": {}, "fixed rate": fixed, "full speed": dict.fromkeys(fixed, 0)}
     if options.each:
         mixes |= {f"{name} only": {name: rate} for name, rate in fixed.items()}
+    mixes |= {f"{name}, control": rates for name, rates in mixes.items() if rates}
     runs: dict[str, list[dict[str, float]]] = {name: [] for name in mixes}
     for _ in range(options.rounds):
         for name, rates in mixes.items():
-            runs[name].append(phase(node, rows, options.seconds, rates))
+            runs[name].append(phase(node, control if name.endswith("control") else node, rows, options.seconds, rates))
     medians = {name: {what: statistics.median(run[what] for run in each) for what in each[0]} for name, each in runs.items()}
     for name, got in medians.items():
         print(f"{name}: " + (", ".join(f"{got[what]:.0f} {what}/s" for what in mixes[name]) or "no other reader"))
@@ -153,17 +162,12 @@ def main() -> None:
     parser.add_argument("--each", action="store_true", help="also each kind of reader by itself")
     options = parser.parse_args()
     rows = options.mebibytes << 10
-    cluster = Cluster(1)
-    node = cluster.nodes[0]
-    node.config.write_text(node.config.read_text().replace("cache_mb: 16", f"cache_mb: {options.cache}"))
-    with cluster.directory, contextlib.closing(node):
-        start_beside(node)
-        cluster.found().create("cold", SHARDS, 1, splits=[key(rows * i // SHARDS) for i in range(1, SHARDS)])
-        cluster.create("hot", 1, 1).create("written", 1, 1)
-        result(load(node, "--preload", op="get", keyspace="hot", keys=HOT_KEYS, seconds=1))  # before the import: they go into files
+    with probed_cluster(options.cache) as cluster, probed_cluster(options.cache) as control:
+        node = cluster.nodes[0]
+        cluster.create("cold", SHARDS, 1, splits=[key(rows * i // SHARDS) for i in range(1, SHARDS)])
         fill(node, rows)
         wait(lambda: is_at_rest(node), 600, "the end of compactions")
-        measure(node, rows, options)
+        measure(node, control.nodes[0], rows, options)
 
 
 if __name__ == "__main__":

@@ -102,6 +102,10 @@ def long_import(gib: float, settings: str = "") -> None:
         print(f"mean {mean:.1f} MiB/s; slowest second {min(seconds):.1f} MiB, {min(seconds) / mean:.2f} of the mean; "
               f"{sum(size < mean / 3 for size in seconds)} of {len(seconds)} seconds below a third")
         print(f"leaderships lost: {counted(cluster, 'raft_leader_changes_total')}, before the import: {lost_before}")
+        for line in sorted(line for node in cluster.nodes for line in node.log_text().splitlines() if "raft.leader.lost" in line):
+            if "reason=transfer" not in line:
+                print("  " + line)
+        print("slowest sync of each log, ms:", *(show.disk_worst_sync_us // 1000 for show in shows))
         print(f"OVERLOADED: {counted(cluster, 'writes_slowed_total')}; stalls: {counted(cluster, 'write_stalls_total')}")
     times = sorted(filter(None, times))
     if times:

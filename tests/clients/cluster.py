@@ -102,6 +102,7 @@ class Node:
         self.environment = {}  # of the process, besides this one's
         self.command = []      # what starts it, in front of lightconed (tests/chaos)
         self.program = LIGHTCONED  # or another release of it (tests/upgrade)
+        self.own_session = True  # Linux may share the processor between sessions first, whatever the priorities
         self.credentials = None  # of this process's calls, where the node speaks TLS (secure.py)
         self.process = None
         self._channel = None
@@ -123,7 +124,7 @@ class Node:
     def start(self):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.command, self.program, "--config", str(self.config)], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, start_new_session=True,
+                                            stdout=log, stderr=log, start_new_session=self.own_session,
                                             env={**os.environ, **self.environment})
 
     @property
