@@ -49,8 +49,8 @@ enum {
     // Of one store. RocksDB gives one of three to flushes. The threads are shared by all stores of
     // the process, and grow by themselves only to what one store wants.
     LOG_JOBS = 2,
-    DATA_JOBS = 3,  // a long compaction (rocksdb_ranges.c) leaves room for the next of level 0
-    FLUSH_THREADS = 2,
+    DATA_JOBS = 3,      // a long compaction (rocksdb_ranges.c) leaves room for the next of level 0
+    FLUSH_THREADS = 4,  // they also remove the files that a cursor has kept, which takes seconds
     COMPACTION_THREADS = 3,
     // Files in level 0 of a log at which its writer is stopped. They cost readers, of which a log
     // has hardly any; a writer that waits looks like a dying disk.
