@@ -114,10 +114,12 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
     return slice.size;
 }
 
+// A store in debt compacts all the time: what was walked earns nothing then.
 static bool is_outrun(const struct replica_table *table, const struct replica_digest_walk *walk) {
     const uint64_t lag = table->config.digest_lag_size;
+    const uint64_t walked = replica_table_debt(table).slows ? 0 : walk->size;
     return table->applied_size - walk->opened_at_size >
-           walk->size + (lag != 0 ? lag : REPLICA_DIGEST_LAG_SIZE);
+           walked + (lag != 0 ? lag : REPLICA_DIGEST_LAG_SIZE);
 }
 
 void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
