@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_brake.c - admits a share of the recent pace, which falls as the debt grows.
 //
-// The share is 1 at `slow` and 0 at `stop`. A debt that lasts lowers the pace too, until the store
-// gains on it. The pace is that of a minute: files leave level 0 all at once, every 10 to 60 s, and
-// a shorter memory makes the rate swing with them. Rejected: the pace of the flushes, which comes
-// in steps of a memtable and holds what other leaders have admitted.
+// The share is 1.5 at `slow` and 0 at `stop`. A debt that lasts lowers or raises the pace too,
+// until it rests where the share is 1. From a share of 1 at `slow` the pace could only fall, and an
+// import would swing between that and full speed.
+//
+// The pace is that of a minute: files leave level 0 all at once, every 10 to 60 s, and a shorter
+// memory makes the rate swing with them. Rejected: the pace of the flushes, which comes in steps of
+// a memtable and holds what other leaders have admitted.
 //
 // Refused writes are told times one behind the other, so that they do not come back together.
 #include "dataplane/replica/replica_brake.h"
@@ -53,7 +56,7 @@ static uint64_t pace(const struct replica_brake *self) {
 static uint64_t rate_at(const struct replica_brake *self, struct replica_brake_limits limits,
                         uint32_t debt) {
     if (debt >= limits.stop) { return 0; }
-    return pace(self) * (limits.stop - debt) / (limits.stop - limits.slow);
+    return pace(self) * 3 / 2 * (limits.stop - debt) / (limits.stop - limits.slow);
 }
 
 // Returns how long the write has to wait; 0 = it is paid for.

@@ -43,9 +43,9 @@ static uint64_t greedy(uint64_t size, uint32_t debt) {
 // The upper bounds hold the burst of a tenth of a second.
 static void test_replica_brake_rate_falls_with_debt(void **state) {
     (void)state;
-    assert_in_range(greedy(LARGE, 500), 40 * MIB, 45 * MIB);
-    assert_in_range(greedy(LARGE, 700), 20 * MIB, 23 * MIB);
-    assert_in_range(greedy(LARGE, 860), 4 * MIB, 5 * MIB);
+    assert_in_range(greedy(LARGE, 500), 60 * MIB, 67 * MIB);
+    assert_in_range(greedy(LARGE, 700), 30 * MIB, 34 * MIB);
+    assert_in_range(greedy(LARGE, 860), 6 * MIB, 7 * MIB);
     assert_int_equal(greedy(LARGE, 900), 0);
     assert_in_range(greedy(REPLICA_BRAKE_SMALL_SIZE, 5000), MIB, MIB * 9 / 8);
 }
@@ -58,7 +58,7 @@ static void test_replica_brake_tells_times_one_behind_the_other(void **state) {
         first = admit(&brake, LARGE, 860, 20000);
     }
     const uint32_t second = admit(&brake, LARGE, 860, 20000);
-    assert_in_range(second - first, 62, 63);  // 256 KiB at 4 MiB/s
+    assert_in_range(second - first, 41, 42);  // 256 KiB at 6 MiB/s
     for (int i = 0; i < 1000; i++) {
         assert_in_range(admit(&brake, LARGE, 860, 20000), second, 1000);
     }
@@ -80,7 +80,7 @@ static void test_replica_brake_forgets_the_pace_of_long_ago(void **state) {
     (void)state;
     struct replica_brake brake = warm();
     assert_int_equal(admit(&brake, MIB, 700, 90000), 0);
-    assert_in_range(admit(&brake, LARGE, 700, 90000), 400, 401);  // at 2 MiB/s, less the burst
+    assert_in_range(admit(&brake, LARGE, 700, 90000), 233, 234);  // at 3 MiB/s, less the burst
 }
 
 // Each 64 MiB become a file. A compaction takes all files, from four on, together with 256 MiB of
