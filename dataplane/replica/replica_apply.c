@@ -73,7 +73,6 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
     self->closed = hlc_larger(self->closed, entry->closed);
     settle(self, entry, &result);
     replica__note_applied(self->table, entry->payload.size);
-    self->table->applied_size += entry->payload.size;
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }
     if (entry->kind == LOG_ENTRY_DIGEST) { replica__digest_applied(self, entry); }
 }

@@ -188,6 +188,7 @@ bool replica__may_apply(struct replica *self) {
 void replica__note_applied(struct replica_table *table, uint64_t size) {
     table->debt.unseen_size += size;
     table->debt.turn_size += size;
+    table->debt.total_size += size;
 }
 
 // Begins with another replica each time, so that each gets its part of the turns.

@@ -25,6 +25,7 @@ struct replica_debt {
     uint64_t calm_ns;      // when the log says that writes are free again; 0 = it has
     uint64_t unseen_size;  // applied since the latest look
     uint64_t turn_size;    // and in this turn
+    uint64_t total_size;   // and since the start
     char text[96];
 };
 

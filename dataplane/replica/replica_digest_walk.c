@@ -63,7 +63,7 @@ bool replica__walk_open(struct replica *self) {
                                          .state = state,
                                          .index = self->applied,
                                          .opened_ns = replica__now(self),
-                                         .opened_at_size = table->applied_size};
+                                         .opened_at_size = table->debt.total_size};
     self->walk = walk;
     push(table, walk);
     table->walk_count++;
@@ -118,7 +118,7 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
 static bool is_outrun(const struct replica_table *table, const struct replica_digest_walk *walk) {
     const uint64_t lag = table->config.digest_lag_size;
     const uint64_t walked = replica_table_debt(table).slows ? 0 : walk->size;
-    return table->applied_size - walk->opened_at_size >
+    return table->debt.total_size - walk->opened_at_size >
            walked + (lag != 0 ? lag : REPLICA_DIGEST_LAG_SIZE);
 }
 

@@ -248,8 +248,7 @@ struct replica_table {
     struct replica_digest_walk *walk_head;  // each gets a slice in its turn
     struct replica_digest_walk *walk_tail;
     uint32_t walk_count;
-    uint64_t applied_size;  // of all entries since the start
-    uint64_t walk_due_ns;   // of the next slice
+    uint64_t walk_due_ns;  // of the next slice
 };
 
 static inline uint64_t replica__now(const struct replica *self) {
@@ -336,7 +335,7 @@ struct replica_digest_walk {
     struct state_digest *state;
     uint64_t index;
     uint64_t opened_ns;
-    uint64_t opened_at_size;  // applied_size of the table
+    uint64_t opened_at_size;  // total_size of the table's debt
     uint64_t size;            // walked so far
 };
 // Takes the view, as of self->applied. False when there is none to take, or no place for it.

@@ -3,6 +3,7 @@
 // first shard, node 2 the second.
 #include "dataplane/replica/replica_debt.h"
 
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_resign.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
@@ -119,6 +120,7 @@ static void test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdene
     cluster_run(cluster, 100);
     assert_true(gives_away_but_stays(cluster, RAFT_REASON_DISK));
     assert_int_equal(cluster_led(cluster, 1), SHARDS / 3);
+    assert_int_equal(mark_count("replica.resign.others_are_burdened"), SHARDS / 3);
     set_debt(cluster, 3, 0, 0);
     cluster_run(cluster, 8000);
     assert_true(gives_away_but_stays(cluster, RAFT_REASON_DISK));
