@@ -110,7 +110,8 @@ uint64_t replica_mark(const struct replica *self) {
 
 bool replica_waits_for_disk(const struct replica *self, const struct replica_proposal *proposal) {
     if (raft_durable_index(self->raft) < proposal->index) { return true; }
-    return self->applied >= proposal->index && self->committed_by_sync;
+    return self->applied >= proposal->index && self->by_sync[0] < proposal->index &&
+           proposal->index <= self->by_sync[1];
 }
 
 uint64_t replica_match(const struct replica *self, struct node_id peer) {

@@ -217,10 +217,12 @@ enum status replica__step(struct replica *self, struct raft_event *event) {
     event->now_ns = replica__now(self);
     self->stepped_ns = event->now_ns;
     event->random = env_random(self->table->config.env);
+    const uint64_t before = raft_commit_index(self->raft);
     enum status st = raft_core_step(self->raft, event, &actions);
     for (uint32_t i = 0; i < actions.count; i++) {
-        if (items[i].type == RAFT_ACTION_COMMIT) {
-            self->committed_by_sync = event->type == RAFT_EVENT_PERSISTED;
+        if (items[i].type == RAFT_ACTION_COMMIT && event->type == RAFT_EVENT_PERSISTED) {
+            if (self->by_sync[1] != before) { self->by_sync[0] = before; }
+            self->by_sync[1] = items[i].u.commit_index;
         }
         act(self, &items[i]);
     }

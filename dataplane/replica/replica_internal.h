@@ -55,7 +55,7 @@ struct replica {
     bool dirty;
     bool was_leader;
     bool renew_wanted;
-    bool committed_by_sync;  // the latest commit waited for this node's disk, not for a peer
+    uint64_t by_sync[2];  // the commits above [0] up to [1] waited for this disk, not for a peer
     struct replica_events events;
     uint64_t resign_term;  // in which its leadership was offered to another; 0 = was not
     uint64_t campaign_ns;  // when the first leader of a new shard campaigns; 0 = not, or done

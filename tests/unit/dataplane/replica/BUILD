@@ -185,3 +185,13 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_blame_test",
+    size = "small",
+    srcs = ["replica_blame_test.c"],
+    deps = [
+        ":replica_cluster",
+        "//dataplane/replica",
+    ],
+)
