@@ -60,7 +60,7 @@ void raftlog_each(struct raftlog *self,
                   void *ctx);
 // What recovery found wrong with a shard's log, for people; NULL while it is whole.
 const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shard);
-// Bytes of all logs held, approximately (decides when to flush `data` and trim).
+// Bytes of all logs held, approximately.
 uint64_t raftlog_size(const struct raftlog *self);
 // True while a group is being written or waits for it.
 bool raftlog_is_busy(const struct raftlog *self);
