@@ -18,15 +18,17 @@ class Trio:
         """Founds the cluster. `http`: the installed release knows the key listen.http."""
         self.root = root
         self.certs = ""  # of the command, once the nodes have TLS
+        # A node that is still stopping would admit the other two to the cluster that it had before.
+        root.run("systemctl", "stop", UNITS[0])
         with open(root.path / "etc/lightcone/node.yaml", "a", encoding="utf-8") as file:
             file.write(JOIN)
         for i in (1, 2):
             listen = f"  peer: 127.0.0.1:74{i}0\n  rpc: {ADDRESSES[i]}\n" + (f"  http: {HTTP_ADDRESSES[i]}\n" if http else "")
             (root.path / f"etc/{UNITS[i]}.yaml").write_text(f"data_dir: /var/lib/{UNITS[i]}\nlisten:\n{listen}{JOIN}")
         self.copy_unit()
-        root.run("systemctl", "restart", *UNITS)
+        root.run("systemctl", "start", *UNITS)
         # The first release neither says READY nor waits for its seeds.
-        until("cluster init", lambda: root.succeeds("lightcone", "cluster", "init", "--replicas", 3))
+        until("cluster init", lambda: root.succeeds("lightcone", "--timeout", PATIENCE_S * 1000, "cluster", "init", "--replicas", 3))
         until("three nodes", lambda: root.succeeds("sh", "-c", "lightcone cluster status | grep '3 of 3'"))
 
     def copy_unit(self) -> None:
