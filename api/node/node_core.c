@@ -82,7 +82,7 @@ static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
 }
 
 // The versions and effects of its keys: what else is kept of a shard is small beside them.
-uint64_t node_core__state_size(void *ctx, struct shard_id shard) {
+static uint64_t state_size(void *ctx, struct shard_id shard) {
     const struct node_core *self = ctx;
     return shard_id_equal(shard, SHARD_CATALOG) ? 0 : apply_size(self->apply, shard);
 }
@@ -114,7 +114,7 @@ static void create_table(struct node_core *self) {
         .digest_interval_ns = config->digest_interval_ns,
         .digest_bytes_per_s = config->digest_bytes_per_s,
         .digest_slice_size = config->digest_slice_size,
-        .state_size = node_core__state_size,
+        .state_size = state_size,
     };
     self->table = replica_table_create(&table);
 }

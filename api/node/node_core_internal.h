@@ -144,9 +144,6 @@ struct node_core {
     uint64_t status_id;
 };
 
-// Returns about how many bytes a shard has here.
-uint64_t node_core__state_size(void *ctx, struct shard_id shard);
-
 // node_group.c
 // Tells whether the cluster may be of a version in which the catalogue's group changes.
 bool node_core__may_regroup(const struct node_core *self);

@@ -141,7 +141,12 @@ static void add_sizes(struct node_operations *self, struct operations_beat *out)
         const struct shard_id shard = catalog_shard_at(core->catalog, self->size_cursor)->id;
         const struct replica *replica = replica_table_find(core->table, shard);
         if (replica == NULL || !replica_is_leader(replica)) { continue; }
-        const uint64_t mib = node_core__state_size(core, shard) >> MIB_SHIFT;
+        uint64_t size = 0;
+        if (!shard_id_equal(shard, SHARD_CATALOG) &&
+            !apply_recent_size(core->apply, shard, &size)) {
+            continue;
+        }
+        const uint64_t mib = size >> MIB_SHIFT;
         out->sizes[out->size_count++] =
             (struct operations_size){shard, mib < INT32_MAX ? (uint32_t)mib : INT32_MAX};
     }

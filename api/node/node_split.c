@@ -146,9 +146,10 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
     const struct shard_descriptor *at = catalog_shard(core->catalog, shard->id);
     const uint64_t size_max = catalog_setting(core->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB) << 20;
     struct err err;
+    uint64_t size = 0;
     return replica_is_ready(replica) && !shard_descriptor_is_empty(shard) && at != NULL &&
            at->epoch == shard->epoch && at->target_count == 0 &&
-           apply_size(core->apply, shard->id) > size_max &&
+           apply_recent_size(core->apply, shard->id, &size) && size > size_max &&
            replica_may_split(replica, &err) == STATUS_OK;
 }
 

@@ -25,6 +25,7 @@ lightcone_cc_library(
         "apply_record.c",
         "apply_resolve.c",
         "apply_retain.c",
+        "apply_size.c",
         "apply_snapshot.c",
         "apply_space.c",
         "apply_store.c",

@@ -157,6 +157,7 @@ struct apply *apply_create(struct engine *engine) {
 void apply_destroy(struct apply *self) {
     if (self == NULL) { return; }
     apply_warm_destroy(self->warm);
+    apply__size_abandon(self);
     apply__filters_end(self);
     apply__shards_destroy(self);
     mem_free(self->unswept);
@@ -196,6 +197,7 @@ struct mvcc_reader *apply_reader(struct apply *self) {
 
 void apply_set_jobs(struct apply *self, const struct jobs *jobs) {
     self->jobs = jobs;
+    apply__size_abandon(self);
     apply_warm_destroy(self->warm);
     self->warm = jobs != NULL ? apply_warm_create(self->engine, jobs) : NULL;
 }

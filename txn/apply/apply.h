@@ -74,7 +74,11 @@ bool apply_has_state(struct apply *self, struct shard_id id);
 // Removes the versions and effects of [start, end), which no shard holds any more.
 void apply_erase(struct apply *self, struct slice start, struct slice end);
 // Returns about how many bytes of the store's files the shard's versions and effects take.
+// It may wait for the disk.
 uint64_t apply_size(struct apply *self, struct shard_id id);
+// The same without waiting: gives what a job has found since the call before, and asks for the
+// next. Returns false until a job has measured the shard's present range.
+bool apply_recent_size(struct apply *self, struct shard_id id, uint64_t *out_size);
 // Returns the key that halves the shard's size best; NULL when it has fewer than two keys.
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
 // The same in a job, where there are jobs. `tell` gets the key, or NULL, unless the caller abandons

@@ -47,6 +47,7 @@ struct apply {
     struct state_machine port;
     const struct jobs *jobs;  // may be NULL
     struct apply_warm *warm;  // with jobs
+    struct job *size_job;     // under way; may be NULL
     uint64_t lives;           // of shards, given out so far
     struct apply_touched touched;
     struct apply_decided decided;
@@ -97,6 +98,9 @@ struct apply_shard {
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
     uint64_t life;  // see apply_life; 0 = not asked for yet
+    uint64_t size;  // as a job has found it, in `size_life`
+    uint64_t size_life;
+    bool size_wanted;  // by the next job
     uint64_t applied;
     uint64_t written;          // applied index that the store holds
     struct hlc_ts timestamp;   // largest of its applied commands
@@ -196,6 +200,12 @@ void apply__range_load(struct apply *self, struct apply_shard *shard);
 // Adds the record of the range to the batch, or its removal.
 void apply__range_put(struct apply *self, struct apply_shard *shard);
 void apply__range_remove(struct apply *self, struct apply_shard *shard);
+
+// --- Sizes (apply_size.c) ---
+
+// Returns the estimate for versions and effects between two keys of versions.
+uint64_t apply__size_between(struct engine *engine, struct slice low, struct slice high);
+void apply__size_abandon(struct apply *self);
 
 // --- Spaces of outcomes and records (apply_space.c) ---
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The size of a shard, and the key that halves it.
+// The key that halves a shard.
 //
 // A small shard is counted record by record. A large one is bisected by the store's estimates,
 // which leave out what is not flushed. Each bound is moved to a key that exists, so a long common
@@ -26,19 +26,6 @@ struct search {
 
 static struct slice view(const struct key *key) {
     return slice_make(key->data, key->size);
-}
-
-static uint64_t size_between(struct engine *engine, struct slice low, struct slice high) {
-    return engine_approximate_size(engine, ENGINE_VERSION, low, high) +
-           engine_approximate_size(engine, ENGINE_EFFECT, low, high);
-}
-
-uint64_t apply_size(struct apply *self, struct shard_id id) {
-    struct apply__spans spans;
-    apply__spans(apply__shard(self, id), &spans);
-    if (spans.count < APPLY_SPAN_COUNT) { return 0; }
-    const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
-    return size_between(self->engine, span->start, span->end);
 }
 
 static bool is_inside(const struct search *self) {
@@ -94,7 +81,7 @@ static struct slice bound(const struct key *key, uint8_t out[MVCC_KEY_SIZE_MAX])
 
 // Narrows [low, high] down to the key with the most even sides, into *out.
 static bool bisect(const struct search *self, struct key *low, struct key *high, struct key *out) {
-    const uint64_t total = size_between(self->engine, self->low, self->high);
+    const uint64_t total = apply__size_between(self->engine, self->low, self->high);
     uint64_t best = UINT64_MAX;
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
     for (uint32_t step = 0; step < STEPS_MAX && slice_compare(view(low), view(high)) < 0; step++) {
@@ -103,7 +90,8 @@ static bool bisect(const struct search *self, struct key *low, struct key *high,
         between(low, high, &middle);
         engine_cursor_seek(self->cursor, bound(&middle, encoded));
         if (!take(self, &above)) { break; }
-        const uint64_t twice = 2 * size_between(self->engine, self->low, bound(&above, encoded));
+        const uint64_t twice =
+            2 * apply__size_between(self->engine, self->low, bound(&above, encoded));
         const uint64_t uneven = twice > total ? twice - total : total - twice;
         if (uneven < best) {
             best = uneven;

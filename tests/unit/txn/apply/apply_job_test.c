@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Digests, snapshots and middles that jobs read: the same as on the loop, and safe to give up.
+// Digests, snapshots, sizes and middles that jobs read: as on the loop, and safe to give up.
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 
@@ -131,6 +131,35 @@ static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
     job_abandon(apply_middle_start(f.apply, ONE, NULL, NULL));
 }
 
+static void test_recent_size_is_that_of_a_job_for_the_present_range(void **state) {
+    (void)state;
+    const struct shard_id two = {2};
+    uint64_t size = 0;
+    apply_set_range(f.apply, two, SLICE_LITERAL("\0\0\0\2"), SLICE_LITERAL("\0\0\0\3"));
+    apply_set_jobs(f.apply, &jobs.port);
+    assert_false(apply_recent_size(f.apply, ONE, &size));
+    assert_false(apply_recent_size(f.apply, two, &size));
+    assert_int_equal(jobs.count, 1);
+    fake_jobs_finish(&jobs);
+    assert_true(apply_recent_size(f.apply, two, &size));
+    assert_true(apply_recent_size(f.apply, ONE, &size));
+    const uint64_t whole = size;
+    assert_true(whole > 0 && whole == apply_size(f.apply, ONE));
+    fake_jobs_finish(&jobs);
+
+    // A split passes the job that measures the whole.
+    assert_true(apply_recent_size(f.apply, ONE, &size));
+    apply_set_range(f.apply, ONE, SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\0\0\1k010"));
+    fake_jobs_finish(&jobs);
+    jobs.refuses = true;
+    assert_false(apply_recent_size(f.apply, ONE, &size));
+    jobs.refuses = false;
+    assert_false(apply_recent_size(f.apply, ONE, &size));
+    fake_jobs_finish(&jobs);
+    assert_true(apply_recent_size(f.apply, ONE, &size));  // and leaves a job for the teardown
+    assert_in_range(size, 1, whole / 5);
+}
+
 static void foresee(const struct op *ops) {
     const struct log_entry entry = {.kind = LOG_ENTRY_COMMAND,
                                     .payload = fixture_commit(&f, fixture_id(7777), ops)};
@@ -169,6 +198,7 @@ int main(void) {
         TEST(test_walks_may_be_closed_under_their_jobs),
         TEST(test_keys_that_entries_will_read_are_looked_up_ahead),
         TEST(test_middle_of_a_job_counts_while_the_range_stays),
+        TEST(test_recent_size_is_that_of_a_job_for_the_present_range),
     };
     return cmocka_run_group_tests_name("apply_job", tests, NULL, NULL);
 }
