@@ -43,9 +43,7 @@ static void flush_done(struct worker_job *job) {
 static bool memtable_is_nearly_full(struct node *self, uint64_t now_ns) {
     if (now_ns < self->flush_look_ns) { return false; }
     self->flush_look_ns = now_ns + FLUSH_LOOK_NS;
-    struct engine_pressure pressure;
-    engine_pressure(self->data_engine, &pressure);
-    return pressure.memtable_percent >= FLUSH_MEMTABLE_PERCENT;
+    return engine_memtable_percent(self->data_engine) >= FLUSH_MEMTABLE_PERCENT;
 }
 
 static bool flush_wanted(struct node *self, uint64_t now_ns) {

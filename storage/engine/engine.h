@@ -49,7 +49,6 @@ struct engine_cursor;
 struct engine_pressure {
     uint64_t memtable_size;            // bytes not yet flushed
     uint64_t memtable_size_max;        // at about this much RocksDB stalls writers; 0 = no bound
-    uint64_t memtable_percent;         // of the one that is being filled; at 100 it is flushed
     uint64_t level0_files;             // each point read may have to look into all of them
     uint64_t compaction_pending_size;  // bytes to rewrite until all levels are in shape
     uint64_t disk_free_size;           // bytes an unprivileged process may still write
@@ -87,7 +86,8 @@ struct engine_ops {
     uint64_t (*approximate_size)(struct engine *self, enum engine_family family, struct slice start,
                                  struct slice end);
     void (*pressure)(struct engine *self, struct engine_pressure *out);
-    uint32_t (*debt)(struct engine *self);  // may be NULL: it never has any
+    uint32_t (*debt)(struct engine *self);              // may be NULL: it never has any
+    uint32_t (*memtable_percent)(struct engine *self);  // may be NULL: it never flushes by itself
     void (*set_filters)(struct engine *self, struct engine_filters *filters);
     void (*compact)(struct engine *self, enum engine_family family, struct slice first,
                     struct slice last);
@@ -169,6 +169,10 @@ static inline void engine_pressure(struct engine *e, struct engine_pressure *out
 // wait in engine_write. Debt falls without further writes. Costs some microseconds.
 static inline uint32_t engine_debt(struct engine *e) {
     return e->ops->debt != NULL ? e->ops->debt(e) : 0;
+}
+// Returns how full the memtable is that takes the writes. At 100 the store flushes it.
+static inline uint32_t engine_memtable_percent(struct engine *e) {
+    return e->ops->memtable_percent != NULL ? e->ops->memtable_percent(e) : 0;
 }
 
 // Has later compactions filtered; NULL ends that. Once this returns, the filters before make no

@@ -220,13 +220,16 @@ static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-// The memtable that is being filled counts only behind another: alone it waits for no flush.
+// The memtable that is being filled counts only behind another: alone it waits for no flush. `data`
+// takes more: its flush may end by removing the files of a whole compaction, for seconds.
 static uint64_t memtables_debt(struct rocksdb_engine *self) {
     const uint64_t waiting = unflushed(self);
     if (waiting == 0) { return 0; }
-    const uint64_t size_max = self->write_buffer_size * (ROCKSDB_WRITE_BUFFERS_MAX - 1);
+    const uint64_t most =
+        self->use == ROCKSDB_ENGINE_DATA ? ROCKSDB_DATA_BUFFERS_STALL : ROCKSDB_WRITE_BUFFERS_MAX;
+    const uint64_t size_max = self->write_buffer_size * (most - 1);
     return larger(property(self, "rocksdb.cur-size-all-mem-tables") * DEBT_STALL / size_max,
-                  waiting * DEBT_STALL / ROCKSDB_WRITE_BUFFERS_MAX);
+                  waiting * DEBT_STALL / most);
 }
 
 // The second half of `data` is long: it has to outlast a compaction, in which no file leaves.
@@ -245,6 +248,12 @@ static uint32_t ops_debt(struct engine *base) {
     return (uint32_t)larger(larger(memtables_debt(self), files_debt(self)), pending);
 }
 
+static uint32_t ops_memtable_percent(struct engine *base) {
+    struct rocksdb_engine *self = self_of(base);
+    return (uint32_t)(property(self, "rocksdb.cur-size-active-mem-table") * 100 /
+                      self->write_buffer_size);
+}
+
 static void ops_pressure(struct engine *base, struct engine_pressure *out) {
     struct rocksdb_engine *self = self_of(base);
     struct statvfs fs;
@@ -255,8 +264,6 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
     *out = (struct engine_pressure){
         .memtable_size = property(self, "rocksdb.cur-size-all-mem-tables"),
         .memtable_size_max = self->write_buffer_size * ROCKSDB_WRITE_BUFFERS_MAX,
-        .memtable_percent =
-            property(self, "rocksdb.cur-size-active-mem-table") * 100 / self->write_buffer_size,
         .level0_files = files_at(self, 0),
         .compaction_pending_size = property(self, "rocksdb.estimate-pending-compaction-bytes"),
         .disk_free_size = statvfs(self->path, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0,
@@ -301,6 +308,7 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
         .approximate_size = ops_approximate_size,
         .pressure = ops_pressure,
         .debt = ops_debt,
+        .memtable_percent = ops_memtable_percent,
         .set_filters = rocksdb_filter__set,
         .compact = rocksdb_ranges__compact,
     };

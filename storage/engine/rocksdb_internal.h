@@ -51,6 +51,7 @@ enum {
     ROCKSDB_LEVELS = 7,
     ROCKSDB_LOG_FILES_SLOW = 100,  // in level 0 of a log: its writer is slowed down
     ROCKSDB_DATA_FILES_STALL = 36,
+    ROCKSDB_DATA_BUFFERS_STALL = 6,
     ROCKSDB_PENDING_GIB_STALL = 64,
 };
 

@@ -47,7 +47,8 @@ enum {
     BLOOM_BITS_PER_KEY = 10,  // one false positive in a hundred
     MEMTABLE_BLOOM_PERCENT = 5,
     // Of one store. RocksDB gives one of three to flushes. The threads are shared by all stores of
-    // the process, and grow by themselves only to what one store wants.
+    // the process, and grow by themselves only to what one store wants. Keep to one flush at a
+    // time: when one of several fails, RocksDB 7.8 deletes the files of the others (its PR 11865).
     LOG_JOBS = 2,
     DATA_JOBS = 3,      // a long compaction (rocksdb_ranges.c) leaves room for the next of level 0
     FLUSH_THREADS = 4,  // they also remove the files that a cursor has kept, which takes seconds
@@ -183,7 +184,7 @@ static void set_log_options(rocksdb_options_t *options) {
 static void set_data_options(rocksdb_options_t *options) {
     const int files_slow = ROCKSDB_DATA_FILES_STALL + DATA_FILES_SPARE;
     rocksdb_options_set_max_write_buffer_number(options,
-                                                ROCKSDB_WRITE_BUFFERS_MAX + DATA_BUFFERS_SPARE);
+                                                ROCKSDB_DATA_BUFFERS_STALL + DATA_BUFFERS_SPARE);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, files_slow);
     rocksdb_options_set_level0_stop_writes_trigger(options, files_slow + DATA_FILES_SPARE);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(
@@ -420,7 +421,8 @@ static rocksdb_t *try_open(struct rocksdb_engine *self, char **out_error) {
 
 static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, struct err *err) {
     rocksdb_options_set_create_if_missing(self->options, create_if_missing);
-    set_threads();
+    static pthread_once_t threads = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&threads, set_threads);
     char *error = NULL;
     self->db = try_open(self, &error);
     ASSERT_IF(error == NULL, self->db != NULL);

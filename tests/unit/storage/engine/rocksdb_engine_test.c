@@ -533,12 +533,9 @@ static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) 
     rocksdb_t *db = ((struct rocksdb_engine *)(void *)engine)->db;
     set_flush_threads(0);
     uint32_t number = 0;
-    struct engine_pressure pressure;
-    engine_pressure(engine, &pressure);
-    assert_true(pressure.memtable_percent < 90);
+    assert_true(engine_memtable_percent(engine) < 90);
     write_large(engine, number++, 2 << 20);
-    engine_pressure(engine, &pressure);
-    assert_true(pressure.memtable_percent >= 100);
+    assert_true(engine_memtable_percent(engine) >= 100);
     assert_true(engine_debt(engine) < 500);  // no flush waits: a stall would never end
     while (engine_debt(engine) < 1000) {
         assert_true(number < 1000);
@@ -549,6 +546,7 @@ static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) 
     }
     assert_int_equal(int_property(db, "rocksdb.actual-delayed-write-rate"), 0);
     assert_int_equal(int_property(db, "rocksdb.is-write-stopped"), 0);
+    struct engine_pressure pressure;
     engine_pressure(engine, &pressure);
     assert_true(pressure.stalled);
     set_flush_threads(2);
