@@ -186,6 +186,10 @@
     X(EMPTIED_MEANWHILE, 12, "a worker's rows count although the replica was emptied")         \
     X(CONFIRMED_BEFORE, 15, "the lease is looked at before a worker reads, not after")         \
     X(STALL_READS_ON, 13, "reads go on while the store refuses an applied batch")              \
+    X(NO_BRAKE, 10, "writes are admitted at any rate until the store stalls")                  \
+    X(PACE_OWN_ALONE, 10, "a node that takes leaderships over keeps the pace that it had")     \
+    X(BURDENED_TAKES, 10, "a slow disk hands its leaderships to a node that is burdened too")  \
+    X(DIGEST_OUTRUN, 10, "a digest keeps its view of the store however much is written")       \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

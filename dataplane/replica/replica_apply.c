@@ -72,7 +72,7 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
     ASSERT_IF(entry->timestamp.v != 0, hlc_before(self->closed, entry->timestamp));
     self->closed = hlc_larger(self->closed, entry->closed);
     settle(self, entry, &result);
-    replica__note_applied(self->table, entry->payload.size);
+    replica__note_applied(self, entry->payload.size);
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }
     if (entry->kind == LOG_ENTRY_DIGEST) { replica__digest_applied(self, entry); }
 }

@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_brake.c - admits a share of the recent pace, which falls as the debt grows.
 //
-// The share is 1.5 at `slow` and 0 at `stop`. A debt that lasts lowers or raises the pace too,
-// until it rests where the share is 1. From a share of 1 at `slow` the pace could only fall, and an
-// import would swing between that and full speed.
+// The share falls gently from 5/4 at `slow` to 3/4, and on the last quarter of the way to `stop`
+// steeply to 0. A debt that lasts lowers or raises the pace too, until it rests where the share is
+// 1. Rejected: a share of 1 at `slow`, from which the pace can only fall; and a straight line to 0,
+// which halves the rate during each long compaction to spare the store one file.
 //
 // The pace is that of a minute: files leave level 0 all at once, every 10 to 60 s, and a shorter
 // memory makes the rate swing with them. Rejected: the pace of the flushes, which comes in steps of
-// a memtable and holds what other leaders have admitted.
+// a memtable.
+//
+// Splits and transfers move a load between nodes within a second, and an import goes as fast as its
+// slowest shard. So the leaders also get the part of the store's whole pace that they had in the
+// last seconds. Rejected: all that the followers left unused a second ago, which swings.
 //
 // Refused writes are told times one behind the other, so that they do not come back together.
 #include "dataplane/replica/replica_brake.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 
 #define SECOND_NS  UINT64_C(1000000000)
 #define MS_NS      UINT64_C(1000000)
@@ -21,6 +27,8 @@
 #define WAIT_NS    SECOND_NS  // the most that a write costs, and that a client is told
 enum {
     PLACES = REPLICA_BRAKE_SECONDS + 1,
+    RECENT_SECONDS = 3,
+    PARTS = 1200,
     ENTRY_SIZE = 128,  // what an entry adds to the stores beside its payload
     QUIET_SIZE = 1 << 20,
     PACE_MIN = 4 << 20,  // bytes a second, for a leader that has admitted little
@@ -34,29 +42,55 @@ static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-static void advance(struct replica_brake *self, uint64_t second) {
+// Returns the second that is running.
+static struct replica_brake_second *advance(struct replica_brake *self, uint64_t now_ns) {
+    const uint64_t second = now_ns / SECOND_NS;
     for (uint64_t i = 1; i <= PLACES && self->second + i <= second; i++) {
-        self->admitted[(self->second + i) % PLACES] = 0;
+        self->seconds[(self->second + i) % PLACES] = (struct replica_brake_second){0};
     }
     self->second = larger(self->second, second);
+    return &self->seconds[self->second % PLACES];
+}
+
+void replica_brake_follow(struct replica_brake *self, uint64_t size, uint64_t now_ns) {
+    advance(self, now_ns)->all += size;
+}
+
+static struct replica_brake_second second_before(const struct replica_brake *self, uint64_t age) {
+    return self->seconds[(self->second + PLACES - age) % PLACES];
 }
 
 // Returns the mean of the finished seconds. Quiet ones say nothing of what the store can take.
-static uint64_t pace(const struct replica_brake *self) {
+static uint64_t mean(const struct replica_brake *self, bool of_all) {
     uint64_t sum = 0;
-    uint64_t seconds = 0;
-    for (uint64_t i = 0; i < PLACES; i++) {
-        if (i == self->second % PLACES || self->admitted[i] < QUIET_SIZE) { continue; }
-        sum += self->admitted[i];
-        seconds++;
+    uint64_t count = 0;
+    for (uint64_t age = 1; age < PLACES; age++) {
+        const struct replica_brake_second second = second_before(self, age);
+        const uint64_t size = of_all ? second.all : second.admitted;
+        if (size < QUIET_SIZE) { continue; }
+        sum += size;
+        count++;
     }
-    return larger(seconds > 0 ? sum / seconds : 0, PACE_MIN);
+    return count > 0 ? sum / count : 0;
+}
+
+static uint64_t pace(const struct replica_brake *self) {
+    struct replica_brake_second recent = {0};
+    for (uint64_t age = 0; age < RECENT_SECONDS; age++) {
+        recent.admitted += second_before(self, age).admitted;
+        recent.all += second_before(self, age).all;
+    }
+    const uint64_t parts =
+        MUTANT(PACE_OWN_ALONE) ? 0 : recent.admitted * PARTS / larger(recent.all, 1);
+    return larger(larger(mean(self, false), mean(self, true) * parts / PARTS), PACE_MIN);
 }
 
 static uint64_t rate_at(const struct replica_brake *self, struct replica_brake_limits limits,
                         uint32_t debt) {
     if (debt >= limits.stop) { return 0; }
-    return pace(self) * 3 / 2 * (limits.stop - debt) / (limits.stop - limits.slow);
+    const uint64_t left = (uint64_t)(limits.stop - debt) * PARTS / (limits.stop - limits.slow);
+    const uint64_t gentle = 2 * left / 3 + 7 * PARTS / 12;
+    return pace(self) * smaller(gentle, 3 * left) / PARTS;
 }
 
 // Returns how long the write has to wait; 0 = it is paid for.
@@ -86,8 +120,12 @@ static uint64_t wait_ns(struct replica_brake *self, struct replica_brake_limits 
 uint32_t replica_brake_admit(struct replica_brake *self, struct replica_brake_limits limits,
                              struct replica_brake_write write, uint64_t now_ns) {
     ASSERT(limits.slow < limits.stop);
-    advance(self, now_ns / SECOND_NS);
-    const uint64_t wait = write.debt < limits.slow ? 0 : wait_ns(self, limits, write, now_ns);
-    if (wait == 0) { self->admitted[self->second % PLACES] += write.size + ENTRY_SIZE; }
+    struct replica_brake_second *second = advance(self, now_ns);
+    const bool is_free = write.debt < limits.slow || MUTANT(NO_BRAKE);
+    const uint64_t wait = is_free ? 0 : wait_ns(self, limits, write, now_ns);
+    if (wait == 0) {
+        second->admitted += write.size + ENTRY_SIZE;
+        second->all += write.size + ENTRY_SIZE;
+    }
     return (uint32_t)((wait + MS_NS - 1) / MS_NS);
 }

@@ -33,12 +33,20 @@ struct replica_brake_lane {
     uint64_t promised_ns;  // the latest time that a refused write was told
 };
 
+struct replica_brake_second {
+    uint64_t admitted;  // bytes, by this node's leaders
+    uint64_t all;       // with those that its followers took
+};
+
 struct replica_brake {
     struct replica_brake_lane small;
     struct replica_brake_lane large;
-    uint64_t second;                               // of the latest write
-    uint64_t admitted[REPLICA_BRAKE_SECONDS + 1];  // bytes, by second
+    uint64_t second;  // of the latest write
+    struct replica_brake_second seconds[REPLICA_BRAKE_SECONDS + 1];
 };
+
+// Counts bytes that the leaders of other nodes have admitted to this node's store.
+void replica_brake_follow(struct replica_brake *self, uint64_t size, uint64_t now_ns);
 
 // Returns 0 and counts the write, or the milliseconds after which to try again.
 uint32_t replica_brake_admit(struct replica_brake *self, struct replica_brake_limits limits,

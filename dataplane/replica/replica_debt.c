@@ -113,24 +113,18 @@ enum status replica__on_debt(struct replica_table *table, struct node_id from,
                              struct codec_reader *r) {
     const uint64_t debt = codec_get_varint(r);
     if (codec_finish(r) != STATUS_OK || debt > UINT32_MAX) { return STATUS_CORRUPT; }
-    for (uint32_t i = 0; i < table->peer_count; i++) {
-        struct replica_peer *peer = &table->peers[i];
-        if (!node_id_equal(peer->node, from)) { continue; }
+    struct replica_peer *peer = replica__peer(table, from);
+    if (peer != NULL) {
         peer->debt = (uint32_t)debt;
         peer->debt_until_ns = env_now(table->config.env) + HEARD_NS;
     }
     return STATUS_OK;
 }
 
-bool replica__is_burdened(const struct replica_table *table, struct node_id node) {
-    for (uint32_t i = 0; i < table->peer_count; i++) {
-        const struct replica_peer *peer = &table->peers[i];
-        if (node_id_equal(peer->node, node)) {
-            return peer->debt_until_ns != 0 &&
-                   env_now(table->config.env) < peer->debt_until_ns + BURDENED_NS;
-        }
-    }
-    return false;
+bool replica__is_burdened(struct replica_table *table, struct node_id node) {
+    const struct replica_peer *peer = replica__peer(table, node);
+    return peer != NULL && peer->debt_until_ns != 0 &&
+           env_now(table->config.env) < peer->debt_until_ns + BURDENED_NS;
 }
 
 // Raises *debt to that of the member that is furthest behind, and names it.
@@ -185,10 +179,12 @@ bool replica__may_apply(struct replica *self) {
     return false;
 }
 
-void replica__note_applied(struct replica_table *table, uint64_t size) {
-    table->debt.unseen_size += size;
-    table->debt.turn_size += size;
-    table->debt.total_size += size;
+void replica__note_applied(struct replica *self, uint64_t size) {
+    struct replica_debt *debt = &self->table->debt;
+    debt->unseen_size += size;
+    debt->turn_size += size;
+    debt->total_size += size;
+    if (!raft_is_leader(self->raft)) { debt->followed_size += size; }
 }
 
 // Begins with another replica each time, so that each gets its part of the turns.
@@ -224,6 +220,8 @@ void replica__debt_turn(struct replica_table *table) {
     if (now_ns >= self->look_ns) { look(table, now_ns); }
     follow_stall(table, now_ns);
     tell(table, now_ns);
+    replica_brake_follow(&self->brake, self->followed_size, now_ns);
+    self->followed_size = 0;
     self->turn_size = 0;
     self->catches_up = self->held_back;
     if (self->held_back && !self->stalled) {

@@ -22,20 +22,21 @@ struct replica_debt {
     uint64_t stalled_ns;
     uint64_t look_ns;
     uint64_t tell_ns;
-    uint64_t calm_ns;      // when the log says that writes are free again; 0 = it has
-    uint64_t unseen_size;  // applied since the latest look
-    uint64_t turn_size;    // and in this turn
-    uint64_t total_size;   // and since the start
+    uint64_t calm_ns;        // when the log says that writes are free again; 0 = it has
+    uint64_t unseen_size;    // applied since the latest look
+    uint64_t turn_size;      // and in this turn
+    uint64_t total_size;     // and since the start
+    uint64_t followed_size;  // applied by followers, and not yet told to the brake
     char text[96];
 };
 
 // False sets the proposal's time to try again.
 bool replica__admits(struct replica *self, struct replica_proposal *proposal);
 // Returns whether that node has lately told of slowed writes or slow syncs.
-bool replica__is_burdened(const struct replica_table *table, struct node_id node);
+bool replica__is_burdened(struct replica_table *table, struct node_id node);
 // Ask before each entry. After false the replica is made dirty when it may go on.
 bool replica__may_apply(struct replica *self);
-void replica__note_applied(struct replica_table *table, uint64_t size);
+void replica__note_applied(struct replica *self, uint64_t size);
 // At the start of a turn.
 void replica__debt_turn(struct replica_table *table);
 uint64_t replica__debt_deadline(const struct replica_table *table);

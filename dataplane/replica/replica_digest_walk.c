@@ -17,6 +17,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
 
@@ -133,7 +134,7 @@ void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
             give_up(table->walk_head->replica, STATUS_NO_SPACE);
             continue;
         }
-        if (is_outrun(table, table->walk_head)) {
+        if (is_outrun(table, table->walk_head) && !MUTANT(DIGEST_OUTRUN)) {
             table->walk_head->replica->digest_asked = 0;  // the writes may be other shards'
             give_up(table->walk_head->replica, STATUS_OVERLOADED);
             continue;

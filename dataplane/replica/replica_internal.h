@@ -353,8 +353,8 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
                            uint64_t first_index);
 
 // replica_link.c: shards take turns at a crowded link.
-// Notes that entries or a chunk were added to the queue of a peer.
-void replica__link_used(struct replica_table *table, struct node_id node);
+struct replica_peer *replica__peer(struct replica_table *table, struct node_id node);  // or NULL
+void replica__link_used(struct replica_table *table, struct node_id node);  // by entries or a chunk
 void replica__link_await(struct replica *self, struct node_id node);
 // Tells whether a crowded link has room again: then replica__links_serve is due.
 bool replica__links_due(const struct replica_table *table);

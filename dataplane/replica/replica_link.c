@@ -11,7 +11,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
-static struct replica_peer *peer_of(struct replica_table *table, struct node_id node) {
+struct replica_peer *replica__peer(struct replica_table *table, struct node_id node) {
     for (uint32_t i = 0; i < table->peer_count; i++) {
         if (node_id_equal(table->peers[i].node, node)) { return &table->peers[i]; }
     }
@@ -20,12 +20,12 @@ static struct replica_peer *peer_of(struct replica_table *table, struct node_id 
 
 void replica__link_used(struct replica_table *table, struct node_id node) {
     if (!env_crowded(table->config.env, node)) { return; }
-    struct replica_peer *peer = peer_of(table, node);
+    struct replica_peer *peer = replica__peer(table, node);
     if (peer != NULL) { peer->link->crowded = true; }
 }
 
 void replica__link_await(struct replica *self, struct node_id node) {
-    struct replica_peer *peer = peer_of(self->table, node);
+    struct replica_peer *peer = replica__peer(self->table, node);
     ASSERT(peer != NULL);  // no other link is ever crowded
     struct replica_waiter *waiter = mem_alloc(sizeof(*waiter));
     waiter->shard = self->descriptor.id;
@@ -69,7 +69,7 @@ void replica__links_serve(struct replica_table *table) {
 }
 
 void replica_table_remove_peer(struct replica_table *self, struct node_id node) {
-    struct replica_peer *peer = peer_of(self, node);
+    struct replica_peer *peer = replica__peer(self, node);
     while (peer != NULL && peer->line_head != NULL) {
         (void)line_take(peer);
     }

@@ -15,6 +15,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/raft/raft_patience.h"
 #include "dataplane/replica/replica_internal.h"
 
@@ -102,7 +103,7 @@ void replica__resign_all(struct replica_table *self, bool sick) {
 }
 
 bool replica_table_give_away(struct replica_table *self, enum raft_reason reason) {
-    const bool spares = reason == RAFT_REASON_DISK;
+    const bool spares = reason == RAFT_REASON_DISK && !MUTANT(BURDENED_TAKES);
     bool stays = false;
     uint64_t longest = 0;
     for (uint32_t i = 0; i < self->count; i++) {

@@ -34,6 +34,7 @@ SPLITS = 40000000
 LOSSES = 60000000
 RETENTION = 70000000
 EXPIRY = 90000000
+COSTS_TIME = "it costs time, which no judge counts"
 
 MUTANTS = (
     Mutant("COUNT_OLD_TERM", 1, 300, (62,), RAFT + "raft_script_test"),
@@ -214,6 +215,10 @@ MUTANTS = (
     Mutant("EMPTIED_MEANWHILE", 12, 300, (90000008, 90000024), PARTICIPANT + "participant_job_test", first=EXPIRY),
     Mutant("CONFIRMED_BEFORE", 15, 300, (90000001, 90000004), PARTICIPANT + "participant_job_test", first=EXPIRY),
     Mutant("STALL_READS_ON", 13, 300, (90000000, 90000002), REPLICA + "replica_debt_test", first=EXPIRY),
+    Mutant("NO_BRAKE", 10, 300, (), REPLICA + "replica_brake_test", open=COSTS_TIME, first=EXPIRY),
+    Mutant("PACE_OWN_ALONE", 10, 300, (), REPLICA + "replica_brake_test", open=COSTS_TIME, first=EXPIRY),
+    Mutant("BURDENED_TAKES", 10, 300, (), REPLICA + "replica_debt_test", open=COSTS_TIME, first=EXPIRY),
+    Mutant("DIGEST_OUTRUN", 10, 300, (), REPLICA + "replica_digest_test", open=COSTS_TIME, first=EXPIRY),
     Mutant("NO_KEY_LOCK", 47, 300, (10,), APPLY + "apply_effect_test"),
     Mutant("SEND_PREPARED", 45, 300, (10,), APPLY + "apply_effect_test"),
     Mutant("MOVE_FORGETS", 46, 300, (10,), APPLY + "apply_effect_test"),

@@ -43,9 +43,10 @@ static uint64_t greedy(uint64_t size, uint32_t debt) {
 // The upper bounds hold the burst of a tenth of a second.
 static void test_replica_brake_rate_falls_with_debt(void **state) {
     (void)state;
-    assert_in_range(greedy(LARGE, 500), 60 * MIB, 67 * MIB);
-    assert_in_range(greedy(LARGE, 700), 30 * MIB, 34 * MIB);
-    assert_in_range(greedy(LARGE, 860), 6 * MIB, 7 * MIB);
+    assert_in_range(greedy(LARGE, 500), 50 * MIB, 56 * MIB);
+    assert_in_range(greedy(LARGE, 650), 40 * MIB, 45 * MIB);
+    assert_in_range(greedy(LARGE, 800), 30 * MIB, 34 * MIB);
+    assert_in_range(greedy(LARGE, 880), 6 * MIB, 7 * MIB);
     assert_int_equal(greedy(LARGE, 900), 0);
     assert_in_range(greedy(REPLICA_BRAKE_SMALL_SIZE, 5000), MIB, MIB * 9 / 8);
 }
@@ -55,15 +56,15 @@ static void test_replica_brake_tells_times_one_behind_the_other(void **state) {
     struct replica_brake brake = warm();
     uint32_t first = 0;
     while (first == 0) {
-        first = admit(&brake, LARGE, 860, 20000);
+        first = admit(&brake, LARGE, 880, 20000);
     }
-    const uint32_t second = admit(&brake, LARGE, 860, 20000);
+    const uint32_t second = admit(&brake, LARGE, 880, 20000);
     assert_in_range(second - first, 41, 42);  // 256 KiB at 6 MiB/s
     for (int i = 0; i < 1000; i++) {
-        assert_in_range(admit(&brake, LARGE, 860, 20000), second, 1000);
+        assert_in_range(admit(&brake, LARGE, 880, 20000), second, 1000);
     }
-    assert_int_not_equal(admit(&brake, LARGE, 860, 20000 + first - 1), 0);
-    assert_int_equal(admit(&brake, LARGE, 860, 20000 + first), 0);
+    assert_int_not_equal(admit(&brake, LARGE, 880, 20000 + first - 1), 0);
+    assert_int_equal(admit(&brake, LARGE, 880, 20000 + first), 0);
 }
 
 static void test_replica_brake_admits_the_parts_of_a_transaction_together(void **state) {
@@ -79,12 +80,12 @@ static void test_replica_brake_admits_the_parts_of_a_transaction_together(void *
 static void test_replica_brake_forgets_the_pace_of_long_ago(void **state) {
     (void)state;
     struct replica_brake brake = warm();
-    assert_int_equal(admit(&brake, MIB, 700, 90000), 0);
-    assert_in_range(admit(&brake, LARGE, 700, 90000), 233, 234);  // at 3 MiB/s, less the burst
+    assert_int_equal(admit(&brake, MIB, 800, 90000), 0);
+    assert_in_range(admit(&brake, LARGE, 800, 90000), 233, 234);  // at 3 MiB/s, less the burst
 }
 
 // Each 64 MiB become a file. A compaction takes all files, from four on, together with 256 MiB of
-// the next level; they count until it ends.
+// the next level; they count until it ends, as in `data`.
 struct store {
     uint64_t rate;  // of compactions, bytes a second
     uint64_t memtable;
@@ -101,7 +102,7 @@ static uint32_t store_debt(struct store *self, uint64_t ms) {
         self->taken = self->files >= 4 ? self->files : 0;
         self->done_ms = self->taken == 0 ? 0 : ms + (self->taken + 4) * MIB * 64000 / self->rate;
     }
-    return self->files * 50;
+    return self->files <= 10 ? self->files * 50 : 500 + (self->files - 10) * 500 / 26;
 }
 
 // Unbraked, the clients would write 50 MiB/s. A small write goes beside them every 2 ms.
@@ -145,6 +146,30 @@ static void test_replica_brake_slows_an_import_evenly(void **state) {
     }
 }
 
+// Sends 25 MiB/s round eight shards on three nodes, each commit after the one before. The debt
+// rests where the share is 1. In second 70, node 2 gets five of the shards, from two.
+static void test_replica_brake_keeps_the_rate_when_leaders_move(void **state) {
+    (void)state;
+    static const uint32_t leaders[2][8] = {{0, 1, 2, 0, 1, 2, 0, 1}, {2, 1, 2, 0, 2, 2, 0, 2}};
+    struct replica_brake brakes[3] = {0};
+    uint64_t moved[100] = {0};
+    uint32_t shard = 0;
+    for (uint64_t ms = 0; ms < 100000;) {
+        const uint32_t leader = leaders[ms >= 70000][shard];
+        const uint32_t after_ms = admit(&brakes[leader], LARGE, ms < 60000 ? 0 : 650, ms);
+        if (after_ms == 0) {
+            replica_brake_follow(&brakes[(leader + 1) % 3], LARGE, ms * MS);
+            replica_brake_follow(&brakes[(leader + 2) % 3], LARGE, ms * MS);
+            moved[ms / 1000] += LARGE;
+            shard = (shard + 1) % 8;
+        }
+        ms += after_ms != 0 ? after_ms : ms < 60000 ? 10 : 1;
+    }
+    for (uint32_t second = 74; second < 100; second++) {
+        assert_in_range(moved[second], 21 * MIB, 28 * MIB);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_replica_brake_rate_falls_with_debt),
@@ -152,6 +177,7 @@ int main(void) {
         cmocka_unit_test(test_replica_brake_admits_the_parts_of_a_transaction_together),
         cmocka_unit_test(test_replica_brake_forgets_the_pace_of_long_ago),
         cmocka_unit_test(test_replica_brake_slows_an_import_evenly),
+        cmocka_unit_test(test_replica_brake_keeps_the_rate_when_leaders_move),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

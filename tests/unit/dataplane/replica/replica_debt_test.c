@@ -104,6 +104,23 @@ static bool second_is_refused(struct cluster *cluster) {
     return refused;
 }
 
+// A tenth of a second is admitted at once: 2 writes at the least pace, 7 at 16 MiB/s.
+static void test_replica_debt_paces_by_what_followers_took_too(void **state) {
+    struct cluster *cluster = *state;
+    for (uint32_t i = 0; i < 200; i++) {
+        assert_int_equal(propose(cluster, 1, LARGE, REPLICA_PACE_WHOLE), STATUS_OK);
+        cluster_run(cluster, 15);
+    }
+    cluster_run(cluster, 3000);
+    set_debt(cluster, 1, 650, 0);
+    uint32_t admitted = 0;
+    while (propose(cluster, 0, LARGE, REPLICA_PACE_WHOLE) == STATUS_OK) {
+        admitted++;
+    }
+    assert_in_range(admitted, 3, 7);
+    cluster_run(cluster, 100);
+}
+
 static bool gives_away_but_stays(struct cluster *cluster, enum raft_reason reason) {
     const bool stays = replica_table_give_away(cluster->nodes[0].table, reason);
     cluster_turn(&cluster->nodes[0]);
@@ -254,6 +271,7 @@ int main(void) {
 #define DEBT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         DEBT_TEST(test_replica_debt_of_either_store_refuses_large_writes_only),
+        DEBT_TEST(test_replica_debt_paces_by_what_followers_took_too),
         DEBT_TEST(test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened),
         DEBT_TEST(test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading),
         DEBT_TEST(test_replica_debt_of_a_follower_slows_until_it_resigns),
