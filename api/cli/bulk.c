@@ -8,10 +8,45 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000 };
+enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000, LOOK_TIMEOUT_MS = 1000 };
 
 static int by_bytes(const void *a, const void *b) {
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+// Returns the borders within a keyspace, ascending. They view the map.
+static struct slice *cuts_of(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
+                             size_t *out_count) {
+    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
+    *out_count = 0;
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
+        if (range.keyspace == keyspace && range.start.size > 0) {
+            cuts[(*out_count)++] = range.start;
+        }
+    }
+    qsort(cuts, *out_count, sizeof(*cuts), by_bytes);
+    return cuts;
+}
+
+// A commit across a new border takes two phases, and costs the nodes about twice as much.
+static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    struct lc_admin_call call = {.method = "MapGet",
+                                 .request = &request.base,
+                                 .response = &lightcone__v1__map_get_response__descriptor,
+                                 .timeout_ms = LOOK_TIMEOUT_MS};
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    if (lc_admin(options->client, &call, &message, &err) != STATUS_OK) { return; }
+    Lightcone__V1__MapGetResponse *map = (void *)message;
+    size_t count = 0;
+    struct slice *cuts = cuts_of(map, options->keyspace, &count);
+    for (size_t i = 0; i < count; i++) {
+        pipeline_cut(pipeline, cuts[i]);
+    }
+    mem_free(cuts);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
 }
 
 enum cli_exit bulk_open(struct cli *cli, const struct session *session,
@@ -22,14 +57,8 @@ enum cli_exit bulk_open(struct cli *cli, const struct session *session,
     if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
     }
-    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
-    for (size_t i = 0; i < map->n_shards; i++) {
-        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
-        if (range.keyspace == session->keyspace && range.start.size > 0) {
-            cuts[options.cut_count++] = range.start;
-        }
-    }
-    qsort(cuts, options.cut_count, sizeof(*cuts), by_bytes);
+    struct slice *cuts = cuts_of(map, session->keyspace, &options.cut_count);
+    options.look = look;
     options.cuts = cuts;
     options.client = session->client;
     options.keyspace = session->keyspace;

@@ -9,7 +9,7 @@
 #include "api/cli/pipeline.h"
 #include "api/cli/range.h"
 
-// Fills in client, keyspace, cuts and time-out of the options.
+// Fills in client, keyspace, cuts, look and time-out of the options.
 NODISCARD enum cli_exit bulk_open(struct cli *cli, const struct session *session,
                                   struct pipeline_options options, struct pipeline **out);
 // Finishes and destroys the pipeline.

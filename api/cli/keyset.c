@@ -1,20 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 // Eight bytes a key, open addressing, at most half full: an import of a hundred million rows can
-// still say how many keys it repeated.
+// still say how many keys it repeated. The parts grow one by one: a single table would stop the
+// import for a second at eight million keys, and ever longer after that.
 #include "api/cli/keyset.h"
 
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
-enum { KEYSET_CAPACITY_MIN = 1024, KEYSET_SEED = 1 };
+enum { KEYSET_CAPACITY_MIN = 8, KEYSET_SEED = 1, KEYSET_PARTS = 256, KEYSET_PART_SHIFT = 56 };
+
+struct keyset_part {
+    uint64_t *slots;
+    size_t capacity;  // 0, or a power of two
+    size_t count;
+};
 
 void keyset_init(struct keyset *self) {
-    *self = (struct keyset){.capacity = KEYSET_CAPACITY_MIN};
-    self->slots = mem_alloc_array(self->capacity, sizeof(*self->slots));
+    *self = (struct keyset){.parts = mem_alloc_array(KEYSET_PARTS, sizeof(*self->parts))};
 }
 
 void keyset_deinit(struct keyset *self) {
-    mem_free(self->slots);
+    for (size_t i = 0; self->parts != NULL && i < KEYSET_PARTS; i++) {
+        mem_free(self->parts[i].slots);
+    }
+    mem_free(self->parts);
     *self = (struct keyset){0};
 }
 
@@ -40,11 +49,13 @@ static bool insert(uint64_t *slots, size_t capacity, uint64_t hash) {
 }
 
 bool keyset_has(const struct keyset *self, struct slice key) {
-    return self->slots[place_of(self->slots, self->capacity, hash_of(key))] != 0;
+    const uint64_t hash = hash_of(key);
+    const struct keyset_part *part = &self->parts[hash >> KEYSET_PART_SHIFT];
+    return part->count > 0 && part->slots[place_of(part->slots, part->capacity, hash)] != 0;
 }
 
-static void grow(struct keyset *self) {
-    size_t capacity = 2 * self->capacity;
+static void grow(struct keyset_part *self) {
+    size_t capacity = self->capacity > 0 ? 2 * self->capacity : KEYSET_CAPACITY_MIN;
     uint64_t *slots = mem_alloc_array(capacity, sizeof(*slots));
     for (size_t i = 0; i < self->capacity; i++) {
         if (self->slots[i] != 0) { (void)insert(slots, capacity, self->slots[i]); }
@@ -55,8 +66,11 @@ static void grow(struct keyset *self) {
 }
 
 bool keyset_add(struct keyset *self, struct slice key) {
-    if (2 * (self->count + 1) > self->capacity) { grow(self); }
-    bool is_new = insert(self->slots, self->capacity, hash_of(key));
+    const uint64_t hash = hash_of(key);
+    struct keyset_part *part = &self->parts[hash >> KEYSET_PART_SHIFT];
+    if (2 * (part->count + 1) > part->capacity) { grow(part); }
+    bool is_new = insert(part->slots, part->capacity, hash);
+    part->count += is_new ? 1 : 0;
     self->count += is_new ? 1 : 0;
     return is_new;
 }

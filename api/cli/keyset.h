@@ -9,9 +9,8 @@
 #include "dataplane/base/bytes.h"
 
 struct keyset {
-    uint64_t *slots;  // private: 0 = free
-    size_t capacity;  // private: a power of two
-    size_t count;     // read-only
+    struct keyset_part *parts;  // private
+    size_t count;               // read-only
 };
 
 void keyset_init(struct keyset *self);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each shard has a lane, whose newest commit gathers rows. All commits stand in one list, oldest
 // first. The sender takes the first that is due: full, or old enough, or to be sent again. One that
-// repeats a key waits until it is the oldest of its lane.
+// repeats a key waits until it is the oldest of its lane's trunk: a shard that splits gets a second
+// lane, and commits from before may still hold its keys.
 //
 // The window is small on purpose: other clients' requests queue behind what it holds.
 #include "api/cli/pipeline.h"
@@ -14,6 +15,7 @@
 #include <utlist.h>
 
 #include <pthread.h>
+#include <string.h>
 #include <time.h>
 
 enum {
@@ -25,12 +27,14 @@ enum {
     HELD_WINDOWS_MAX = 16,
     LINGER_NS = 20000000,
     PAUSE_NS = 100000000,
+    LOOK_MS = 3000,
 };
 
 struct lane {
-    struct bytes *start;  // NULL for the first
+    struct bytes *start;
     struct commit *open;
-    uint64_t walk;  // the latest walk of the list that has met a commit of this lane
+    struct lane *trunk;  // the lane that had its keys at the start
+    uint64_t walk;       // of a trunk: the latest walk of the list that has met a commit of it
 };
 
 struct commit {
@@ -56,10 +60,12 @@ struct pipeline {
     uint32_t commit_rows_max;
     pthread_t sender;
     struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
+    uint64_t look_ns;                               // the caller's
     pthread_mutex_t mu;                             // guards all below
     pthread_cond_t work;                            // wakes the sender
     pthread_cond_t room;                            // wakes the caller
-    struct lane *lanes;
+    struct lane **lanes;                            // by their keys
+    size_t lane_count;
     struct commit *commits;
     uint64_t walks;
     struct amount held;
@@ -164,9 +170,9 @@ static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake
     bool full = false;
     self->walks++;
     DL_FOREACH_SAFE(self->commits, commit, next) {
-        const bool is_oldest = commit->lane->walk != self->walks;
+        const bool is_oldest = commit->lane->trunk->walk != self->walks;
         const bool is_new = commit->begin_ns == 0;
-        commit->lane->walk = self->walks;
+        commit->lane->trunk->walk = self->walks;
         if (is_new && self->stats.failed) {
             release(self, commit);
             continue;
@@ -222,6 +228,48 @@ static void *run_sender(void *ctx) {
     return NULL;
 }
 
+// --- Lanes
+
+static size_t place_of(const struct pipeline *self, struct slice key) {
+    size_t low = 0;
+    for (size_t high = self->lane_count - 1; low < high;) {
+        const size_t middle = high - (high - low) / 2;
+        if (slice_compare(key, bytes_slice(self->lanes[middle]->start)) < 0) {
+            high = middle - 1;
+        } else {
+            low = middle;
+        }
+    }
+    return low;
+}
+
+// Without a trunk the lane is its own.
+static void add_lane(struct pipeline *self, size_t place, struct slice start, struct lane *trunk) {
+    struct lane *lane = mem_alloc(sizeof(*lane));
+    *lane = (struct lane){bytes_copy(start), .trunk = trunk != NULL ? trunk : lane};
+    self->lanes = mem_realloc(self->lanes, (self->lane_count + 1) * sizeof(struct lane *));
+    memmove(self->lanes + place + 1, self->lanes + place,
+            (self->lane_count++ - place) * sizeof(struct lane *));
+    self->lanes[place] = lane;
+}
+
+void pipeline_cut(struct pipeline *self, struct slice key) {
+    (void)pthread_mutex_lock(&self->mu);
+    const size_t place = place_of(self, key);
+    struct lane *left = self->lanes[place];
+    if (!slice_equal(bytes_slice(left->start), key)) {
+        left->open = NULL;
+        add_lane(self, place + 1, key, left->trunk);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static void look_on_time(struct pipeline *self) {
+    if (self->options.look == NULL || progress_now_ns() < self->look_ns) { return; }
+    if (self->look_ns != 0) { self->options.look(self, &self->options); }
+    self->look_ns = progress_now_ns() + LOOK_MS * UINT64_C(1000000);
+}
+
 // --- The caller
 
 struct pipeline *pipeline_create(const struct pipeline_options *options) {
@@ -231,9 +279,9 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     if (options->commit == NULL) { self->options.commit = lc_commit; }
     self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
     if (self->commit_rows_max > COMMIT_ROWS_MAX) { self->commit_rows_max = COMMIT_ROWS_MAX; }
-    self->lanes = mem_alloc_array(options->cut_count + 1, sizeof(*self->lanes));
+    add_lane(self, 0, SLICE_EMPTY, NULL);
     for (size_t i = 0; i < options->cut_count; i++) {
-        self->lanes[i + 1].start = bytes_copy(options->cuts[i]);
+        add_lane(self, i + 1, options->cuts[i], NULL);
     }
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
@@ -246,27 +294,15 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
 
 void pipeline_destroy(struct pipeline *self) {
     ASSERT(self->finishing && self->commits == NULL);
-    for (size_t i = 1; i <= self->options.cut_count; i++) {
-        bytes_unref(self->lanes[i].start);
+    for (size_t i = 0; i < self->lane_count; i++) {
+        bytes_unref(self->lanes[i]->start);
+        mem_free(self->lanes[i]);
     }
     (void)pthread_cond_destroy(&self->work);
     (void)pthread_cond_destroy(&self->room);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self->lanes);
     mem_free(self);
-}
-
-static struct lane *lane_of(const struct pipeline *self, struct slice key) {
-    size_t low = 0;
-    for (size_t high = self->options.cut_count; low < high;) {
-        const size_t middle = high - (high - low) / 2;
-        if (slice_compare(key, bytes_slice(self->lanes[middle].start)) < 0) {
-            high = middle - 1;
-        } else {
-            low = middle;
-        }
-    }
-    return &self->lanes[low];
 }
 
 static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
@@ -288,6 +324,7 @@ static void gather(struct pipeline *self, struct lane *lane, const struct pipeli
 
 bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
     const size_t rows_max = (size_t)HELD_WINDOWS_MAX * self->options.outstanding_max;
+    look_on_time(self);
     (void)pthread_mutex_lock(&self->mu);
     while (!self->stats.failed &&
            (self->held.rows >= rows_max || self->held.size >= HELD_SIZE_MAX)) {
@@ -297,7 +334,7 @@ bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
     }
     self->waits = false;
     const bool taken = !self->stats.failed;
-    if (taken) { gather(self, lane_of(self, row->key), row); }
+    if (taken) { gather(self, self->lanes[place_of(self, row->key)], row); }
     (void)pthread_mutex_unlock(&self->mu);
     return taken;
 }

@@ -14,6 +14,8 @@
 
 enum { PIPELINE_OUTSTANDING_MAX = 16384 };
 
+struct pipeline;
+
 struct pipeline_options {
     struct lc_client *client;
     uint32_t keyspace;
@@ -23,6 +25,8 @@ struct pipeline_options {
     uint32_t outstanding_max;  // rows in flight, 1 to PIPELINE_OUTSTANDING_MAX
     uint32_t timeout_ms;       // of one attempt
     uint32_t retry_ms;         // a commit is given up so long after its first attempt
+    // Looks for shards that have split, every few seconds, within pipeline_put. May be NULL.
+    void (*look)(struct pipeline *pipeline, const struct pipeline_options *options);
     // Stands in for lc_commit in tests; NULL = lc_commit.
     enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
                           const struct lc_call *call);
@@ -54,6 +58,8 @@ struct pipeline *pipeline_create(const struct pipeline_options *options);
 // Only after pipeline_finish.
 void pipeline_destroy(struct pipeline *self);
 
+// Adds a border between shards, unless it is known.
+void pipeline_cut(struct pipeline *self, struct slice key);
 // Waits for room. False when the pipeline has failed.
 bool pipeline_put(struct pipeline *self, const struct pipeline_row *row);
 // Waits until all rows are written. False when the pipeline has failed; *out_failure says why.

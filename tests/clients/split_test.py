@@ -4,14 +4,16 @@
 import json
 import os
 import random
+import subprocess
 import threading
 import time
 import unittest
 
 import grpc
 
-from cluster import Cluster, cli, get, put, put_request, wait
+from cluster import LIGHTCONE, Cluster, cli, get, put, put_request, wait
 from load import Load
+from scrape import total
 from stubs import pb
 
 
@@ -40,7 +42,7 @@ class Pairs(threading.Thread):
 class SplitTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(4)).found()
+        cls.cluster = cls.enterClassContext(Cluster(4, http=True)).found()
 
     @classmethod
     def cli(cls, *words, **more):
@@ -151,6 +153,23 @@ class SplitTest(unittest.TestCase):
         self.cluster.wait_until_whole(60)
         for key in load.keys[0]:
             self.assertGreaterEqual(int(get(self.cluster.nodes[0], self.name, key.name, timeout=30)), key.floor)
+
+    def test_an_import_follows_a_split_with_commits_of_one_shard(self):
+        shard = self.keyspace()
+        with subprocess.Popen([LIGHTCONE, "--address", self.cluster.addresses, "kv", "import", self.name, "-"],
+                              stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
+            def commits_of_many_shards():
+                before = total(self.cluster.nodes, 'txn_commits_total{shards="many"}')
+                keys = [side + os.urandom(8).hex() for side in "az" * 50]
+                process.stdin.write("".join(json.dumps({"key": key, "value": "v"}) + "\n" for key in keys).encode())
+                process.stdin.flush()
+                for key in keys[-2:]:
+                    wait(lambda key=key: get(self.cluster.nodes[0], self.name, key.encode(), timeout=30), 60, "the rows")
+                return total(self.cluster.nodes, 'txn_commits_total{shards="many"}') - before
+            self.assertEqual(commits_of_many_shards(), 0)
+            self.split(shard, "m")
+            wait(lambda: not any(commits_of_many_shards() for _ in range(10)), 60, "commits of one shard")
+        self.assertEqual(process.returncode, 0)
 
     def test_an_import_splits_by_size(self):
         self.keyspace()

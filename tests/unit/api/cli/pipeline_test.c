@@ -25,6 +25,8 @@ static struct {
     size_t calls;
     const char *script;  // a letter a call: the Request is lost, the Answer is, Unavailable
     uint32_t rows_max;
+    uint8_t watched;  // the commits that reach across this key are counted
+    size_t across_count;
 } store;
 
 static void apply_once(const struct lc_commit *commit) {
@@ -49,6 +51,9 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
                           (it[-1].key.data[0] < CUT) == (it->key.data[0] < CUT)));
         refused |= memcmp(it->value.data, &(uint32_t){POISON}, sizeof(uint32_t)) == 0;
     }
+    store.across_count +=
+        commit->mutations[0].key.data[0] < store.watched &&
+        commit->mutations[commit->mutation_count - 1].key.data[0] >= store.watched;
     if (refused) { return STATUS_INVALID_ARGUMENT; }
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
     store.calls++;
@@ -101,6 +106,25 @@ static void test_pipeline_lets_the_last_row_of_a_key_stand(void **state) {
         assert_true(store.applied_count < 1500);
         pipeline_destroy(pipeline);
     }
+}
+
+// Goal: the commit from before the cut is lost twice, and the later row of its key still stands.
+static void test_pipeline_follows_a_split_and_keeps_the_order(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("RR", 100, 60000);
+    struct pipeline_failure failure;
+    store.watched = 50;
+    assert_true(put(pipeline, 60, 1, false));
+    pipeline_cut(pipeline, slice_make(&(uint8_t){50}, 1));
+    pipeline_cut(pipeline, slice_make(&(uint8_t){50}, 1));
+    for (uint8_t key = 40; key < 70; key++) {
+        assert_true(put(pipeline, key, 2, key == 60));
+    }
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_int_equal(store.values[60], 2);
+    assert_int_equal(store.across_count, 0);
+    assert_int_equal(pipeline_stats(pipeline).rows, 31);
+    pipeline_destroy(pipeline);
 }
 
 static void test_pipeline_repeats_under_one_id_while_the_caller_is_quiet(void **state) {
@@ -160,6 +184,7 @@ static void test_pipeline_gives_up_when_time_is_up(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
+        cmocka_unit_test(test_pipeline_follows_a_split_and_keeps_the_order),
         cmocka_unit_test(test_pipeline_repeats_under_one_id_while_the_caller_is_quiet),
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
