@@ -51,7 +51,9 @@ const char *replica_members_step_name(enum replica_members_step step) {
 
 static struct replica_members_node look(const struct replica_members_view *view,
                                         struct node_id node) {
-    if (node_id_equal(node, view->self)) { return (struct replica_members_node){true, 0, true}; }
+    if (node_id_equal(node, view->self)) {
+        return (struct replica_members_node){true, .ready = true};
+    }
     struct replica_members_node out = {.lag = UINT64_MAX};
     view->look(view->ctx, node, &out);
     return out;
@@ -194,6 +196,28 @@ static struct shard_tally tally_of(const struct replica_members_view *view,
     return tally;
 }
 
+// A damaged replica is alive, but neither stores entries nor votes, and only a leader can rebuild
+// it. With a majority of such voters the joint configuration would never elect one again.
+static bool majority_follows(const struct replica_members_view *view,
+                             struct replica_members_decision *out) {
+    uint32_t voters = 0;
+    uint32_t lacking = 0;
+    struct node_id named = {0};
+    for (uint32_t i = 0; i < out->next.count; i++) {
+        const struct raft_member *member = &out->next.members[i];
+        if (member->role != RAFT_VOTER) { continue; }
+        const struct replica_members_node node = look(view, member->node);
+        voters++;
+        if (node.alive && !node.gone && node.lag != UINT64_MAX) { continue; }
+        lacking++;
+        if (node.alive) { named = member->node; }
+    }
+    if (2 * lacking < voters || named.v == 0) { return true; }
+    decide(out, REPLICA_MEMBERS_ENTER, "waiting for node %" PRIu32 ": its replica is not whole",
+           named.v);
+    return false;
+}
+
 static bool joint_is_safe(const struct replica_members_view *view,
                           struct replica_members_decision *out) {
     struct shard_tally before = tally_of(view, &out->next, true);
@@ -231,7 +255,7 @@ static void plan_enter(const struct replica_members_view *view,
         decide(out, REPLICA_MEMBERS_ENTER, "changing learners");
         return;
     }
-    out->propose = joint_is_safe(view, out);
+    out->propose = joint_is_safe(view, out) && majority_follows(view, out);
     if (out->propose) { decide(out, REPLICA_MEMBERS_ENTER, "entering the joint configuration"); }
 }
 
@@ -271,6 +295,7 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     uint64_t match = raft_match_index(self->raft, node);
     out->lag = match == 0 ? UINT64_MAX : raft_last_index(self->raft) - match;
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
+    out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
 }
 
 // Raft refuses what comes too early; the driver does not even ask. So a mutant that is to show what

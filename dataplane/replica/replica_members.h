@@ -41,6 +41,7 @@ struct replica_members_node {
     bool alive;    // it supports this node, or is this node
     uint64_t lag;  // entries that it lacks; UINT64_MAX = unknown
     bool ready;    // to lead
+    bool gone;     // it has said that its state is lost
 };
 
 struct replica_members_view {

@@ -21,6 +21,7 @@ struct sight {
     bool dead[NODES + 1];
     uint64_t lag[NODES + 1];
     bool unfit[NODES + 1];  // to lead
+    bool gone[NODES + 1];
 };
 
 static void look(void *ctx, struct node_id node, struct replica_members_node *out) {
@@ -29,6 +30,7 @@ static void look(void *ctx, struct node_id node, struct replica_members_node *ou
     out->alive = !sight->dead[node.v];
     out->lag = sight->lag[node.v];
     out->ready = out->alive && out->lag < 1000 && !sight->unfit[node.v];
+    out->gone = sight->gone[node.v];
 }
 
 // Voters 1 to count, first members.
@@ -173,6 +175,23 @@ static void test_members_keep_a_majority_alive(void **state) {
     assert_true(plan.decision.propose);
     // Fewer to spare is right when fewer voters are wanted.
     start(&plan, 3, "1");
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
+    assert_true(plan.decision.propose);
+}
+
+static void test_members_keep_a_majority_whole(void **state) {
+    (void)state;
+    struct plan plan;
+    start(&plan, 3, "3");
+    plan.sight.lag[3] = UINT64_MAX;
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
+    assert_false(plan.decision.propose);
+    assert_string_equal(plan.decision.text, "waiting for node 3: its replica is not whole");
+    start(&plan, 5, "123");
+    plan.sight.gone[2] = plan.sight.gone[3] = true;
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
+    assert_false(plan.decision.propose);
+    plan.sight.gone[2] = false;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
     assert_true(plan.decision.propose);
 }
@@ -398,6 +417,7 @@ int main(void) {
         cmocka_unit_test(test_members_wait_for_the_commit),
         cmocka_unit_test(test_members_wait_names_the_node),
         cmocka_unit_test(test_members_keep_a_majority_alive),
+        cmocka_unit_test(test_members_keep_a_majority_whole),
         cmocka_unit_test(test_members_leaving_leader_transfers_first),
         cmocka_unit_test(test_members_without_targets_only_leave),
         cmocka_unit_test(test_members_learners_need_no_joint),
