@@ -29,7 +29,7 @@ static struct slice *cuts_of(const Lightcone__V1__MapGetResponse *map, uint32_t 
     return cuts;
 }
 
-// A commit across a new border takes two phases, and costs the nodes about twice as much.
+// A commit across a new border would take two phases.
 static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     struct lc_admin_call call = {.method = "MapGet",

@@ -221,7 +221,7 @@ static uint64_t larger(uint64_t a, uint64_t b) {
 }
 
 // The memtable that is being filled counts only behind another: alone it waits for no flush. `data`
-// takes more: its flush may end by removing the files of a whole compaction, for seconds.
+// takes more: its flushes come seconds late while the files of a compaction are removed.
 static uint64_t memtables_debt(struct rocksdb_engine *self) {
     const uint64_t waiting = unflushed(self);
     if (waiting == 0) { return 0; }

@@ -141,7 +141,7 @@ static void import_into(uint64_t rate) {
 
 static void test_replica_brake_slows_an_import_evenly(void **state) {
     (void)state;
-    for (uint64_t rate = 60; rate >= 30; rate -= 10) {
+    for (uint64_t rate = 60; rate >= 20; rate -= 10) {
         import_into(rate * MIB);
     }
 }
