@@ -150,10 +150,14 @@ static enum status on_support_reply(struct replica_table *table, struct node_id 
     if (st != STATUS_OK) { return st; }
     const struct support_peer *peer = support_find(table->config.support, from);
     if (peer == NULL) { return STATUS_OK; }
-    uint64_t before = peer->held_epoch;
-    const struct env *env = table->config.env;
-    support_on_reply(table->config.support, from, &reply, env_now(env), env_wall_us(env));
-    if (peer->held_epoch != before) { tick_leaders(table); }
+    struct support *support = table->config.support;
+    const uint64_t now_ns = env_now(table->config.env);
+    const uint64_t epoch = peer->held_epoch;
+    const bool had_ended = support_held_until(support, from, epoch) <= now_ns;
+    support_on_reply(support, from, &reply, now_ns, env_wall_us(table->config.env));
+    // The first reply of an epoch may come too late to be held: leaders then ask upon a later one.
+    const bool resumes = had_ended && support_held_until(support, from, epoch) > now_ns;
+    if (peer->held_epoch != epoch || resumes) { tick_leaders(table); }
     return STATUS_OK;
 }
 

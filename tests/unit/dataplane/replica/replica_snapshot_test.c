@@ -339,6 +339,29 @@ static void test_snapshot_heals_a_damaged_log(void **state) {
     assert_true(world_is_equal(world));
 }
 
+// Makes a round trip to node 3 last 900 ms, where support is held for 800.
+static bool delay_third(struct world *world, const struct world_letter *letter) {
+    world->delay_ns = letter->from.v == 3 || letter->to.v == 3 ? 450000000 : 0;
+    return true;
+}
+
+// The first replies of support come too late to be held, and later ones bring no new epoch.
+static void test_snapshot_heals_a_damaged_log_after_late_support(void **state) {
+    struct world *world = *state;
+    world_puts(world, 10);
+    world_run(world, 1000);
+    struct world_node *third = world_node(world, 3);
+    world_crash(world, 3, true);
+    third->log.now.bounds.damaged_from = third->log.now.bounds.last_index;
+    world->filter = delay_third;
+    world_start(world, 3, false);
+    world_run(world, 1500);
+    assert_int_equal(world_frontiers(world, 3).health, RAFT_DAMAGED);
+    world->filter = NULL;
+    world->delay_ns = 0;
+    assert_true(world_run_until(world, 30000, world_is_equal));
+}
+
 // The others have less than it had: they append until the snapshot is long enough.
 static void test_snapshot_leader_appends_until_it_reaches_far_enough(void **state) {
     struct world *world = *state;
@@ -738,6 +761,7 @@ int main(void) {
         TEST(test_snapshot_is_asked_for_by_a_hollow_replica_that_restarted),
         TEST(test_snapshot_to_a_voter_of_a_first_change_that_outlived_a_restart),
         TEST(test_snapshot_heals_a_damaged_log),
+        TEST(test_snapshot_heals_a_damaged_log_after_late_support),
         TEST(test_snapshot_leader_appends_until_it_reaches_far_enough),
         TEST(test_snapshot_trim_keeps_what_a_peer_needs_within_the_lag),
         TEST(test_snapshot_log_never_loses_its_last_entry_to_trimming),
