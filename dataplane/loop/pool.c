@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Design: a mutex, a condition and a list for each rank. Jobs that have run gather in one more
+// Design: a mutex, a semaphore and a list for each rank. Jobs that have run gather in one more
 // list, and a bell has the loop take them all.
 //
 // Long jobs have threads of their own because a thread without privileges cannot raise its priority
 // again. The loop must not wait for a lock that such a thread holds while it is off the processor,
 // so the lock of a rank covers a few pointers, and the list of finished jobs has none. For the same
 // reason the bell is not the loop's own: libuv spins until the thread that rings it has left the
-// call, and the loop has just taken that thread's processor.
+// call, and the loop has just taken that thread's processor. Nor is a condition used: with several
+// waiters, glibc's signal waits until those that it woke earlier have run.
 #include "dataplane/loop/pool.h"
 
 #include "dataplane/base/assert.h"
@@ -17,13 +18,14 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 struct pool_queue {
     pthread_mutex_t mu;  // a leaf; guards all of the queue, and `job` of its threads
-    pthread_cond_t work;
+    sem_t work;          // posted once for each job, and for each thread at the end
     struct job *first;
     struct job *last;
     struct pool_stats stats;
@@ -91,10 +93,10 @@ static void finish(struct pool *self, struct job *job) {
 
 // Waits for a job; NULL when the pool stops.
 static struct job *take(struct pool_thread *self, struct pool_queue *queue) {
-    check(pthread_mutex_lock(&queue->mu));
-    while (queue->first == NULL && !queue->stopping) {
-        check(pthread_cond_wait(&queue->work, &queue->mu));
+    while (sem_wait(&queue->work) != 0) {
+        ASSERT(errno == EINTR);
     }
+    check(pthread_mutex_lock(&queue->mu));
     struct job *job = queue->stopping ? NULL : queue->first;
     if (job != NULL) {
         queue->first = job->next;
@@ -139,7 +141,7 @@ static enum status submit(void *ctx, struct job *job) {
     }
     check(pthread_mutex_unlock(&queue->mu));
     if (full) { return STATUS_OVERLOADED; }
-    check(pthread_cond_signal(&queue->work));
+    check(sem_post(&queue->work));
     return STATUS_OK;
 }
 
@@ -164,7 +166,7 @@ enum status pool_create(const struct pool_config *config, struct pool **out, str
         ASSERT(config->threads[rank] > 0 && config->threads[rank] <= POOL_THREADS_MAX);
         count += config->threads[rank];
         check(pthread_mutex_init(&self->queues[rank].mu, NULL));
-        check(pthread_cond_init(&self->queues[rank].work, NULL));
+        check(sem_init(&self->queues[rank].work, 0, 0));
     }
     self->threads = mem_alloc_array(count, sizeof(self->threads[0]));
     self->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -198,7 +200,7 @@ void pool_stop(struct pool *self) {
         queue->stopping = true;
         if (thread->job != NULL) { job_abandon(thread->job); }
         check(pthread_mutex_unlock(&queue->mu));
-        check(pthread_cond_broadcast(&queue->work));
+        check(sem_post(&queue->work));
     }
     for (uint32_t i = 0; i < self->thread_count; i++) {
         check(pthread_join(self->threads[i].thread, NULL));
@@ -211,7 +213,7 @@ void pool_destroy(struct pool *self) {
     call_done(atomic_load(&self->finished));
     for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
         call_done(self->queues[rank].first);
-        check(pthread_cond_destroy(&self->queues[rank].work));
+        check(sem_destroy(&self->queues[rank].work));
         check(pthread_mutex_destroy(&self->queues[rank].mu));
     }
     if (self->bell >= 0) { (void)close(self->bell); }

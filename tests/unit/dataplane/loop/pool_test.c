@@ -3,7 +3,9 @@
 // the end.
 #include "dataplane/loop/pool.h"
 
+#include <pthread.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <sys/resource.h>
@@ -19,16 +21,20 @@ struct counted {
     uint32_t ran;
     uint32_t done;
     int nice;  // of its thread
+    pthread_t thread;
 };
 
 static struct loop *loop;
 static struct pool *pool;
-static uint32_t awaited;  // the loop stops when that many jobs have had their rounds
+static uint32_t awaited;    // the loop stops when that many jobs have had their rounds
+static atomic_bool frozen;  // a thread of the pool is
+static bool frozen_at_stop;
 
 static void run_counted(struct job *job) {
     struct counted *self = (struct counted *)(void *)job;
     self->ran++;
     self->nice = getpriority(PRIO_PROCESS, 0);
+    self->thread = pthread_self();
 }
 
 static void run_until_abandoned(struct job *job) {
@@ -53,6 +59,7 @@ static void done(struct job *job) {
 
 static void on_stop(void *ctx) {
     (void)ctx;
+    frozen_at_stop = atomic_exchange(&frozen, false);
     pool_stop(pool);
 }
 
@@ -117,12 +124,50 @@ static void test_short_job_passes_long_ones_and_the_end_brings_those_back(void *
     assert_true(endless.done == 1 && waiting.done == 1 && waiting.ran == 0 && refused.done == 0);
 }
 
+static void freeze(int number) {
+    (void)number;
+    atomic_store(&frozen, true);
+    for (int ms = 0; ms < 20000 && atomic_load(&frozen); ms++) {
+        (void)usleep(1000);
+    }
+    atomic_store(&frozen, false);
+}
+
+static void freeze_and_go_on(struct job *job) {
+    struct counted *self = (struct counted *)(void *)job;
+    (void)usleep(100000);  // until its thread waits for work
+    assert_int_equal(pthread_kill(self->thread, SIGUSR1), 0);
+    while (!atomic_load(&frozen)) {
+        (void)usleep(100);
+    }
+    job->done = done;
+    done(job);
+}
+
+// Goal: an idle thread that gets no processor, as one of low priority on a busy machine, holds up
+// neither the loop nor a job. A signal's handler stands for that.
+static void test_jobs_pass_an_idle_thread_that_does_not_run(void **state) {
+    (void)state;
+    static struct counted counted = {
+        .job = {.run = run_counted, .done = freeze_and_go_on, .rank = JOB_LONG}, .rounds = ROUNDS};
+    assert_int_equal(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = freeze}, NULL), 0);
+    open_pool(2, 1);
+    awaited = 1;
+    assert_int_equal(jobs_submit(pool_jobs(pool), &counted.job), STATUS_OK);
+    loop_run(loop);
+    assert_true(frozen_at_stop);
+    assert_int_equal(counted.done, ROUNDS);
+    pool_destroy(pool);
+    loop_destroy(loop);
+}
+
 #define TEST(function) cmocka_unit_test(function)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_each_job_comes_back_once),
         TEST(test_short_job_passes_long_ones_and_the_end_brings_those_back),
+        TEST(test_jobs_pass_an_idle_thread_that_does_not_run),
     };
     return cmocka_run_group_tests_name("pool", tests, NULL, NULL);
 }
