@@ -264,10 +264,14 @@ void pipeline_cut(struct pipeline *self, struct slice key) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+static uint64_t next_look_ns(void) {
+    return progress_now_ns() + LOOK_MS * UINT64_C(1000000);
+}
+
 static void look_on_time(struct pipeline *self) {
     if (self->options.look == NULL || progress_now_ns() < self->look_ns) { return; }
-    if (self->look_ns != 0) { self->options.look(self, &self->options); }
-    self->look_ns = progress_now_ns() + LOOK_MS * UINT64_C(1000000);
+    self->options.look(self, &self->options);
+    self->look_ns = next_look_ns();
 }
 
 // --- The caller
@@ -276,6 +280,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     ASSERT(options->outstanding_max > 0 && options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
     struct pipeline *self = mem_alloc(sizeof(*self));
     self->options = *options;
+    self->look_ns = next_look_ns();
     if (options->commit == NULL) { self->options.commit = lc_commit; }
     self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
     if (self->commit_rows_max > COMMIT_ROWS_MAX) { self->commit_rows_max = COMMIT_ROWS_MAX; }

@@ -21,10 +21,7 @@ static void send_scratch(struct replica_table *table, struct node_id to,
 }
 
 void replica__add_peer(struct replica_table *table, struct node_id node) {
-    if (node_id_equal(node, table->config.self)) { return; }
-    for (uint32_t i = 0; i < table->peer_count; i++) {
-        if (node_id_equal(table->peers[i].node, node)) { return; }
-    }
+    if (node_id_equal(node, table->config.self) || replica__peer(table, node) != NULL) { return; }
     if (!support_add_peer(table->config.support, node)) { return; }
     ASSERT(table->peer_count < REPLICA_PEERS_MAX);
     table->peers[table->peer_count++] =
