@@ -26,6 +26,8 @@ lightcone_cc_library(
         "rocksdb_internal.h",
         "rocksdb_open.c",
         "rocksdb_ranges.c",
+        "rocksdb_space.c",
+        "rocksdb_space.h",
         "rocksdb_wal.c",
     ],
     hdrs = ["rocksdb_engine.h"],
@@ -38,11 +40,14 @@ lightcone_cc_library(
     ],
 )
 
-# For the tests of the translation of errors alone.
+# For tests alone.
 cc_library(
     name = "rocksdb_internal",
     testonly = True,
-    hdrs = ["rocksdb_internal.h"],
+    hdrs = [
+        "rocksdb_internal.h",
+        "rocksdb_space.h",
+    ],
     visibility = ["//tests:__subpackages__"],
     deps = [":rocksdb_engine"],
 )

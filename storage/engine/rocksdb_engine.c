@@ -282,6 +282,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
         rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
         rocksdb_close(self->db);
     }
+    rocksdb_space__destroy(self->space);
     (void)pthread_mutex_destroy(&self->filters_mu);
     if (self->get_options != NULL) { rocksdb_readoptions_destroy(self->get_options); }
     if (self->write_options != NULL) { rocksdb_writeoptions_destroy(self->write_options); }

@@ -457,6 +457,8 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     st = ensure_format(self, err);
     if (st != STATUS_OK) { goto out; }
     rocksdb_ranges__start(self);
+    self->space = rocksdb_space__create(self->path);
+    if (self->space != NULL) { rocksdb_space__start(self->space); }
     *out_engine = &self->base;
     self = NULL;
 out:

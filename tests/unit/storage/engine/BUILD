@@ -63,6 +63,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "rocksdb_space_test",
+    srcs = ["rocksdb_space_test.c"],
+    deps = [
+        ":scratch_dir",
+        "//dataplane/base",
+        "//deploy/bazel/sys:rocksdb",
+        "//storage/engine:rocksdb_engine",
+        "//storage/engine:rocksdb_internal",
+    ],
+)
+
+lightcone_cc_test(
     name = "rocksdb_wal_test",
     size = "medium",
     srcs = ["rocksdb_wal_test.c"],
