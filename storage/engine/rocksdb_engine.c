@@ -214,14 +214,14 @@ static uint64_t files_max(void) {
     return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
-enum { DEBT_STALL = 1000, DEBT_FILES_BEND = 10, DEBT_BEND = 500 };
+enum { DEBT_STALL = 1000 };
 
 static uint64_t larger(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
 // The memtable that is being filled counts only behind another: alone it waits for no flush. `data`
-// takes more: its flushes come seconds late while the files of a compaction are removed.
+// takes more: its flushes share the disk and the processor with its compactions.
 static uint64_t memtables_debt(struct rocksdb_engine *self) {
     const uint64_t waiting = unflushed(self);
     if (waiting == 0) { return 0; }
@@ -232,13 +232,21 @@ static uint64_t memtables_debt(struct rocksdb_engine *self) {
                   waiting * DEBT_STALL / most);
 }
 
-// The second half of `data` is long: it has to outlast a compaction, in which no file leaves.
+// The debt of `data` soon reaches the level at which a long import settles, so that the import
+// borrows little. The rest is long: it has to outlast a compaction, in which no file leaves.
 static uint64_t files_debt(struct rocksdb_engine *self) {
     const uint64_t files = files_at(self, 0);
     if (self->use == ROCKSDB_ENGINE_LOG) { return files * DEBT_STALL / ROCKSDB_LOG_FILES_SLOW; }
-    if (files <= DEBT_FILES_BEND) { return files * DEBT_BEND / DEBT_FILES_BEND; }
-    return DEBT_BEND + (files - DEBT_FILES_BEND) * (DEBT_STALL - DEBT_BEND) /
-                           (ROCKSDB_DATA_FILES_STALL - DEBT_FILES_BEND);
+    static const struct bend {
+        uint64_t files;
+        uint64_t debt;
+    } bends[] = {{0, 0}, {10, 500}, {15, 650}, {ROCKSDB_DATA_FILES_STALL, DEBT_STALL}};
+    const struct bend *from = bends;
+    while (from[1].files < files && from[1].debt < DEBT_STALL) {
+        from++;
+    }
+    return from->debt +
+           (files - from->files) * (from[1].debt - from->debt) / (from[1].files - from->files);
 }
 
 static uint32_t ops_debt(struct engine *base) {

@@ -52,7 +52,7 @@ enum {
     ROCKSDB_WRITE_BUFFERS_MAX = 4,  // one being filled, the others waiting for their flush
     ROCKSDB_LEVELS = 7,
     ROCKSDB_LOG_FILES_SLOW = 100,  // in level 0 of a log: its writer is slowed down
-    ROCKSDB_DATA_FILES_STALL = 36,
+    ROCKSDB_DATA_FILES_STALL = 48,
     ROCKSDB_DATA_BUFFERS_STALL = 6,
     ROCKSDB_PENDING_GIB_STALL = 64,
 };

@@ -557,6 +557,31 @@ static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) 
     engine_close(engine);
 }
 
+// Goal: the debt of level 0 rises with each file, as docs/protocols/admission.md says.
+static void test_rocksdb_data_debt_follows_the_files_of_level_0(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = must_open(f, f->path, ROCKSDB_ENGINE_DATA);
+    char *error = NULL;
+    rocksdb_set_options(((struct rocksdb_engine *)(void *)engine)->db, 1,
+                        (const char *const[]){"disable_auto_compactions"},
+                        (const char *const[]){"true"}, &error);
+    assert_null(error);
+    uint32_t debts[51] = {0};
+    struct engine_pressure pressure = {0};
+    while (pressure.level0_files < 50) {
+        write_large(engine, 1, 100);
+        assert_int_equal(engine_flush(engine), STATUS_OK);
+        engine_pressure(engine, &pressure);
+        debts[pressure.level0_files] = engine_debt(engine);
+        assert_true(debts[pressure.level0_files] > debts[pressure.level0_files - 1]);
+        assert_int_equal(pressure.stalled, pressure.level0_files >= 48);
+    }
+    assert_int_equal(debts[10], 500);
+    assert_int_equal(debts[15], 650);
+    assert_true(debts[38] < 900 && debts[39] >= 900);
+    engine_close(engine);
+}
+
 static int conformance(const char *name, enum rocksdb_engine_use use) {
     struct provider_ctx ctx = {NULL, use};
     struct engine_provider provider = {&ctx, provider_open, provider_dispose, provider_reopen};
@@ -585,6 +610,7 @@ int main(void) {
         TEST(test_rocksdb_store_of_another_program_is_refused),
         TEST(test_rocksdb_half_created_store_is_finished),
         TEST(test_rocksdb_data_is_in_full_debt_before_writers_wait),
+        TEST(test_rocksdb_data_debt_follows_the_files_of_level_0),
         TEST(test_rocksdb_cursor_leaves_the_deleting_of_files_to_another_thread),
         TEST(test_rocksdb_error_texts_become_statuses),
         TEST(test_rocksdb_lookups_of_what_is_not_there_read_nothing),
