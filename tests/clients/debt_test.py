@@ -5,6 +5,7 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import time
 import unittest
 
 import grpc
@@ -77,6 +78,18 @@ class DebtTest(unittest.TestCase):
             hold_flushes(node, False)
             self.assertEqual(process.wait(60), 0)
         self.assertEqual(get(node, "t", b"c499"), b"v" * 10000)
+
+    def test_a_nearly_full_memtable_is_flushed_before_rocksdb_would(self):
+        """Its log is too short for a flush, and the period of a minute is far."""
+        with Cluster(1, "  write_buffer_mb: 64", http=True) as cluster:
+            node = cluster.found().create("t", shards=1, replicas=1).nodes[0]
+            time.sleep(2)  # the change of the catalogue is flushed within a second
+
+            def flushed():
+                return series(node)['store_size_bytes{store="data"}'] > 40 << 20
+            while series(node)['store_memtable_bytes{store="data"}'] < 60 << 20 and not flushed():
+                put(node, "t", os.urandom(8), os.urandom(256 << 10))
+            wait(flushed, 30, "a flush at nine tenths")
 
     def test_a_stalled_node_answers_gives_its_leaderships_away_and_catches_up(self):
         cluster = self.cluster(3)
