@@ -83,7 +83,7 @@ void admin__cluster_upgrade(struct admin_call *call) {
     const Lightcone__V1__ClusterUpgradeRequest *request = (const void *)call->request;
     struct catalog *catalog = node_core_catalog(admin__core(call));
     if (catalog_cluster_version(catalog) >= CLUSTER_VERSION_MAX) {
-        reply(call);
+        admin__wait(call, is_raised, reply);
         return;
     }
     for (size_t i = 0; i < request->n_without; i++) {

@@ -112,6 +112,7 @@ struct node_core {
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     uint64_t gossip_due_ns;
+    uint64_t told_version;  // of the catalogue: the latest that this node said it holds
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
     uint64_t started_ns;

@@ -21,6 +21,11 @@ static bool is_settled(const struct node_core *self) {
     return replica != NULL ? replica_is_caught_up(replica) : !node_core__may_regroup(self);
 }
 
+// A node goes by a raised cluster version only once it has written that version down.
+static bool serves_by_catalog(const struct node_core *self) {
+    return catalog_cluster_version(self->catalog) <= self->cluster_version;
+}
+
 // Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).
 static void send_catalog(struct node_core *self, struct node_id to, bool with_delta,
                          uint64_t since) {
@@ -38,8 +43,10 @@ static void send_catalog(struct node_core *self, struct node_id to, bool with_de
     }
     buf_reset(&self->scratch);
     codec_writer_init(&w, &self->scratch);
-    codec_put_varint(&w, catalog_version(self->catalog));
-    codec_put_u8(&w, is_settled(self));
+    const bool serves = serves_by_catalog(self);
+    if (serves) { self->told_version = catalog_version(self->catalog); }
+    codec_put_varint(&w, self->told_version);
+    codec_put_u8(&w, serves && is_settled(self));
     codec_put_slice(&w, buf_slice(&delta));
     if (w.status == STATUS_OK) {
         env_send(self->config.env, to, PEER_CATALOG, buf_slice(&self->scratch));
@@ -79,7 +86,8 @@ void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns) {
 
 bool node_core_all_hold(const struct node_core *self, uint64_t version) {
     const uint64_t now = env_now(self->config.env);
-    if (self->catalog_dirty || catalog_version(self->catalog) < version) { return false; }
+    if (self->catalog_dirty || !serves_by_catalog(self)) { return false; }
+    if (catalog_version(self->catalog) < version) { return false; }
     for (uint32_t i = 0; i < self->heard_count; i++) {
         const struct node_heard *heard = &self->heard[i];
         if (now - heard->heard_ns <= HEARD_NS && heard->version < version) { return false; }

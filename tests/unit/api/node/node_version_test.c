@@ -244,6 +244,33 @@ static void test_node_upgrade_waits_for_every_disk(void **state) {
     expect_versions(self, CLUSTER_VERSION_2, CLUSTER_VERSION_2);
 }
 
+static bool all_hold_the_catalog(const struct node *self) {
+    return node_core_all_hold(self->core, catalog_version(node_core_catalog(self->core)));
+}
+
+// Goal: no node counts as holding the raised version before it goes by it, so a request that
+// follows the answer to an upgrade may use what the version brings.
+static void test_node_holds_a_raised_version_once_it_is_durable(void **state) {
+    struct world *self = *state;
+    struct node *slow = &self->nodes[1];
+    upgrade(self, 0);
+    while (!self->ended) {
+        run(self, 1);
+        slow->disk_hangs = slow->versions.needed == CLUSTER_VERSION_2;
+    }
+    run(self, 2 * SECOND_STEPS);
+    assert_int_equal(catalog_cluster_version(node_core_catalog(slow->core)), CLUSTER_VERSION_2);
+    assert_int_equal(node_core_cluster_version(slow->core), CLUSTER_VERSION_1);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_false(all_hold_the_catalog(&self->nodes[i]));
+    }
+    slow->disk_hangs = false;
+    run(self, SECOND_STEPS);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_true(all_hold_the_catalog(&self->nodes[i]));
+    }
+}
+
 // Goal: a node uses what a version brings when it has written the version down, and from its first
 // moment after a restart.
 static void test_node_version_is_kept_over_a_restart(void **state) {
@@ -270,6 +297,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         VERSION_TEST(test_node_upgrade_names_an_old_program),
         VERSION_TEST(test_node_upgrade_waits_for_every_disk),
+        VERSION_TEST(test_node_holds_a_raised_version_once_it_is_durable),
         VERSION_TEST(test_node_version_is_kept_over_a_restart),
         VERSION_TEST(test_node_upgrade_ends_with_its_node),
     };
