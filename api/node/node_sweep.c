@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the sweeps of txn/apply on a thread of their own, one stretch at a time. After each stretch
-// the thread rests as long as it has worked, and longer if it walked more than its rate.
+// the thread rests as long as it has worked, unless sweeps are behind. It also keeps to its rate.
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/thread.h"
@@ -11,8 +11,10 @@ static void run(struct worker_job *job) {
     struct node_sweep_job *self = (struct node_sweep_job *)job;
     thread_stands_back(THREAD_A_TENTH);
     const uint64_t begin_ns = loop_monotonic_ns();
-    const uint64_t paced_ns = apply_sweep_step(self->sweep) * 1000000000 / BYTES_PER_S;
-    const uint64_t busy_ns = 2 * (loop_monotonic_ns() - begin_ns);
+    const struct apply_sweep_stretch stretch = apply_sweep_step(self->sweep);
+    const uint64_t worked_ns = loop_monotonic_ns() - begin_ns;
+    const uint64_t paced_ns = stretch.size * 1000000000 / BYTES_PER_S;
+    const uint64_t busy_ns = stretch.is_behind ? worked_ns : 2 * worked_ns;
     if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
     self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
 }

@@ -21,6 +21,7 @@ enum {
     DEAD_COUNT_MIN = 4096,
     DEAD_SIZE_MIN = 1 << 20,
     DEAD_SHARE = 8,
+    BEHIND_SHARE = 2,
 };
 
 struct apply_sweep {
@@ -220,7 +221,7 @@ static bool is_dead(const struct stretch *stretch) {
            stretch->dead_size >= stretch->size / DEAD_SHARE;
 }
 
-uint64_t apply_sweep_step(struct apply_sweep *sweep) {
+struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
     struct stretch stretch = {0};
@@ -239,7 +240,10 @@ uint64_t apply_sweep_step(struct apply_sweep *sweep) {
     if (sweep->next == NULL) { sweep->span++; }
     buf_deinit(&stretch.first);
     buf_deinit(&stretch.last);
-    return stretch.size;
+    return (struct apply_sweep_stretch){
+        .size = stretch.size,
+        .is_behind = is_dead(&stretch) && stretch.dead_size >= stretch.size / BEHIND_SHARE,
+    };
 }
 
 bool apply_sweep_is_over(const struct apply_sweep *sweep) {

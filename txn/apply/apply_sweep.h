@@ -11,10 +11,14 @@
 
 struct apply_sweep;
 
+struct apply_sweep_stretch {
+    uint64_t size;   // bytes that were walked
+    bool is_behind;  // so much of it was dead that sweeps are not keeping up
+};
+
 // Returns NULL when no shard waits for one.
 struct apply_sweep *apply_sweep_begin(struct apply *self);
-// Walks one stretch, and compacts it if enough of it is dead. Blocks as long as that takes. Returns
-// how many bytes it has walked.
-uint64_t apply_sweep_step(struct apply_sweep *sweep);
+// Walks one stretch, and compacts it if enough of it is dead. Blocks as long as that takes.
+struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep);
 bool apply_sweep_is_over(const struct apply_sweep *sweep);
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep);

@@ -392,13 +392,18 @@ static void test_a_snapshot_behind_the_filters_does_not_rely_on_their_material(v
 
 // --- Sweeps
 
+static uint32_t stretches_behind;  // in the latest sweep_all
+
 static uint64_t sweep_all(void) {
     uint64_t size = 0;
+    stretches_behind = 0;
     fixture_flush(&f);
     for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(f.apply)) != NULL;
          apply_sweep_end(f.apply, sweep)) {
         while (!apply_sweep_is_over(sweep)) {
-            size += apply_sweep_step(sweep);
+            const struct apply_sweep_stretch stretch = apply_sweep_step(sweep);
+            size += stretch.size;
+            stretches_behind += stretch.is_behind;
         }
     }
     return size;
@@ -545,6 +550,35 @@ static void test_keys_that_only_expire_leave_rocksdb_without_a_write(void **stat
     setup(NULL);
 }
 
+// Overwrites the first keys, and sweeps the versions that this hides.
+static void overwrite_and_sweep(int count) {
+    char key[16];
+    for (int i = 0; i < count; i++) {
+        (void)snprintf(key, sizeof(key), "k%05d", i);
+        (void)run(&f, OPS(PUT(key, "value")));
+    }
+    (void)frontier(&f, f.clock.v);
+    (void)sweep_all();
+}
+
+static void test_sweeps_are_behind_when_half_is_dead(void **state) {
+    enum { KEYS = 20000 };
+    struct scratch_dir dir;
+    (void)state;
+    scratch_dir_init(&dir);
+    use_rocksdb(dir.path);
+    overwrite_and_sweep(KEYS);
+    overwrite_and_sweep(KEYS - KEYS / 10);
+    assert_int_equal(versions(&f), KEYS);
+    assert_int_equal(stretches_behind, 0);
+    overwrite_and_sweep(KEYS);
+    assert_int_equal(versions(&f), KEYS);
+    assert_int_equal(stretches_behind, 1);
+    teardown(NULL);
+    scratch_dir_deinit(&dir);
+    setup(NULL);
+}
+
 static void test_sweeps_leave_what_is_alive_in_rocksdb(void **state) {
     enum { KEYS = 10000 };
     struct scratch_dir dir;
@@ -600,6 +634,7 @@ int main(void) {
         TEST(test_a_pin_holds_expiries_back_without_entries),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
+        TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
