@@ -21,3 +21,8 @@ config_setting(
     name = "clang",
     define_values = {"compiler": "clang"},
 )
+
+config_setting(
+    name = "mutants",
+    define_values = {"mutants": "yes"},
+)

@@ -37,6 +37,7 @@ def _unless_special(options):
         "//deploy/bazel:asan": [],
         "//deploy/bazel:tsan": [],
         "//deploy/bazel:clang": [],
+        "//deploy/bazel:mutants": [],
         "//conditions:default": options,
     })
 
