@@ -144,7 +144,7 @@ static void encode_commit(struct sim_client *self, const struct sim_op *op, stru
         mutations[0].kind = COMMAND_DELETE_RANGE;
         mutations[0].key = sim_shard_start(self->world, op->shard, ends[0]);
         // The judge of clients_expiry.h knows every delete of its keys.
-        mutations[0].value = self->world->plan.seed < SIM_SEED_EXPIRY
+        mutations[0].value = !self->world->plan.large_values
                                  ? sim_shard_start(self->world, op->shard + 1, ends[1])
                                  : sim_load_key(self->world, op->shard, 'X', 0, ends[1]);
     }
@@ -352,9 +352,7 @@ static struct sim_node *draw_gateway(struct sim_client *self) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
         // A few draws of a decommissioned node would use up the time of the final check.
-        if (self->final && world->plan.seed >= SIM_SEED_EXPIRY && sim_losses_is_outcast(node)) {
-            continue;
-        }
+        if (self->final && world->plan.avoids_outcasts && sim_losses_is_outcast(node)) { continue; }
         if (!sim_node_is_paused(node) && serves(self, node)) { return node; }
     }
     return NULL;

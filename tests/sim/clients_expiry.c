@@ -377,7 +377,7 @@ void sim_expiry_deinit(struct sim_world *world) {
 }
 
 void sim_expiry_start(struct sim_world *world) {
-    if (world->plan.seed < SIM_SEED_EXPIRY) { return; }
+    if (!world->plan.expiry) { return; }
     world->expiry.history.calls = mem_alloc_array(CALLS_MAX, sizeof(struct expiry_call));
     for (uint32_t i = 0; i < SIM_EXPIRY_CLIENTS; i++) {
         sim_actor_start(&world->expiry.clients[i].actor);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // clients_expiry.h - clients of keys that expire, and owners of a lock that is such a key.
-// Invariants: nothing happens below SIM_SEED_EXPIRY; every call is recorded for expiry_judge.h; a
+// Invariants: nothing happens without plan.expiry; every call is recorded for expiry_judge.h; a
 //             value is the number of the call that made it up.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // debts.h - stores that fall behind with flushes and compactions, up to a stall.
-// Invariants: nothing happens below SIM_SEED_EXPIRY; a debt outlives crashes, and ends when the
+// Invariants: nothing happens unless the plan asks; a debt outlives crashes, and ends when the
 //             clients stop at the latest.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.

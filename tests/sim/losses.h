@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // losses.h - majorities that are lost for good and recovered, and the keyspace's erasure in the
 // end.
-// Invariants: nothing happens below SIM_SEED_LOSSES; two nodes are lost only when a living replica
+// Invariants: no loss without plan.disasters; two nodes are lost only when a living replica
 //             holds all that each shard has committed, so every judge stays in force.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.

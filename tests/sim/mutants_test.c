@@ -28,7 +28,7 @@ static uint64_t hunt(const struct mutant_case *self, char failure[], size_t size
     for (uint64_t seed = 1; seed <= self->seeds_max; seed++) {
         struct sim_plan plan;
         struct sim_run_report report;
-        sim_plan_draw(&plan, seed, self->faults == 0 ? SIM_FAULTS_ALL : self->faults);
+        sim_plan_draw(&plan, SIM_PLAN_V5, seed, self->faults == 0 ? SIM_FAULTS_ALL : self->faults);
         if (self->faults != 0 && plan.faults == 0) { continue; }
         plan.mutant = self->mutant;
         sim_runner_run(&runner, &plan, &report);
@@ -47,10 +47,10 @@ int main(void) {
         uint64_t seed = hunt(&cases[i], failure, sizeof(failure));
         *(seed != 0 ? &passed : &failed) += 1;
         if (seed != 0) {
-            (void)printf("%-16s caught by seed %" PRIu64 ": %s\n", sim_mutant_name(cases[i].mutant),
-                         seed, failure);
+            (void)printf("%-16s caught by v5 seed %" PRIu64 ": %s\n",
+                         sim_mutant_name(cases[i].mutant), seed, failure);
         } else {
-            (void)printf("FAILED %-16s not caught by seeds 1..%" PRIu32 "\n",
+            (void)printf("FAILED %-16s not caught by v5 seeds 1..%" PRIu32 "\n",
                          sim_mutant_name(cases[i].mutant), cases[i].seeds_max);
         }
     }

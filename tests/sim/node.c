@@ -420,7 +420,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->dispatch.backoff_ns = 50000000;
     if (self->position % 3 != 0) { config->changes = (struct changes_limits){8000, 7}; }
     sim_node_describe(self, &config->self);
-    if (plan->seed >= SIM_SEED_GRANTS) {
+    if (plan->grants) {
         (void)snprintf(config->self.certificate, sizeof(config->self.certificate), "n%" PRIu32,
                        self->position + 1);
     }

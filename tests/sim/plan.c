@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define MS UINT64_C(1000000)
 // Where outcomes are forgotten: walls are never further apart, and no message takes longer.
@@ -31,6 +32,34 @@ static const char *const mutant_names[SIM_MUTANT_COUNT] = {
 
 static const char *const storm_names[SIM_STORM_COUNT] = {
     "none", "leaders", "members", "transfers", "snapshots", "releases", "commits"};
+
+static const struct {
+    const char *name;
+    uint32_t newest_version;
+} plans[SIM_PLAN_COUNT] = {
+    [SIM_PLAN_V5] = {"v5", CLUSTER_VERSION_5},
+    [SIM_PLAN_V5_TRACES] = {"v5-traces", CLUSTER_VERSION_5},
+    [SIM_PLAN_V6_SPLITS] = {"v6-splits", CLUSTER_VERSION_6},
+    [SIM_PLAN_V6] = {"v6", CLUSTER_VERSION_6},
+    [SIM_PLAN_V7] = {"v7", CLUSTER_VERSION_7},
+    [SIM_PLAN_V8] = {"v8", CLUSTER_VERSION_8},
+    [SIM_PLAN_V9] = {"v9", CLUSTER_VERSION_9},
+    [SIM_PLAN_V10] = {"v10", CLUSTER_VERSION_10},
+};
+
+const char *sim_plan_name(enum sim_plan_id id) {
+    ASSERT((unsigned)id < SIM_PLAN_COUNT);
+    return plans[id].name;
+}
+
+bool sim_plan_find(const char *name, enum sim_plan_id *out_id) {
+    for (uint32_t i = 0; i < SIM_PLAN_COUNT; i++) {
+        if (strcmp(name, plans[i].name) != 0) { continue; }
+        *out_id = (enum sim_plan_id)i;
+        return true;
+    }
+    return false;
+}
 
 const char *sim_storm_name(enum sim_storm storm) {
     ASSERT((unsigned)storm < SIM_STORM_COUNT);
@@ -314,7 +343,7 @@ static void draw_version(struct sim_plan *self) {
     if (!prng_chance(&prng, 1, 4)) {
         self->upgrade_after_ns = prng_between(&prng, 1, self->fault_ns);
     }
-    self->old_version = (uint32_t)prng_between(&prng, CLUSTER_VERSION_1, sim_plan_newest(self) - 1);
+    self->old_version = (uint32_t)prng_between(&prng, CLUSTER_VERSION_1, self->newest_version - 1);
 }
 
 // What distance adds to a call at most, on a shard that has its leader. A write that another node
@@ -359,14 +388,11 @@ static void draw_ids(struct sim_plan *self) {
 
 // Gives further loads to worlds of the newest version, by remainders that few known seeds have.
 static void draw_actors(struct sim_plan *self) {
-    enum {
-        TRACES_SEED_MIN = 20000000
-    };  // above the seeds that were known before there were traces
     const uint64_t remainder = self->seed % 32;
     if (self->old_version != 0 || self->kept_us != 0) { return; }
     self->counts = remainder == 10;
     self->effects = remainder == 10 || remainder == 15 || remainder == 28;
-    self->traces = self->effects && self->seed >= TRACES_SEED_MIN;
+    self->traces = self->effects && self->id >= SIM_PLAN_V5_TRACES;
     self->streams = remainder == 15 || remainder == 28;
     self->sleeper = self->seed % 128 == 60;
     if (self->sleeper) { self->drift_ppm = 0; }  // else no two clocks would agree afterwards
@@ -376,7 +402,7 @@ static void draw_actors(struct sim_plan *self) {
 static void draw_splits(struct sim_plan *self) {
     struct prng prng;
     prng_init(&prng, self->seed ^ UINT64_C(0x73706c697473));
-    if (self->seed < SIM_SEED_SPLITS) { return; }
+    if (self->id < SIM_PLAN_V6_SPLITS) { return; }
     self->split_every_ns = prng_chance(&prng, 1, 4) ? 200 * MS : self->fault_ns / 6 + 1;
     self->halves = !self->effects && self->txn_client_count == 0;  // else scans need more pages
 }
@@ -384,7 +410,7 @@ static void draw_splits(struct sim_plan *self) {
 // The driver moves replicas at any time, so no nodes can be chosen that stay broken to the end; and
 // it needs the reports that a clock which was hours ahead holds up.
 static void draw_operations(struct sim_plan *self) {
-    if (self->seed < SIM_SEED_OPERATIONS) { return; }
+    if (self->id < SIM_PLAN_V6) { return; }
     self->operates = true;
     self->heal_all = true;
     self->clock_hours = false;
@@ -393,9 +419,8 @@ static void draw_operations(struct sim_plan *self) {
     // A grant covers a round trip by the granter's clock and two intervals. Clocks that differ by
     // more over that trip give no lease, and a move waits for one (docs/LIMITS.md).
     const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
-    if (self->seed >= SIM_SEED_LOSSES && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
-    self->disasters =
-        self->seed >= SIM_SEED_LOSSES && self->seed % 3 != 0 && self->old_version == 0;
+    if (self->id >= SIM_PLAN_V7 && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
+    self->disasters = self->id >= SIM_PLAN_V7 && self->seed % 3 != 0 && self->old_version == 0;
     if (!self->disasters) { return; }
     self->node_count = self->member_count = SIM_NODES_MAX;
     self->replicas = 3;
@@ -404,7 +429,7 @@ static void draw_operations(struct sim_plan *self) {
 // Most of these worlds compare digests.
 static void draw_retention(struct sim_plan *self) {
     static const uint64_t retentions_ms[] = {1000, 1000, 1000, 200, 3000};
-    if (self->seed < SIM_SEED_RETENTION) { return; }
+    if (self->id < SIM_PLAN_V8) { return; }
     self->retention_ms = retentions_ms[hash64_u64(self->seed) % 5];
     if (self->digest_ns == 0 && self->seed % 4 != 0) { self->digest_ns = 1000000000; }
 }
@@ -413,17 +438,20 @@ static void draw_retention(struct sim_plan *self) {
 static void draw_slow_stores(struct sim_plan *self) {
     struct prng prng;
     prng_init(&prng, self->seed ^ UINT64_C(0x73746f726573));
-    if (self->seed < SIM_SEED_EXPIRY) { return; }
+    if (self->id < SIM_PLAN_V10) { return; }
     if (prng_chance(&prng, 1, 2)) { self->debt_every_ns = prng_between(&prng, 500, 5000) * MS; }
     if (prng_chance(&prng, 1, 8)) { return; }
     self->miss_one_of = UINT32_C(1) << prng_below(&prng, 5);
     self->pause_one_of = UINT32_C(8) << prng_below(&prng, 5);
 }
 
-void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed) {
+void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
+                   uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
-    *self = (struct sim_plan){.seed = seed};
+    *self = (struct sim_plan){.id = id, .seed = seed, .newest_version = plans[id].newest_version};
+    self->grants = id >= SIM_PLAN_V9;
+    self->expiry = self->sweeps = self->large_values = self->avoids_outcasts = id >= SIM_PLAN_V10;
     draw_cluster(self, &prng);
     draw_load(self, &prng);
     draw_faults(self, &prng);
@@ -489,6 +517,7 @@ void sim_plan_ordinary(struct sim_plan *self) {
 }
 
 void sim_plan_print(const struct sim_plan *self) {
+    (void)printf("plan=%s ", sim_plan_name(self->id));
     (void)printf("seed=%" PRIu64 " nodes=%" PRIu32 " members=%" PRIu32 " shards=%" PRIu32
                  "x%" PRIu32 " keys=%" PRIu32 " clients=%" PRIu32 " support=%" PRIu64 "ms faults=",
                  self->seed, self->node_count, self->member_count, self->shard_count,

@@ -79,7 +79,23 @@ enum sim_mutant {
     SIM_MUTANT_COUNT
 };
 
+// The rules by which a seed is turned into a plan (README.md, "Plans"). Frozen ones never change, so
+// that a seed which has found a bug keeps its meaning. Up to V10, each adds to the one before it.
+enum sim_plan_id {
+    SIM_PLAN_V5,
+    SIM_PLAN_V5_TRACES,
+    SIM_PLAN_V6_SPLITS,
+    SIM_PLAN_V6,
+    SIM_PLAN_V7,
+    SIM_PLAN_V8,
+    SIM_PLAN_V9,
+    SIM_PLAN_V10,
+    SIM_PLAN_COUNT
+};
+#define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
+
 struct sim_plan {
+    enum sim_plan_id id;
     uint64_t seed;
     enum sim_mutant mutant;
     uint32_t node_count;
@@ -129,6 +145,7 @@ struct sim_plan {
     uint64_t disk_slow_ns;   // thresholds of the watchdog: this, four times and sixteen times it
     uint64_t frontier_ns;
     uint64_t retention_ms;   // of the keyspace, once the load has set it; 0 = nothing is collected
+    bool sweeps;             // run between compactions
     uint64_t kept_us;        // outcomes and records of transactions; 0 = as long as in production
     uint32_t miss_one_of;    // moves of a cursor, for one that is not cached
     uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
@@ -141,6 +158,7 @@ struct sim_plan {
     uint32_t read_percent;
     uint32_t condition_percent;  // of commits
     uint32_t repeat_percent;     // of commits
+    bool large_values;           // some values are padded
     bool sticky;                 // each client keeps to one gateway, mostly
     uint32_t txn_client_count;   // of transactions over several shards; 0 = none in this world
     uint32_t talk_percent;       // of those that append to lists: interactive
@@ -150,6 +168,9 @@ struct sim_plan {
     bool effects;                // and some emit and consume
     bool traces;                 // each time under another trace
     bool streams;                // and some keep streams open
+    bool grants;                 // and one changes grants and tokens
+    bool expiry;                 // and some put keys that expire, or hold a lock
+    bool avoids_outcasts;        // the final checks do not use a decommissioned node
     bool sleeper;                // a leader stands still for an hour before the faults begin
 
     uint64_t split_every_ns;  // at most, between two splits; 0 = none
@@ -165,34 +186,11 @@ struct sim_plan {
     bool operates;              // the driver runs, and a steward gives it orders
     bool disasters;             // two nodes are lost at once, and shards are recovered
     bool heal_all;              // before liveness is asked for; else only a majority of each group
+    uint32_t newest_version;    // that the newest program of the run speaks
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
     uint64_t upgrade_after_ns;  // into the load: from then on an upgrade is asked for; 0 = never
 };
-
-// Seeds below SIM_SEED_SPLITS run programs of version 5, so that the seeds which are known to catch
-// a mutant or a bug keep their meaning. From SIM_SEED_OPERATIONS on the control plane acts as well,
-// in version 6. From SIM_SEED_LOSSES on majorities are lost, and the keyspace is erased in the end.
-// From SIM_SEED_RETENTION on old versions are collected, in version 8. From SIM_SEED_GRANTS on
-// grants and tokens change, in version 9. From SIM_SEED_EXPIRY on keys expire, workers read and
-// stores are in debt, in version 10.
-enum {
-    SIM_SEED_SPLITS = 40000000,
-    SIM_SEED_OPERATIONS = 50000000,
-    SIM_SEED_LOSSES = 60000000,
-    SIM_SEED_RETENTION = 70000000,
-    SIM_SEED_GRANTS = 80000000,
-    SIM_SEED_EXPIRY = 90000000
-};
-
-// Returns the version that the newest program of the world speaks.
-static inline uint32_t sim_plan_newest(const struct sim_plan *self) {
-    if (self->seed < SIM_SEED_SPLITS) { return CLUSTER_VERSION_5; }
-    if (self->seed < SIM_SEED_LOSSES) { return CLUSTER_VERSION_6; }
-    if (self->seed < SIM_SEED_RETENTION) { return CLUSTER_VERSION_7; }
-    if (self->seed < SIM_SEED_GRANTS) { return CLUSTER_VERSION_8; }
-    return self->seed < SIM_SEED_EXPIRY ? CLUSTER_VERSION_9 : CLUSTER_VERSION_MAX;
-}
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.
 static inline bool sim_plan_heals(const struct sim_plan *self) {
@@ -201,11 +199,12 @@ static inline bool sim_plan_heals(const struct sim_plan *self) {
 
 // The version that the cluster is founded at.
 static inline uint32_t sim_plan_version(const struct sim_plan *self) {
-    return self->old_version != 0 ? self->old_version : sim_plan_newest(self);
+    return self->old_version != 0 ? self->old_version : self->newest_version;
 }
 
 // faults_allowed masks what may be drawn (SIM_FAULTS_ALL for everything).
-void sim_plan_draw(struct sim_plan *self, uint64_t seed, uint64_t faults_allowed);
+void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
+                   uint64_t faults_allowed);
 // What a call may take, of budget_ns, that begins after_ns after its operation did. Outcomes are
 // kept for so long only: of what is repeated later the cluster knows nothing, and applies it as
 // new, as it may. 0 = too late for any call.
@@ -215,6 +214,9 @@ uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_
 void sim_plan_ordinary(struct sim_plan *self);
 // How long each call may take that asks, after healing, whether all shards serve again.
 uint64_t sim_plan_final_budget_ns(const struct sim_plan *self);
+const char *sim_plan_name(enum sim_plan_id id);
+// Returns false if no plan has that name.
+bool sim_plan_find(const char *name, enum sim_plan_id *out_id);
 const char *sim_fault_name(enum sim_fault fault);
 const char *sim_storm_name(enum sim_storm storm);
 const char *sim_mutant_name(enum sim_mutant mutant);

@@ -10,20 +10,20 @@
 
 static const struct sim_runner runner = {.twice = true};
 
-static void run(uint64_t seed, struct sim_totals *totals) {
+static void run(enum sim_plan_id id, uint64_t seed, struct sim_totals *totals) {
     struct sim_plan plan;
     struct sim_run_report report;
-    sim_plan_draw(&plan, seed, SIM_FAULTS_ALL);
+    sim_plan_draw(&plan, id, seed, SIM_FAULTS_ALL);
     sim_runner_run(&runner, &plan, &report);
     sim_totals_add(totals, &report);
     if (report.passed) { return; }
     sim_plan_print(&plan);
     (void)printf("FAILED: %s\nseed=%" PRIu64
-                 "\nreplay: bazel run //tests/sim:sim -- --seed %" PRIu64 " --trace\n",
-                 report.result.failure, seed, seed);
+                 "\nreplay: bazel run //tests/sim:sim -- --plan %s --seed %" PRIu64 " --trace\n",
+                 report.result.failure, seed, sim_plan_name(id), seed);
 }
 
-// A line begins with a seed; what follows it is a comment, and so is a line that begins with '#'.
+// A line begins with a plan and a seed; the rest is a comment, and so is a line that begins with '#'.
 static bool run_regressions(const char *path, struct sim_totals *totals) {
     FILE *file = fopen(path, "r");
     if (file == NULL) {
@@ -32,9 +32,14 @@ static bool run_regressions(const char *path, struct sim_totals *totals) {
     }
     char line[512];
     while (fgets(line, sizeof(line), file) != NULL) {
-        char *end = NULL;
-        uint64_t seed = strtoull(line, &end, 10);
-        if (end != line) { run(seed, totals); }
+        if (line[0] == '#') { continue; }
+        char *rest = NULL;
+        enum sim_plan_id id;
+        if (!sim_plan_find(strtok_r(line, " ", &rest), &id)) {
+            totals->failed++;
+            continue;
+        }
+        run(id, strtoull(rest, NULL, 10), totals);
     }
     (void)fclose(file);
     return true;
@@ -68,17 +73,18 @@ int main(int argc, char **argv) {
     struct sim_totals totals = {0};
     if (argc > 1 && !run_regressions(argv[1], &totals)) { totals.failed++; }
     for (uint64_t seed = range.first; seed <= range.last; seed++) {
-        run(seed, &totals);
+        run(SIM_PLAN_V5, seed, &totals);
     }
     // A sixth as many worlds in which shards split, as many with the driver, with losses, and with
     // retention; half of that with grants, and as many with expiry.
-    for (uint64_t i = 0; range.last < SIM_SEED_SPLITS && i <= (range.last - range.first) / 6; i++) {
-        const uint64_t offset = (range.first + i) % (SIM_SEED_OPERATIONS - SIM_SEED_SPLITS);
-        run(SIM_SEED_SPLITS + offset, &totals);
-        run(SIM_SEED_OPERATIONS + offset, &totals);
-        run(SIM_SEED_LOSSES + offset, &totals);
-        run(SIM_SEED_RETENTION + offset, &totals);
-        run((i % 4 < 2 ? SIM_SEED_GRANTS : SIM_SEED_EXPIRY) + offset, &totals);
+    for (uint64_t i = 0; i <= (range.last - range.first) / 6; i++) {
+        const uint64_t offset = range.first + i;
+        run(SIM_PLAN_V6_SPLITS, 40000000 + offset, &totals);
+        run(SIM_PLAN_V6, 50000000 + offset, &totals);
+        run(SIM_PLAN_V7, 60000000 + offset, &totals);
+        run(SIM_PLAN_V8, 70000000 + offset, &totals);
+        run(i % 4 < 2 ? SIM_PLAN_V9 : SIM_PLAN_V10, (i % 4 < 2 ? 80000000 : 90000000) + offset,
+            &totals);
     }
     if (!reached_all(&range, &totals)) { totals.failed++; }
     sim_totals_print(&totals, sim_cpu_seconds() / 2);

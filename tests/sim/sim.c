@@ -15,6 +15,8 @@
 struct options {
     long long seed;
     char *seeds;
+    char *plan;
+    enum sim_plan_id plan_id;
     int minutes;
     int trace;
     int verbose;
@@ -70,7 +72,7 @@ static bool parse_mutant(const char *text, enum sim_mutant *out) {
 }
 
 static void make_plan(const struct options *options, uint64_t seed, struct sim_plan *out) {
-    sim_plan_draw(out, seed, options->fault_mask);
+    sim_plan_draw(out, options->plan_id, seed, options->fault_mask);
     out->mutant = options->mutant_kind;
     if (options->ordinary) { sim_plan_ordinary(out); }
     if (options->clients > 0 && (uint32_t)options->clients < out->client_count) {
@@ -103,8 +105,8 @@ static void print_faults(uint64_t mask) {
 }
 
 static void print_replay(const struct options *options, const struct sim_plan *plan) {
-    (void)printf("seed=%" PRIu64 "\nreplay: bazel run //tests/sim:sim -- --seed %" PRIu64,
-                 plan->seed, plan->seed);
+    (void)printf("seed=%" PRIu64 "\nreplay: bazel run //tests/sim:sim -- --plan %s --seed %" PRIu64,
+                 plan->seed, sim_plan_name(plan->id), plan->seed);
     if (options->mutant != NULL) { (void)printf(" --mutant %s", options->mutant); }
     if (options->fault_mask != SIM_FAULTS_ALL) { print_faults(plan->faults); }
     if (options->clients > 0) { (void)printf(" --clients %d", options->clients); }
@@ -212,10 +214,11 @@ static int run_all(const struct options *options) {
 }
 
 int main(int argc, const char **argv) {
-    struct options options = {.seed = 1, .fault_mask = SIM_FAULTS_ALL};
+    struct options options = {.seed = 1, .plan_id = SIM_PLAN_CURRENT, .fault_mask = SIM_FAULTS_ALL};
     struct poptOption table[] = {
         {"seed", 's', POPT_ARG_LONGLONG, &options.seed, 0, "replay one seed", "N"},
         {"seeds", 'S', POPT_ARG_STRING, &options.seeds, 0, "run a range of seeds", "A..B"},
+        {"plan", 'p', POPT_ARG_STRING, &options.plan, 0, "use a frozen plan", "NAME"},
         {"minutes", 'm', POPT_ARG_INT, &options.minutes, 0, "stop after so long", "M"},
         {"trace", 't', POPT_ARG_NONE, &options.trace, 0, "print every event", NULL},
         {"verbose", 'v', POPT_ARG_NONE, &options.verbose, 0, "print every seed", NULL},
@@ -234,6 +237,7 @@ int main(int argc, const char **argv) {
     bool good = code == -1 && poptPeekArg(context) == NULL && options.seed >= 0;
     good = good && (options.faults == NULL || parse_faults(options.faults, &options.fault_mask));
     good = good && (options.mutant == NULL || parse_mutant(options.mutant, &options.mutant_kind));
+    good = good && (options.plan == NULL || sim_plan_find(options.plan, &options.plan_id));
     if (good) {
         code = run_all(&options);
     } else {
@@ -241,6 +245,7 @@ int main(int argc, const char **argv) {
         code = 2;
     }
     free(options.seeds);   // lint: allow allocation: made by popt
+    free(options.plan);    // lint: allow allocation: made by popt
     free(options.faults);  // lint: allow allocation: made by popt
     free(options.mutant);  // lint: allow allocation: made by popt
     (void)poptFreeContext(context);

@@ -41,7 +41,7 @@ static struct slice draw_key(struct sim_splits *self) {
                  {2, "L4"}, {2, "L7"}, {3, "M\0\1"}, {3, "M\0\2"}, {1, "S"},    {1, "X"},
                  {1, "X"},  {1, "X"},  {1, "X"},     {3, "X\0\2"}, {3, "X\0\4"}};
     enum { OF_EXPIRY = 6 };  // the last ones: they leave keys that expire on shards of their own
-    const size_t unused = self->world->plan.seed < SIM_SEED_EXPIRY ? OF_EXPIRY : 0;
+    const size_t unused = self->world->plan.expiry ? 0 : OF_EXPIRY;
     const size_t tail = prng_below(&self->prng, sizeof(tails) / sizeof(tails[0]) - unused);
     const uint32_t shard = (uint32_t)prng_below(&self->prng, self->world->plan.shard_count);
     const struct slice start = sim_shard_start(self->world, shard, self->key);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // steward.h - the operator of worlds in which the driver runs: settings, drains and decommissions.
-// Invariants: it does nothing below SIM_SEED_OPERATIONS; one command at a time; when the faults
+// Invariants: it does nothing without plan.operates; one command at a time; when the faults
 //             end, it takes back what is still ordered.
 // Ownership:  the world owns the steward.
 // Thread:     confined to the world.

@@ -65,7 +65,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     }
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (is_under_way(self) || !node->up || sim_node_is_paused(node)) { return; }
-    if (node->spoken != sim_plan_newest(&world->plan)) { return; }
+    if (node->spoken != world->plan.newest_version) { return; }
     self->call = (struct node_upgrade_call){
         .done = upgraded, .without = self->without, .without_count = find_gone(self, node)};
     self->asked = node;
@@ -96,7 +96,7 @@ void sim_upgrade_start(struct sim_upgrade *self) {
 void sim_upgrade_boot(struct sim_upgrade *self, struct sim_node *node) {
     const struct sim_plan *plan = &self->world->plan;
     const uint32_t founded = sim_plan_version(plan);
-    const uint32_t newest = sim_plan_newest(plan);
+    const uint32_t newest = plan->newest_version;
     if (node->versions.needed == 0) { node->versions = (struct node_versions){founded, founded}; }
     node->cut = node->versions.needed;
     const bool free = plan->old_version != 0 && node->versions.needed == founded;

@@ -411,7 +411,7 @@ static void load(struct sim_world *self) {
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
-    if (self->plan.seed >= SIM_SEED_GRANTS) { sim_actor_start(&self->grants.actor); }
+    if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
     sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
@@ -502,7 +502,7 @@ static bool settle_majority(struct sim_world *self) {
 
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.
 static bool is_at_rest(struct sim_world *self) {
-    if (self->plan.seed >= SIM_SEED_EXPIRY && sim_losses_has_outcast(self)) { return false; }
+    if (self->plan.avoids_outcasts && sim_losses_has_outcast(self)) { return false; }
     return converged(self) && sim_splits_are_settled(self) && sim_effects_are_resolved(self);
 }
 
@@ -515,7 +515,7 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
-    if (self->plan.seed >= SIM_SEED_GRANTS &&
+    if (self->plan.grants &&
         (!within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
          !within(self, 20, is_at_rest, "all replicas equal"))) {
         return;
