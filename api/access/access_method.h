@@ -3,7 +3,7 @@
 // Invariants: a method without a row is not served: the node does not start.
 // Ownership:  rows are constants.
 // Thread:     any.
-// See:        api/access/README.md; tests/clients/users_test.py
+// See:        api/access/README.md; tests/e2e/users_test.py
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>

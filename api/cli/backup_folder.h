@@ -3,7 +3,7 @@
 // Invariants: one process at a time writes to a folder or removes it.
 // Ownership:  the caller closes the descriptor of a lock.
 // Thread:     one.
-// See:        docs/BACKUP.md; tests/clients/backup_test.py
+// See:        docs/BACKUP.md; tests/e2e/backup_test.py
 #pragma once
 
 #include "api/cli/backup_manifest.h"

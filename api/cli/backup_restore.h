@@ -3,7 +3,7 @@
 // Invariants: the keyspace gets its name only after all its rows have been read back and compared.
 // Ownership:  the order is borrowed.
 // Thread:     one.
-// See:        docs/BACKUP.md; tests/clients/backup_test.py
+// See:        docs/BACKUP.md; tests/e2e/backup_test.py
 #pragma once
 
 #include "api/cli/backup_live.h"

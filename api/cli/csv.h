@@ -3,7 +3,7 @@
 // Invariants: a field keeps its bytes; only the quotes of RFC 4180 are taken off.
 // Ownership:  a record owns its fields. The input is looked at, and the caller takes from it.
 // Thread:     confined to its owner.
-// See:        tests/clients/files_test.py
+// See:        tests/e2e/files_test.py
 #pragma once
 
 #include "api/cli/rows.h"

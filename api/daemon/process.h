@@ -5,7 +5,7 @@
 //             begins, by a file that can neither be read nor written, so that its use still fails.
 // Ownership:  none; all of it belongs to the process.
 // Thread:     before threads start, but for process_files_used.
-// See:        api/daemon/README.md; tests/clients/process_test.py
+// See:        api/daemon/README.md; tests/e2e/process_test.py
 #pragma once
 
 #include <stdint.h>

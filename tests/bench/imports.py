@@ -18,7 +18,7 @@ from typing import IO
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 
 from cluster import LIGHTCONE, Cluster, put  # noqa: E402
 from scrape import series  # noqa: E402

@@ -7,7 +7,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from apart import ROWS, cluster_apart, outrun, roles, wires  # noqa: E402
 from cluster import Cluster, channel, free_ports, put, wait  # noqa: E402
 from stubs import pb, rpc  # noqa: E402

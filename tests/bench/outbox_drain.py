@@ -8,7 +8,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "clients")]
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "harness")]
 
 from cluster import Cluster, Node  # noqa: E402
 from stubs import pb, rpc  # noqa: E402

@@ -12,7 +12,7 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/clients"))
+sys.path.insert(0, str(ROOT / "tests/harness"))
 BIN = pathlib.Path(os.environ.get("LIGHTCONE_BIN", str(ROOT / "bazel-bin")))
 os.environ.setdefault("LIGHTCONED", str(BIN / "api/daemon/lightconed"))
 os.environ.setdefault("LIGHTCONE", str(BIN / "api/cli/lightcone"))

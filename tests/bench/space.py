@@ -19,7 +19,7 @@ import time
 import urllib.request
 from typing import Any, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from cluster import LIGHTCONE, Cluster, cli, get, wait  # noqa: E402
 from peers import Etcd, Postgres  # noqa: E402
 from stubs import pb  # noqa: E402

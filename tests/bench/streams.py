@@ -13,7 +13,7 @@ import time
 from typing import Iterator
 
 sys.dont_write_bytecode = True
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "clients")]
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "harness")]
 
 from apart import BENCH  # noqa: E402
 from cluster import Cluster, cli  # noqa: E402

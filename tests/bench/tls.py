@@ -16,7 +16,7 @@ import threading
 import time
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from cluster import Cluster, cli  # noqa: E402
 from secure import SecureCluster  # noqa: E402
 

@@ -206,7 +206,7 @@ MUTANTS = (
     Mutant("FRONTIER_NOT_SENT", 61, 300, (70000001,), APPLY + "apply_retain_test", first=RETENTION),
     Mutant("OUTCOMES_UNFLUSHED", 18, 300, (), APPLY + "apply_retain_test",
            open="an outcome grows old during a flush, and a crash replays its repeat", first=RETENTION),
-    Mutant("GONE_LEFT_OUT", 61, 300, (), masked="worlds without backups; tests/clients/backup_test.py fails with it"),
+    Mutant("GONE_LEFT_OUT", 61, 300, (), masked="worlds without backups; tests/e2e/backup_test.py fails with it"),
     Mutant("EXPIRED_TOO_EARLY", 59, 300, (90000000, 90000001), STORAGE + "mvcc/mvcc_gc_test", first=EXPIRY),
     Mutant("BORN_EXPIRED", 26, 300, (90000000, 90000001), APPLY + "apply_expiry_test", first=EXPIRY),
     Mutant("COMMIT_PAST_EXPIRY", 31, 300, (90000003,), TXN + "gateway/gateway_expiry_test", first=EXPIRY),

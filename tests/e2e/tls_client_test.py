@@ -16,7 +16,7 @@ import unittest
 from cluster import LIGHTCONE, LIGHTCONED, ROOT, wait
 from secure import Pki, SecureCluster, install, tls_dir
 
-VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/clients/visit"))
+VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/e2e/visit"))
 # Requests get far more time than the test waits for them: an error that comes only at the deadline fails.
 PATIENCE_S, TIMEOUT_MS = 60, "600000"
 VERBS = ("put", "get", "run", "once", "scan", "watch")
