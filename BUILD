@@ -1,11 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-# The root package holds no code: it only lets the lint find the tree (see tests/lint/BUILD).
-package(default_visibility = ["//visibility:private"])
+# The root package holds no code, only the files outside other packages that tests read.
+package(default_visibility = ["//tests:__subpackages__"])
 
 exports_files(
     [
         ".clang-format",
+        "README.md",
         "WORKSPACE",
-    ],
-    visibility = ["//tests/lint:__pkg__"],
+    ] + glob(["docs/*.md"]),
+    visibility = ["//tests:__subpackages__"],
 )
+
+[filegroup(
+    name = name,
+    srcs = glob(
+        [folder + "/**"],
+        exclude = [
+            "**/__pycache__/**",
+            "**/node_modules/**",
+        ],
+    ),
+) for name, folder in {
+    "clients": "api/clients",
+    "examples": "docs/examples",
+}.items()]

@@ -3,3 +3,15 @@ exports_files(
     ["count_results.py"],
     visibility = ["//tests/lint:__pkg__"],
 )
+
+filegroup(
+    name = "monitoring_files",
+    srcs = glob(["monitoring/*"]),
+    visibility = ["//tests:__subpackages__"],
+)
+
+filegroup(
+    name = "kubernetes_files",
+    srcs = glob(["kubernetes/*"]) + ["container/Containerfile"],
+    visibility = ["//tests:__subpackages__"],
+)

@@ -35,3 +35,9 @@ lightcone_cc_library(
         "//deploy/bazel/sys:openssl",
     ],
 )
+
+filegroup(
+    name = "page_files",
+    srcs = glob(["page/*"]),
+    visibility = ["//tests:__subpackages__"],
+)

@@ -31,3 +31,9 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )
+
+filegroup(
+    name = "schemas",
+    srcs = glob(["*.proto"]),
+    visibility = ["//tests:__subpackages__"],
+)

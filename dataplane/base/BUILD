@@ -41,3 +41,9 @@ lightcone_cc_library(
         "//deploy/bazel/sys:xxhash",
     ],
 )
+
+filegroup(
+    name = "release_header",
+    srcs = ["release.h"],
+    visibility = ["//tests:__subpackages__"],
+)

@@ -57,6 +57,10 @@ def _root():
 def _copts(more):
     return COPTS + more + _WHOLE_PROGRAM_COPTS if _root() == "." else _LANGUAGE + more
 
+# The tag of a test that keeps a core busy. deploy/test gives Bazel three slots per core, and a test
+# that mostly waits takes one.
+CPU_BOUND = "cpu:3"
+
 _TESTS = "//tests:__subpackages__"
 
 def _visibility(given):
@@ -119,7 +123,7 @@ def lightcone_cc_test(
         args = [],
         copts = [],
         **kwargs):
-    """A cmocka program; `sim`, `slow`, `net` are the tags that deploy/test knows.
+    """A cmocka program; tests/harness/README.md explains the tags.
 
     The size sets the time after which a test counts as hanging. Most take a second, but five
     minutes is what a machine that others use may need for the longest of them.
@@ -133,7 +137,7 @@ def lightcone_cc_test(
         linkopts = _PLAIN_LINKOPTS,
         data = data,
         linkstatic = True,
-        tags = tags,
+        tags = tags + [CPU_BOUND],
         deps = deps + [
             "//deploy/bazel/sys:cmocka",
             "//deploy/bazel/sys:jemalloc",

@@ -13,10 +13,10 @@ import unittest
 import grpc
 
 from cluster import LIGHTCONE, ROOT, Cluster, cli, put, wait
-from disk_test import SLOW_SYNC
 from prometheus import MONITORING, PROGRAMS, scraping
 from scrape import page, series
 from secure import SecureCluster, install, reload, tls_dir
+from slow_sync import slow_sync_library
 from stubs import pb
 
 RULES = (MONITORING / "alerts.yml").read_text()
@@ -100,8 +100,7 @@ class IncidentTest(unittest.TestCase):
         self.ends("NodeDown", "FewVoters", "NoLeader")
 
     def test_disks_are_slow(self):
-        library = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "slow_sync.so")
-        subprocess.run(["gcc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"], input=SLOW_SYNC, text=True, check=True)
+        library = slow_sync_library(self.enterContext(tempfile.TemporaryDirectory()))
         self.begin("disk: {slow_ms: 3000, sick_ms: 500000, stop_ms: 600000, recover_ms: 1000}", {"LD_PRELOAD": library})
         self.lead_all_at_node_1()
 

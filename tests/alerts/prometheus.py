@@ -2,7 +2,6 @@
 """A Prometheus with the shipped configuration and rules, but for its times and targets."""
 import contextlib
 import json
-import os
 import pathlib
 import re
 import subprocess
@@ -15,7 +14,7 @@ from typing import Any
 from cluster import ROOT, Node, free_ports, wait
 
 MONITORING = ROOT / "deploy/monitoring"
-PROGRAMS = pathlib.Path(os.environ["PROMETHEUS_DIR"])
+PROGRAMS = pathlib.Path(subprocess.check_output([ROOT / "tests/alerts/unpack"], text=True).strip())
 
 
 class Prometheus:

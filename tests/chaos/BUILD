@@ -1,35 +1,80 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "COPTS")
+load("//tests/harness:defs.bzl", "cluster_test", "script_test")
 
-# The judges themselves. `run` runs these as well, and list_append_agree_test, which compiles the checker in C.
-PYTHON = glob(
-    ["*.py"],
-    exclude = [
-        "nemeses.py",
-        "netns.py",
-        "txn_client.py",
-        "txn_nemeses.py",
-        "txn_run.py",
-        "txn_stream.py",
-        "workloads.py",
+filegroup(
+    name = "fixtures",
+    srcs = glob(
+        ["*"],
+        exclude = [
+            "*_test.py",
+            "BUILD",
+            "README.md",
+        ],
+    ),
+    visibility = ["//tests:__subpackages__"],
+)
+
+# Tests of the checkers and workloads themselves.
+[script_test(
+    name = file[:-len(".py")],
+    src = file,
+    data = [
+        ":fixtures",
+        "//tests/data/histories",
+        "//tests/sim:list_append",
+    ],
+) for file in glob(["*_test.py"])]
+
+cluster_test(
+    name = "bank_under_kills_test",
+    src = "run",
+    args = [
+        "--txn",
+        "--workload=bank",
+        "--nemesis=kill-one",
+        "--seconds=6",
+    ],
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "nemeses_test",
+    src = "run",
+    data = [":fixtures"],
+    shard_count = 5,
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "transactions_test",
+    src = "run",
+    args = ["--sample"],
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "elastic_test",
+    src = "elastic",
+    args = ["--megabytes=32"],
+    data = [":fixtures"],
+    tags = [
+        "cpu:3",
+        "full",
     ],
 )
 
-[
-    sh_test(
-        name = name,
-        size = "medium",
-        srcs = ["run_test.sh"],
-        args = ["$(location %s.py)" % name],
-        data = PYTHON + ["//tests/data/histories"],
-    )
-    for name in [
-        "judges_test",
-        "list_append_test",
-        "txn_judges_test",
-        "txn_workloads_test",
-    ]
-]
+cluster_test(
+    name = "sessions_test",
+    src = "sessions",
+    args = ["--short"],
+    data = [":fixtures"],
+    tags = [
+        "cpu:3",
+        "full",
+    ],
+)
 
 # Preloaded into nodes; the tests build it with cc, too, so that they need no path of Bazel's.
 cc_binary(

@@ -5,7 +5,7 @@
 usage: tests/chaos/list_append_agree_test.py [--seeds A..B]
 
 The histories are random ones: of the simulated database in its four modes, sound and spoiled, and of no database at all.
-The command is //tests/sim:list_append, from LIGHTCONE_LIST_APPEND when that is set; else it is compiled here, with cc.
+The command is //tests/sim:list_append, or what LIGHTCONE_LIST_APPEND names.
 """
 import json
 import os
@@ -27,21 +27,8 @@ import txn_history  # noqa: E402
 
 MODES = ("ser", "si", "rc", "stale-snapshot")
 MODELS = ("strict-serializable", "serializable", "snapshot-isolation")
-PARTS = ("", "_cycles", "_edges", "_graph", "_json", "_main", "_orders", "_reads", "_report", "_times")
-BASE = ("assert", "bytes", "checksum", "err", "mem", "status")
+CHECKER = os.environ.get("LIGHTCONE_LIST_APPEND", str(ROOT / "bazel-bin/tests/sim/list_append"))
 SEEDS = range(1, 21)
-
-
-def command(place):
-    """The checker in C."""
-    given = os.environ.get("LIGHTCONE_LIST_APPEND")
-    if given:
-        return given
-    made = os.path.join(place, "list_append")
-    sources = [f"tests/sim/list_append{part}.c" for part in PARTS] + [f"dataplane/base/{name}.c" for name in BASE]
-    subprocess.run(["cc", "-std=c17", "-D_GNU_SOURCE", "-O1", "-I.", "-DLIGHTCONE_JEMALLOC=0", *sources, "-o", made,
-                    "-ljansson", "-lpopt", "-lxxhash"], cwd=ROOT, check=True)
-    return made
 
 
 # --- Histories
@@ -117,7 +104,7 @@ class Agreement(unittest.TestCase):
     def setUp(self):
         self.place = tempfile.TemporaryDirectory()
         self.addCleanup(self.place.cleanup)
-        self.command = command(self.place.name)
+        self.command = CHECKER
         self.path = os.path.join(self.place.name, "history.jsonl")
         self.seen = set()
 

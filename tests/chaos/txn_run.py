@@ -18,7 +18,6 @@ from txn_history import FAIL, INFO, OK
 SHARDS, CLIENTS = (4, 16), 6
 SECONDS = 15           # of faults, a pair of the matrix
 SHORT_SECONDS = 6
-SHORT_LIMIT = 75       # no further pair begins after that
 SHORT_PAIRS = 4
 LONG_GAP = 10          # seconds without a commit: no fault by itself, but worth a look at the logs
 CALM = 0.8             # at most, before a round: harm that comes while all is busy
@@ -188,10 +187,5 @@ def short(seed, directory=None):
     """Some pairs, others with each seed: each nemesis and each load once at most. (passed, failed)"""
     chance = random.Random(f"{seed}/pairs")
     chosen = zip(chance.sample(list(LOADS), SHORT_PAIRS), chance.sample(list(txn_nemeses.ALL), SHORT_PAIRS))
-    passed, failed, begun = 0, 0, time.monotonic()
-    for name, kind in chosen:
-        if time.monotonic() - begun < SHORT_LIMIT - SHORT_SECONDS:
-            outcome = one(name, kind, seed, SHORT_SECONDS, directory)
-            passed += outcome is True
-            failed += outcome is False
-    return passed, failed
+    outcomes = [one(name, kind, seed, SHORT_SECONDS, directory) for name, kind in chosen]
+    return outcomes.count(True), outcomes.count(False)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
+load("//tests/harness:defs.bzl", "cluster_test")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -14,12 +15,32 @@ lightcone_cc_binary(
     ],
 )
 
-# What tls_client_test.py runs.
-lightcone_cc_binary(
-    name = "visit",
-    srcs = ["visit.c"],
-    deps = [
-        "//api/client",
-        "//dataplane/base",
+cluster_test(
+    name = "data_test",
+    tags = ["sanitize"],
+)
+
+cluster_test(
+    name = "txn_test",
+    tags = ["sanitize"],
+)
+
+cluster_test(
+    name = "transact_test",
+)
+
+cluster_test(
+    name = "library_test",
+    data = [":bank"],
+)
+
+cluster_test(
+    name = "node_client_test",
+    src = "node_client.sh",
+    data = [
+        "node_client.js",
+        "package.json",
+        "package-lock.json",
+        "with_cluster.py",
     ],
 )

@@ -4,7 +4,6 @@ that are refused at the commit, and streams and gateways that go away in the mid
 import contextlib
 import itertools
 import os
-import queue
 import random
 import subprocess
 import sys
@@ -16,6 +15,7 @@ import grpc
 
 from cluster import ROOT, Cluster, channel, wait
 from stubs import pb, rpc
+from transaction import Failed, Transaction
 
 PACKAGE = ROOT / "api/clients/python"
 sys.path.append(str(PACKAGE))
@@ -24,60 +24,6 @@ import lightcone  # noqa: E402
 SHARDS = 8
 SPREAD = [bytes([32 * i + 16]) for i in range(SHARDS)]  # one byte in the middle of each shard
 ABORTED = "ABORTED_RETRY"
-
-
-class Failed(Exception):
-    """Carries the ErrorDetail of a transaction that cannot go on."""
-
-    def __init__(self, error):
-        super().__init__(f"{error.status}: {error.message}")
-        self.error = error
-
-
-class Transaction:
-    """One stream of a stock client. Requests are answered one after the other."""
-
-    def __init__(self, stub, timeout=20, keyspace="t", **more):
-        self.requests = queue.SimpleQueue()
-        self.answers = stub.Transact(iter(self.requests.get, None), timeout=timeout)
-        try:
-            begun = self.ask(begin=pb.TransactBegin(keyspace=keyspace, **more)).begun
-        except BaseException:
-            self.close()
-            raise
-        self.txn_id, self.begin = begun.txn_id, begun.begin
-
-    def ask(self, **request):
-        self.requests.put(pb.TransactRequest(**request))
-        answer = next(self.answers)
-        if answer.WhichOneof("response") == "error":
-            raise Failed(answer.error)
-        return answer
-
-    def get(self, *keys):
-        return [row.value if row.found else None for row in self.rows(*keys).rows]
-
-    def put(self, key, value):
-        self.write(put(key, value))
-
-    def commit(self):
-        return self.ask(commit=pb.TransactCommit()).committed
-
-    def close(self):
-        self.requests.put(None)
-        self.answers.cancel()
-
-    def write(self, *mutations):
-        return self.ask(write=pb.TransactWrite(mutations=mutations)).written
-
-    def rows(self, *keys):
-        return self.ask(get=pb.TransactGet(keys=keys)).rows
-
-    def scan(self, start=b"", end=b"", **more):
-        return self.ask(scan=pb.TransactScan(start=start, end=end, **more)).rows
-
-    def rollback(self):
-        return self.ask(rollback=pb.TransactRollback()).rolled_back
 
 
 def transact(stub, body, deadline=30):

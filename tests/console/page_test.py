@@ -9,9 +9,9 @@ import unittest
 import grpc
 
 from browser import Browser
-from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, free_ports, wait
+from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, wait
 from console import Console
-from dev_distance_test import are_free
+from ports import dev_port
 from secure import SecureCluster
 from stubs import pb, rpc
 
@@ -47,7 +47,7 @@ class DevelopmentClusterTest(PageCase):
         return json.loads(done.stdout)
 
     def setUp(self):
-        port = next(port for port in free_ports(50) if are_free(port))
+        port = dev_port()
         addresses = ",".join(f"127.0.0.1:{port + i}" for i in range(3))
         self.environment = {"LIGHTCONE_DEV_DIR": self.enterContext(tempfile.TemporaryDirectory()), "LIGHTCONED": LIGHTCONED,
                             "LIGHTCONE_ADDRESS": addresses}

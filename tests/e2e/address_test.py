@@ -1,26 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes that come back elsewhere: they find each other again, whoever lives at their old addresses now."""
-import re
 import time
 import unittest
 
-from cluster import Cluster, free_ports, get, put, wait
+from cluster import Cluster, free_ports, get, move, put, wait
 from stubs import pb
-
-
-def move(node, peer, rpc=None, join=None):
-    """The configuration of a stopped node says another address from now on, and other seeds."""
-    text = node.config.read_text()
-    text = text.replace(f"  peer: {node.peer}\n", f"  peer: {peer}\n")
-    if rpc:
-        text = text.replace(f"  rpc: {node.rpc}\n", f"  rpc: {rpc}\n")
-        node.rpc = node.advertised_rpc = rpc
-        node._channel = None
-    if join is not None:
-        seeds = "join:\n" + "".join(f"  - {address}\n" for address in join)
-        text = re.sub(r"join:\n(  - .*\n)*", seeds, text)
-    node.config.write_text(text)
-    node.peer = peer
 
 
 def writes(node, key):

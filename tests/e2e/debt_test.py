@@ -10,10 +10,9 @@ import unittest
 
 import grpc
 
-from cluster import LIGHTCONE, Cluster, cli, get, put, wait
-from disk_test import SLOW_SYNC
-from limits_test import detail
+from cluster import LIGHTCONE, Cluster, cli, detail, get, put, wait
 from scrape import series
+from slow_sync import slow_sync_library
 from stubs import pb
 
 VALUE = b"v" * 65536
@@ -30,9 +29,7 @@ def hold_flushes(node, holds=True):
 class DebtTest(unittest.TestCase):
     def cluster(self, count):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="lightcone-debt-")))
-        library = str(self.folder / "slow_sync.so")
-        subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"],
-                       input=SLOW_SYNC.replace('"/log/"', '"/data/"'), text=True, check=True)
+        library = slow_sync_library(self.folder, "data")
         made = Cluster(count, "  write_buffer_mb: 1", http=True)
         for node in made.nodes:
             node.environment = {"LD_PRELOAD": library}

@@ -11,33 +11,22 @@ import tempfile
 import time
 import unittest
 
-from cluster import LIGHTCONE, LIGHTCONED, free_ports, wait
+from cluster import LIGHTCONE, LIGHTCONED, wait
+from ports import CLIENTS, METRICS, PEERS, RELAY, are_free, dev_port
 
 REGIONS = "us-east,eu-west,ap-south"
 ROUND_TRIP_MS = {("eu-west", "us-east"): 82, ("ap-south", "us-east"): 193, ("ap-south", "eu-west"): 114, ("us-east", "us-east"): 0}
-CLIENTS, PEERS, METRICS, RELAY = 0, 100, 200, 300
 
 
 def holding(port):
     return socket.create_server(("127.0.0.1", port))
 
 
-def are_free(first):
-    """Whether four nodes can have their ports from `first` on."""
-    try:
-        for use in (CLIENTS, PEERS, METRICS, RELAY):
-            for place in range(4):
-                holding(first + use + place).close()
-    except OSError:
-        return False
-    return True
-
-
 class DevDistanceTest(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.environment = {"LIGHTCONE_DEV_DIR": str(self.folder), "LIGHTCONED": LIGHTCONED}
-        self.port = next(port for port in free_ports(50) if are_free(port))
+        self.port = dev_port()
         self.addCleanup(self.call, "dev", "down")
 
     def call(self, *words):

@@ -17,61 +17,10 @@ import grpc
 
 from cluster import Cluster, get, put, serves, wait
 from load import Load
+from slow_sync import slow_sync_library
 from stubs import pb
 
 STOP_EXIT_STATUS = 70
-# Preloaded into a node, it holds up each sync of the raft log for as many milliseconds as the file DATA_DIR.sync_ms
-# says at the time. Emptying the file lets a sync that is held go on.
-SLOW_SYNC = r"""
-#include <dlfcn.h>
-#include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
-#include <unistd.h>
-
-enum { PATH_SIZE = 4096, STEP_MS = 10 };
-
-static long wanted_ms(const char *control) {
-    char text[32] = "";
-    int fd = open(control, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) { return 0; }
-    ssize_t size = read(fd, text, sizeof(text) - 1);
-    close(fd);
-    return size > 0 ? strtol(text, NULL, 10) : 0;
-}
-
-// .../data2/log/000007.log -> .../data2.sync_ms
-static void hold(int fd) {
-    char link[64];
-    char path[PATH_SIZE];
-    char control[PATH_SIZE + 16];
-    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    ssize_t size = readlink(link, path, sizeof(path) - 1);
-    if (size <= 0) { return; }
-    path[size] = '\0';
-    char *at = strstr(path, "/log/");
-    if (at == NULL) { return; }
-    *at = '\0';
-    snprintf(control, sizeof(control), "%s.sync_ms", path);
-    for (long ms = 0; ms < wanted_ms(control); ms += STEP_MS) {
-        nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
-    }
-}
-
-int fdatasync(int fd) {
-    int (*next)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
-    hold(fd);
-    return next(fd);
-}
-
-int fsync(int fd) {
-    int (*next)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fsync");
-    hold(fd);
-    return next(fd);
-}
-"""
 # Shorter than the defaults, so that the test is; the watchdog's unit test has the others.
 THRESHOLDS = "disk: {slow_ms: 400, sick_ms: 1200, stop_ms: 5000, recover_ms: 2000, reserve_mb: 0}"
 
@@ -80,9 +29,7 @@ class SlowDiskTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.directory = tempfile.TemporaryDirectory(prefix="lightcone-slow-")
-        cls.library = os.path.join(cls.directory.name, "slow_sync.so")
-        subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", "-shared", "-fPIC", "-O1", "-o", cls.library,
-                        "-x", "c", "-", "-ldl"], input=SLOW_SYNC, text=True, check=True)
+        cls.library = slow_sync_library(cls.directory.name)
 
     @classmethod
     def tearDownClass(cls):

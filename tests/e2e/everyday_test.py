@@ -6,7 +6,7 @@ import unittest
 
 from cluster import ROOT
 from command_case import CommandCase
-from shell_test import Terminal
+from terminal import Terminal
 
 
 class EverydayTest(CommandCase):

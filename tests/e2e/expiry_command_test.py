@@ -10,8 +10,8 @@ import grpc
 
 from cluster import LIGHTCONE, ROOT, wait
 from command_case import CommandCase
-from shell_test import Terminal
 from stubs import pb
+from terminal import Terminal
 
 SECOND = 1_000_000 << 12
 FAR = "2090-01-01T00:00:00.000000Z+7"

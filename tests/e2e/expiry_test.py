@@ -11,7 +11,7 @@ import grpc
 
 from cluster import Cluster, serves, wait
 from stubs import pb
-from transact_test import Failed, Transaction
+from transaction import Failed, Transaction
 
 MS = 1000 << 12  # a millisecond in a timestamp
 HOUR_MS = 3600 * 1000

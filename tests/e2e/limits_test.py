@@ -6,19 +6,12 @@ import unittest
 
 import grpc
 
-from cluster import Cluster, get, put, put_request, wait
+from cluster import Cluster, detail, get, put, put_request, wait
 from stubs import pb
 
 INVALID = grpc.StatusCode.INVALID_ARGUMENT
 KEY_MAX, VALUE_MAX, ITEMS_MAX, KEYS_MAX = 4096, 1 << 20, 10000, 1000
 SECOND = 1_000_000 << 12  # of a timestamp
-
-
-def detail(error):
-    for key, value in error.trailing_metadata() or ():
-        if key == "lightcone-error-bin":
-            return pb.ErrorDetail.FromString(value)
-    return None
 
 
 def puts(keys, value=b"v"):

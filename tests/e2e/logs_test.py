@@ -9,25 +9,9 @@ import subprocess
 import tty
 import unittest
 
-import grpc
-
-from address_test import move
-from cluster import Cluster, Node, cli, free_ports, get, put, wait
+from cluster import Cluster, Node, cli, free_ports, get, move, put, transfer, wait
 from log_lines import line, lines, parse
 from stubs import pb
-
-
-def transfer(cluster, shard, target):
-    """Makes the node with that id the leader."""
-    node = cluster.node_ids()[target]
-
-    def leads():
-        try:
-            node.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=shard, target_node=target), timeout=10)
-        except grpc.RpcError:
-            cli("shard", "transfer", str(shard), "--to", str(target), address=node.rpc, check=False)
-        return cluster.leader_of(shard, node) is node
-    wait(leads, 60, f"node {target} as the leader")
 
 
 def told(node, event):

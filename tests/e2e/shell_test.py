@@ -2,51 +2,14 @@
 """`lightcone shell`: from a pipe, and on a terminal with editing, completion and history."""
 import os
 import pathlib
-import pty
-import select
-import signal
 import subprocess
 import tempfile
-import termios
-import time
 import unittest
 
-from cluster import LIGHTCONE, Cluster, get, put, wait
+from cluster import LIGHTCONE, Cluster, get, put
+from terminal import Terminal
 
 OK, FAILED, USAGE = 0, 1, 2
-
-
-class Terminal:
-    """The command on a pseudo terminal."""
-
-    def __init__(self, environment, *arguments):
-        self.pid, self.fd = pty.fork()
-        if self.pid == 0:
-            os.execve(LIGHTCONE, [LIGHTCONE, *arguments], environment)
-        self.seen = b""
-
-    def type(self, keys):
-        # Waits for the raw mode, which libedit sets after its prompt: until then the kernel would edit the line.
-        wait(lambda: not termios.tcgetattr(self.fd)[3] & termios.ICANON)
-        self.seen = b""
-        os.write(self.fd, keys)
-
-    def expect(self, text, seconds=15):
-        deadline = time.monotonic() + seconds
-        while text not in self.seen:
-            left = deadline - time.monotonic()
-            ready, _, _ = select.select([self.fd], [], [], max(left, 0))
-            if not ready:
-                raise AssertionError(f"{text!r} is not in {self.seen!r}")
-            try:
-                self.seen += os.read(self.fd, 4096)
-            except OSError:
-                raise AssertionError(f"ended; {text!r} is not in {self.seen!r}") from None
-
-    def close(self):
-        os.kill(self.pid, signal.SIGKILL)
-        os.waitpid(self.pid, 0)
-        os.close(self.fd)
 
 
 class ShellTest(unittest.TestCase):

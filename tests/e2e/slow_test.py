@@ -5,17 +5,15 @@ import os
 import pathlib
 import queue
 import signal
-import subprocess
 import tempfile
 import time
 import unittest
 
 import grpc
 
-from cluster import Cluster, put, put_request, wait
-from disk_test import SLOW_SYNC
+from cluster import Cluster, put, put_request, transfer, wait
 from log_lines import line, lines
-from logs_test import transfer
+from slow_sync import slow_sync_library
 from stubs import pb
 
 SLOW_MS, HELD_S = 300, 1.0
@@ -30,9 +28,7 @@ def writes(*keys):
 class SlowTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        library = os.path.join(cls.enterClassContext(tempfile.TemporaryDirectory()), "slow_sync.so")
-        subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"],
-                       input=SLOW_SYNC, text=True, check=True)
+        library = slow_sync_library(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.cluster = Cluster(3, SETTINGS)
         for node in cls.cluster.nodes:
             node.environment = {"LD_PRELOAD": library}

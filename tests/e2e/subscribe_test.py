@@ -1,40 +1,16 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Subscribe by a stock client, failures, and what an operator sees and does about them."""
-import itertools
 import json
 import os
-import queue
 import time
 import unittest
 
 import grpc
 
 from cluster import wait
-from stubs import pb, rpc
+from consumer import Consumer
 from topic_case import TopicCase, consume, emit, put
-
-
-class Consumer:
-    def __init__(self, test, node=None, topic="mail", **more):
-        self.requests = queue.SimpleQueue()
-        self.requests.put(pb.SubscribeRequest(keyspace=test.name, topic=topic, **more))
-        self.call = rpc.OutboxStub((node or test.node()).channel).Subscribe(iter(self.requests.get, None), timeout=90)
-        self.deliveries = (delivery for batch in self.call for delivery in batch.effects)
-        test.addCleanup(self.requests.put, None)
-        test.addCleanup(self.call.cancel)
-
-    def take(self, count=1, **outcome):
-        taken = []
-        for delivery in itertools.islice(self.deliveries, count):
-            taken.append(delivery)
-            if outcome:
-                self.requests.put(pb.SubscribeRequest(answers=[pb.Answer(effect=consume(delivery).consume, **outcome)]))
-        return taken
-
-    def leave(self):
-        self.requests.put(None)
-        return list(self.deliveries)
 
 
 class SubscribeTest(TopicCase):

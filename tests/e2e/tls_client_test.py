@@ -14,6 +14,7 @@ import threading
 import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, ROOT, wait
+from ports import dev_port
 from secure import Pki, SecureCluster, install, tls_dir
 
 VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/e2e/visit"))
@@ -270,7 +271,7 @@ class DevTest(Case):
 
     def test_commands_act_as_root_at_a_secure_cluster(self):
         self.fails("--distance", "dev", "up", "--secure", "--distance", code=2, **self.dev)
-        self.passes("dev", "up", "--secure", "--nodes", "1", **self.dev)
+        self.passes("dev", "up", "--secure", "--nodes", "1", "--port", str(dev_port()), **self.dev)
         told = json.loads(self.passes("--format", "json", "dev", "up", "--nodes", "2", **self.dev))
         self.assertEqual([node["state"] for node in told["nodes"]], ["running"] * 2)
         self.assertIn("root", self.passes("whoami", **self.dev))
@@ -282,7 +283,8 @@ class DevTest(Case):
         self.assertEqual([path.name for path in self.path.iterdir()], ["lock"])
 
     def test_a_plain_cluster_stays_plain(self):
-        told = json.loads(self.passes("--format", "json", "dev", "up", "--nodes", "1", LIGHTCONE_CERTS="no-such-folder", **self.dev))
+        told = json.loads(self.passes("--format", "json", "dev", "up", "--nodes", "1", "--port", str(dev_port()),
+                                      LIGHTCONE_CERTS="no-such-folder", **self.dev))
         self.assertIsNone(told["certs"])
         self.fails("made without --secure", "dev", "up", "--secure", **self.dev)
 

@@ -7,8 +7,8 @@ import unittest
 import grpc
 
 from cluster import wait
+from consumer import Consumer
 from stubs import pb
-from subscribe_test import Consumer
 from topic_case import TopicCase, emit, put
 
 ONE_SHARD, THREE_SHARDS = (b"a", b"b", b"c"), (b"a", b"i", b"z")

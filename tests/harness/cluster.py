@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real cluster of lightconed processes for the tests of this folder: start, kill, pause, restart, stop.
+"""A real cluster of lightconed processes for tests: start, kill, pause, restart, stop.
 
 Everything listens on loopback, data lies in a temporary directory, and what was started is stopped by process id.
 Clusters are founded and keyspaces created through Python's gRPC stubs, so that nothing here needs the command.
@@ -7,9 +7,8 @@ Clusters are founded and keyspaces created through Python's gRPC stubs, so that 
 import json
 import os
 import pathlib
-import random
+import re
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -18,33 +17,14 @@ from typing import Any
 
 import grpc
 
+from ports import free_ports
 from stubs import pb, rpc
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LIGHTCONED = os.environ.get("LIGHTCONED", str(ROOT / "bazel-bin/api/daemon/lightconed"))
 LIGHTCONE = os.environ.get("LIGHTCONE", str(ROOT / "bazel-bin/api/cli/lightcone"))
-# Below the range from which the kernel takes ports of outgoing connections: a node that is down for a moment
-# would otherwise find its port taken by somebody's connection.
-PORT_MIN, PORT_MAX = 11000, 32000
 RECONNECT = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.min_reconnect_backoff_ms", 1000),
              ("grpc.max_reconnect_backoff_ms", 200)]
-_given = set()
-
-
-def free_ports(count):
-    ports = []
-    while len(ports) < count:
-        port = random.randint(PORT_MIN, PORT_MAX)
-        if port in _given:
-            continue
-        try:
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        _given.add(port)
-        ports.append(port)
-    return ports
 
 
 def channel(address, credentials=None):
@@ -334,3 +314,38 @@ def shard_space(shard: int, address: str) -> dict[str, Any]:
         return "space" in shown
     wait(is_told, 60, f"the space of shard {shard}")
     return dict(shown["space"])
+
+
+def detail(error):
+    for key, value in error.trailing_metadata() or ():
+        if key == "lightcone-error-bin":
+            return pb.ErrorDetail.FromString(value)
+    return None
+
+
+def move(node, peer, rpc=None, join=None):
+    """The configuration of a stopped node says another address from now on, and other seeds."""
+    text = node.config.read_text()
+    text = text.replace(f"  peer: {node.peer}\n", f"  peer: {peer}\n")
+    if rpc:
+        text = text.replace(f"  rpc: {node.rpc}\n", f"  rpc: {rpc}\n")
+        node.rpc = node.advertised_rpc = rpc
+        node._channel = None
+    if join is not None:
+        seeds = "join:\n" + "".join(f"  - {address}\n" for address in join)
+        text = re.sub(r"join:\n(  - .*\n)*", seeds, text)
+    node.config.write_text(text)
+    node.peer = peer
+
+
+def transfer(cluster, shard, target):
+    """Makes the node with that id the leader."""
+    node = cluster.node_ids()[target]
+
+    def leads():
+        try:
+            node.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=shard, target_node=target), timeout=10)
+        except grpc.RpcError:
+            cli("shard", "transfer", str(shard), "--to", str(target), address=node.rpc, check=False)
+        return cluster.leader_of(shard, node) is node
+    wait(leads, 60, f"node {target} as the leader")

@@ -3,13 +3,12 @@
 import contextlib
 import os
 import pathlib
-import subprocess
 import unittest
 from collections.abc import Iterator
 
 import netns
 from cluster import Cluster, Node, cli
-from disk_test import SLOW_SYNC
+from slow_sync import slow_sync_library
 
 os.environ["no_proxy"] = "*"  # the namespaces are no loopback, and a proxy does not reach them
 
@@ -46,8 +45,7 @@ def cut_off_node_3(net: netns.Net) -> None:
 def with_slow_disks(extra: str = "") -> Cluster:
     """Returns three nodes for hold_syncs(). No delay of a test reaches the thresholds at which they would act by themselves."""
     cluster = Cluster(3, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}\n" + extra)
-    library = f"{cluster.directory.name}/slow_sync.so"
-    subprocess.run(["gcc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"], input=SLOW_SYNC, text=True, check=True)
+    library = slow_sync_library(cluster.directory.name)
     for node in cluster.nodes:
         node.environment = {"LD_PRELOAD": library}
     return cluster

@@ -7,7 +7,9 @@ import subprocess
 import tempfile
 import unittest
 
-from programs import CHECKOUT, LIGHTCONE, LIGHTCONED, documented, run
+from programs import LIGHTCONE, LIGHTCONED, documented, run
+
+CHECKOUT = os.environ["LIGHTCONE_CHECKOUT"]
 
 
 class Elsewhere(unittest.TestCase):
@@ -16,7 +18,7 @@ class Elsewhere(unittest.TestCase):
         project = folder / "project"
         project.mkdir()
         commit = run("git", "-C", CHECKOUT, "rev-parse", "HEAD").strip()
-        (project / "WORKSPACE").write_text(documented("WORKSPACE").replace("/PATH/TO/CLONE", str(CHECKOUT)).replace("COMMIT", commit))
+        (project / "WORKSPACE").write_text(documented("WORKSPACE").replace("/PATH/TO/CLONE", CHECKOUT).replace("COMMIT", commit))
         (project / "hello.c").write_text(documented("hello.c"))
         (project / "static.c").write_text(documented("hello.c").replace("<lightcone.h>", '"api/client/lightcone_txn.h"'))
         (project / "BUILD").write_text(documented("BUILD") + 'cc_binary(name = "static", srcs = ["static.c"], deps = ["@lightcone//api/client"])\n')

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A minimal Debian 12 from this machine's mirror, and a cache of it and of its downloads."""
+import fcntl
 import os
 import pathlib
 import re
@@ -35,9 +36,15 @@ def copy_packages(source: pathlib.Path, target: pathlib.Path) -> None:
 def base() -> pathlib.Path:
     """Returns an archive of a root that has systemd and nothing else beyond what Debian requires."""
     archive = CACHE / "bookworm-systemd.tar"
-    if archive.exists():
-        return archive
     CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests need it at once
+        if not archive.exists():
+            bootstrap(archive)
+    return archive
+
+
+def bootstrap(archive: pathlib.Path) -> None:
     proxies = {f"{scheme.lower()}_proxy": proxy for scheme, proxy in re.findall(r'(?i)::(https?)::Proxy "(http.*)";', apt_settings())}
     with tempfile.TemporaryDirectory(dir=CACHE) as work:
         # debootstrap mounts /proc and /sys in the root; here they end with its namespaces.
@@ -45,7 +52,6 @@ def base() -> pathlib.Path:
             "debootstrap", "--variant=minbase", "--include=systemd", "bookworm", f"{work}/root", mirrors()["bookworm"], env={**os.environ, **proxies})
         run("tar", "-C", f"{work}/root", "--exclude=*.deb", "-cf", f"{work}/archive", ".")
         os.rename(f"{work}/archive", archive)
-    return archive
 
 
 def unpack(root: pathlib.Path) -> None:

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What deploy/package makes, built once for all tests."""
 import atexit
-import concurrent.futures
 import functools
+import os
 import pathlib
 import re
 import shutil
 import tempfile
 
-import debian
 from programs import CHECKOUT, run
 from root import obstacle
 
@@ -18,14 +17,13 @@ OBSTACLE = obstacle()
 
 @functools.cache
 def folder() -> pathlib.Path:
-    """Returns where the packages are. Debian is fetched while they are built."""
+    """Returns where the packages are. deploy/test makes them beforehand, because a build must not replace programs that tests are running."""
     out = pathlib.Path(tempfile.mkdtemp(prefix="lightcone-packages-"))
     atexit.register(shutil.rmtree, out)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        base = None if OBSTACLE else pool.submit(debian.base)
+    if "LIGHTCONE_PACKAGES" in os.environ:
+        shutil.copytree(os.environ["LIGHTCONE_PACKAGES"], out, dirs_exist_ok=True)
+    else:
         run(CHECKOUT / "deploy/package", "--no-install", out)
-        if base:
-            base.result()
     return out
 
 

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Scripts and Python files as Bazel tests. README.md explains the tags."""
+
+load("//deploy/bazel:defs.bzl", "CPU_BOUND")
+
+def _test(name, src, args = [], data = [], tags = [], **kwargs):
+    native.sh_test(
+        name = name,
+        timeout = "long",
+        srcs = ["//tests/harness:run"],
+        args = ["--staged", "$(rootpath %s)" % src] + args,
+        data = depset([src, "//tests/harness:launcher"] + data).to_list(),
+        # The launcher isolates the test. Bazel's sandbox would forbid mounts and other users.
+        tags = tags + ["no-sandbox"],
+        **kwargs
+    )
+
+def script_test(name, src, tags = [], **kwargs):
+    """A test that keeps a core busy. It sees only `src` and `data`, with built files under bazel-bin."""
+    _test(name, src, tags = tags + [CPU_BOUND], **kwargs)
+
+def cluster_test(name, src = None, data = [], tags = [], **kwargs):
+    """A test of real nodes, which also gets the harness, the CLI and the daemon. `src` defaults to NAME.py."""
+    _test(name, src or name + ".py", data = data + ["//tests/harness"], tags = tags + ["cluster"], **kwargs)

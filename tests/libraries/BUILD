@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:defs.bzl", "cluster_test")
+
+filegroup(
+    name = "fixtures",
+    srcs = glob(
+        ["*"],
+        exclude = [
+            "*_test.py",
+            "BUILD",
+            "README.md",
+        ],
+    ),
+    visibility = ["//tests:__subpackages__"],
+)
+
+cluster_test(
+    name = "calls_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "ends_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "owners_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "bank_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "ruby_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "secure_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "lost_test",
+    data = [":fixtures"],
+    shard_count = 2,
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "install_test",
+    data = [
+        ":fixtures",
+        "//dataplane/base:release_header",
+    ],
+    tags = ["full"],
+)

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:defs.bzl", "cluster_test")
+
+filegroup(
+    name = "fixtures",
+    srcs = glob(
+        ["*"],
+        exclude = [
+            "*_test.py",
+            "BUILD",
+            "README.md",
+        ],
+    ),
+    visibility = ["//tests:__subpackages__"],
+)
+
+cluster_test(
+    name = "wait_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "shells_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "network_test",
+    data = [
+        ":fixtures",
+        "//dataplane/base:release_header",
+    ],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "manifests_test",
+    data = [
+        ":fixtures",
+        "//:docs/KUBERNETES.md",
+        "//dataplane/base:release_header",
+        "//deploy:kubernetes_files",
+    ],
+    tags = ["full"],
+)
+
+# The remaining tests read the last commit, or the packages that `deploy/test --full` has made, so their results are never cached.
+cluster_test(
+    name = "bazel_test",
+    data = [
+        ":fixtures",
+        "//:docs/INSTALL.md",
+    ],
+    tags = [
+        "cpu:3",
+        "external",
+        "full",
+    ],
+)
+
+cluster_test(
+    name = "kubernetes_test",
+    data = [
+        ":fixtures",
+        "//:docs/KUBERNETES.md",
+        "//dataplane/base:release_header",
+        "//deploy:kubernetes_files",
+    ],
+    tags = [
+        "external",
+        "full",
+    ],
+)
+
+# The two files share one installation.
+cluster_test(
+    name = "root_test",
+    args = ["tests/package/secure_test.py"],
+    data = [
+        "secure_test.py",
+        ":fixtures",
+        "//:docs/INSTALL.md",
+        "//:docs/TLS.md",
+        "//dataplane/base:release_header",
+        "//tests/alerts:fixtures",
+    ],
+    tags = [
+        "external",
+        "full",
+    ],
+)
