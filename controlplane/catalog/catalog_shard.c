@@ -277,18 +277,23 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
         return err_set(err, STATUS_FAILED_PRECONDITION, "shard: no operation is under way");
     }
     const bool entered = has_entered(shard);
-    struct catalog_place_shard back = {.shard = shard->id};
     uint32_t voters = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const struct shard_replica *replica = &shard->replicas[i];
-        const bool voter = replica->role == SHARD_VOTER;
-        if (replica->incarnation > shard->targets_epoch && !voter) { continue; }
-        back.targets[back.target_count++] = (struct shard_target){replica->node, replica->role};
-        voters += voter;
+        voters += shard->replicas[i].role == SHARD_VOTER;
     }
     if (shard_descriptor_is_joint(shard) || voters % 2 == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "shard: too late to cancel, the voters are changing already");
+    }
+    // There may be more members than targets: all voters stay, and as many others as fit.
+    struct catalog_place_shard back = {.shard = shard->id};
+    uint32_t others = SHARD_REPLICAS_MAX - voters;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct shard_replica *replica = &shard->replicas[i];
+        const bool voter = replica->role == SHARD_VOTER;
+        if (!voter && (replica->incarnation > shard->targets_epoch || others == 0)) { continue; }
+        others -= !voter;
+        back.targets[back.target_count++] = (struct shard_target){replica->node, replica->role};
     }
     if (same_targets(shard, &back)) { return STATUS_OK; }
     struct shard_descriptor changed = *shard;

@@ -4,6 +4,7 @@
 // than the gap stays. All moves of a window of shards are weighed, so a gap that a policy wants
 // hides no other.
 #include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 
 #define PERCENT 100.0
@@ -53,6 +54,7 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
     const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
     const struct shard_tally tally = operations__tally_now(survey, shard);
     if (tally.alive < tally.voters) { return; }
+    if (shard->replica_count > SHARD_REPLICAS_MAX) { return; }  // they would not fit into an order
     struct operations_wish wish;
     operations__wish(survey, shard, &wish);
     const struct operations_score score = operations__score(survey, &wish, voters);
@@ -100,6 +102,10 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
         weigh_moves(&search, shard);
     }
     if (search.shard == NULL) { return NULL; }
+    // A move replaces exactly one voter.
+    const uint64_t before = operations__members(survey, search.shard, SHARD_VOTER);
+    ASSERT(operations__count(search.voters & ~before) == 1);
+    ASSERT(operations__count(before & ~search.voters) == 1);
     *out = (struct operations_plan){.cause = OPERATIONS_CAUSE_BALANCE,
                                     .ready = true,
                                     .voters = search.voters,

@@ -63,6 +63,9 @@ static void judge_nodes(const struct operations_survey *survey, struct catalog_s
         const struct catalog_node *node = survey->places[i].node;
         const enum catalog_node_state to = next_state(survey->operations, &survey->places[i]);
         if (to == node->state) { continue; }
+        ASSERT_IF(to == CATALOG_NODE_DEAD, !survey->places[i].alive);
+        ASSERT_IF(to == CATALOG_NODE_DECOMMISSIONED, survey->places[i].holds == 0);
+        ASSERT(catalog_node_departs(node) == (to == CATALOG_NODE_DECOMMISSIONED));
         out->items[out->count++] = (struct catalog_state_item){node->id, node->state, to, 0};
     }
 }
@@ -80,11 +83,16 @@ static void order(const struct round *self, const struct shard_descriptor *shard
                   const struct operations_plan *plan) {
     struct catalog_steer *steer = &self->orders->steer;
     if (steer->count == CATALOG_STEER_MAX) { return; }
+    ASSERT(!shard_descriptor_is_joint(shard));
+    ASSERT_SLOW(!operations__is_ordered(steer, shard->id));
     self->orders->causes[steer->count] = plan->cause;
     struct catalog_steer_item *item = &steer->items[steer->count++];
     *item = (struct catalog_steer_item){shard->map_version,
                                         {.shard = shard->id, .config_epoch = shard->config_epoch}};
     const uint64_t members = plan->voters | plan->learners;
+    ASSERT((plan->voters & plan->learners) == 0);
+    ASSERT(operations__count(members) <= SHARD_REPLICAS_MAX);
+    ASSERT_IF(shard->target_count > 0, members == 0);  // a running change can only be cancelled
     for (uint64_t rest = members; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
         const bool votes = (plan->voters & operations__bit(at)) != 0;

@@ -398,6 +398,35 @@ static void test_catalog_shard_commands_survive_noise(void **state) {
     assert_true(taken > 1000);
 }
 
+// Goal: a shard can have more members than fit into a list of targets. A cancel then keeps all voters, or is refused if the configuration is joint.
+static void test_catalog_cancel_with_more_members_than_targets(void **state) {
+    (void)state;
+    struct catalog *catalog = kit_cluster(SHARD_MEMBERS_MAX);
+    const struct catalog_create_keyspace create = kit_keyspace("orders", 1);
+    assert_int_equal(kit_create(catalog, &create).status, STATUS_OK);
+    struct catalog_report_shard report = {.shard = {SHARD}, .config_epoch = 2};
+    for (uint32_t node = SHARD_MEMBERS_MAX; node > 0; node--) {
+        report_add(&report, node, node <= 3 ? SHARD_VOTER : SHARD_LEARNER, 1);
+    }
+    assert_int_equal(kit_report(catalog, &report).status, STATUS_OK);
+    const struct catalog_place_shard place = place_voters(catalog, (uint32_t[]){4, 5, 6, 0});
+    assert_int_equal(kit_place(catalog, &place).status, STATUS_OK);
+    assert_int_equal(kit_cancel(catalog, SHARD).status, STATUS_OK);
+    assert_int_equal(shard_of(catalog)->target_count, SHARD_REPLICAS_MAX);
+    for (uint32_t node = 1; node <= 3; node++) {
+        assert_non_null(shard_descriptor_target(shard_of(catalog), (struct node_id){node}));
+    }
+
+    report.config_epoch++;
+    for (uint32_t i = 0; i < SHARD_MEMBERS_MAX; i++) {
+        report.replicas[i].outgoing = i >= SHARD_REPLICAS_MAX;
+        report.replicas[i].role = i >= SHARD_REPLICAS_MAX ? SHARD_LEAVING : SHARD_VOTER;
+    }
+    assert_int_equal(kit_report(catalog, &report).status, STATUS_OK);
+    assert_int_equal(kit_cancel(catalog, SHARD).status, STATUS_FAILED_PRECONDITION);
+    catalog_destroy(catalog);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_catalog_place_writes_targets_once, setup, teardown),
@@ -419,6 +448,7 @@ int main(void) {
                                         teardown),
         cmocka_unit_test(test_catalog_place_refuses_nodes_that_left),
         cmocka_unit_test_setup_teardown(test_catalog_shard_commands_survive_noise, setup, teardown),
+        cmocka_unit_test(test_catalog_cancel_with_more_members_than_targets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -225,6 +225,31 @@ static void test_operations_switches_stop_each_part(void **state) {
     world_destroy(world);
 }
 
+// A late report can leave a shard with more members than one order holds. Only repair drops them.
+static void test_operations_balance_skips_a_shard_with_too_many_members(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    world_set(world, CATALOG_KEY_REPAIR, 0);
+    world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 0);
+    world_keyspace(world, 4, 1);
+    world_join(world, "aaaaaaaaaa");
+    struct catalog_report_shard report = {.config_epoch = 2,
+                                          .replica_count = SHARD_REPLICAS_MAX + 1};
+    for (uint32_t i = 0; i < report.replica_count; i++) {
+        report.replicas[i] =
+            (struct shard_replica){{i + 1}, i == 0 ? SHARD_VOTER : SHARD_LEARNER, 1, false};
+    }
+    for (report.shard.v = FIRST; report.shard.v < FIRST + 4; report.shard.v++) {
+        assert_int_equal(kit_report(world->catalog, &report).status, STATUS_OK);
+    }
+    world_run(world, 200);
+    assert_int_equal(world->moves, 0);
+    world_set(world, CATALOG_KEY_REPAIR, 1);
+    world_run(world, 200);
+    assert_true(world->moves > 0);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
@@ -237,6 +262,7 @@ int main(void) {
         cmocka_unit_test(test_operations_refuse_a_wrong_policy),
         cmocka_unit_test(test_operations_let_orders_by_hand_rest),
         cmocka_unit_test(test_operations_switches_stop_each_part),
+        cmocka_unit_test(test_operations_balance_skips_a_shard_with_too_many_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
