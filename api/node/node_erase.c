@@ -7,6 +7,7 @@
 // shards. The keys go last, in case a crash has left some without their shard.
 #include "api/node/node_core_internal.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
@@ -45,6 +46,8 @@ static void erase_closed(struct step *self, struct shard_id id) {
     }
     self->budget -= REMOVAL_COST;
     core->erase.count++;
+    ASSERT(!shard_id_equal(id, SHARD_CATALOG));
+    ASSERT_SLOW(replica_table_find(core->table, id) == NULL);
     machine->remove(machine->ctx, id);
     log->remove(log->ctx, id, UINT64_MAX);
 }
@@ -82,6 +85,8 @@ static bool erase_keys(struct step *self) {
         const uint32_t high = at < count ? catalog_keyspace_at(core->catalog, at)->id
                                          : catalog_keyspace_next(core->catalog);
         if (low == high) { continue; }
+        ASSERT(catalog_keyspace_by_id(core->catalog, low) == NULL);
+        ASSERT_SLOW(catalog_keyspace_is_erased(core->catalog, high - 1));
         uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
         uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
         shard_keyspace_prefix(low, start);

@@ -208,6 +208,10 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
     enum status st = check_answers(self, shard, err);
     if (st == STATUS_OK) { st = check_survivor(self, shard, best, err); }
     if (st != STATUS_OK || best == NULL) { return st; }
+    // A recovery can lose writes, so it needs a complete replica of a shard that is stuck.
+    ASSERT(best->health == RAFT_WHOLE);
+    ASSERT(!best->leads);
+    ASSERT(best->epoch == shard->epoch);
     self->order.epoch = shard->epoch;
     self->order.config_epoch = shard->config_epoch;
     self->order.recovery =

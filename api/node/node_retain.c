@@ -76,6 +76,9 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
     const uint64_t retention_us = node_core__retention_us(self, bytes_slice(shard->start));
     if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
         may_propose(self, shard->id)) {
+        // Neither writes nor expiries pull the frontier into the retention period.
+        ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
+        ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
         propose(self, replica, want);
     }
 }

@@ -83,6 +83,10 @@ enum status catalog__apply_report_split(struct catalog *self,
     bytes_unref(halves[0].end);
     halves[0].end = bytes_ref(halves[1].start);
     halves[0].epoch = command->epoch;
+    // Together the halves cover exactly the keys of the whole.
+    ASSERT(slice_compare(bytes_slice(halves[0].start), bytes_slice(halves[1].start)) < 0);
+    ASSERT(slice_equal(bytes_slice(halves[1].end), bytes_slice(held->end)));
+    ASSERT(halves[1].epoch == held->epoch + 1);
     self->version++;
     for (size_t i = 0; i < 2; i++) {
         halves[i].map_version = self->version;

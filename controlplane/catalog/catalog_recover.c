@@ -131,6 +131,11 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;
         fence(self, command);
+        // The lost nodes must never form a second majority beside the survivor.
+        for (uint32_t i = 0; i < command->gone.count; i++) {
+            ASSERT(catalog_node_is_gone(self, command->gone.nodes[i]));
+        }
+        ASSERT(!catalog_node_is_gone(self, command->recovery.survivor));
         st = catalog__put_shard(self, &changed);
     }
     bytes_unref(record);

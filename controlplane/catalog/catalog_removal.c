@@ -3,6 +3,7 @@
 // shards go with their keyspace. Only the ids of erased shards are kept, because a closed log does
 // not tell a node which keyspace it belonged to.
 #include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
@@ -182,6 +183,7 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
 }
 
 static void erase(struct catalog *self, uint32_t keyspace) {
+    ASSERT(catalog_keyspace_shown(self, keyspace) == NULL || MUTANT(ERASE_UNGUARDED));
     struct catalog__removals removals = self->removals;
     self->removals.shards = NULL;
     self->removals.version = removals.version = self->version;
@@ -199,6 +201,7 @@ static void erase(struct catalog *self, uint32_t keyspace) {
                 CATALOG_ERASED_SHARDS_MAX * sizeof(*removals.shards));
         removals.count = CATALOG_ERASED_SHARDS_MAX;
     }
+    ASSERT(catalog_keyspace_by_id(self, keyspace) == NULL);
     catalog__take_removals(self, &removals);
 }
 
@@ -215,6 +218,7 @@ enum status catalog__apply_retire(struct catalog *self, const struct catalog_ret
     struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
     keyspace.version = self->version;
     if (command->step == CATALOG_RETIRE_DELETE) {
+        ASSERT(!catalog_keyspace_is_deleted(&keyspace));
         keyspace.deletion = command->deletion;
         keyspace.deletion.version = self->version;
         keyspace.deletion.kept_ms = 0;

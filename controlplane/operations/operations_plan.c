@@ -3,6 +3,7 @@
 // best node, and all changes go into one set of targets. Where no node can be had, the unfit voter
 // stays.
 #include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/assert.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -248,6 +249,11 @@ void operations__plan(struct operations_survey *survey, const struct shard_descr
     out->cause = self.cause != OPERATIONS_CAUSE_NONE ? self.cause : OPERATIONS_CAUSE_POLICY;
     out->voters = choose_voters(&self);
     out->learners = choose_learners(&self, out->voters);
+    // Only fit nodes gain a vote or a replica, and a lack of them never costs the shard a voter.
+    ASSERT((out->voters & ~self.voters & ~self.wish.takers) == 0);
+    ASSERT((out->learners & ~self.learners & ~self.wish.takers) == 0);
+    ASSERT_IF(operations__count(out->voters) < operations__count(self.voters),
+              operations__count(out->voters) >= self.wish.voters);
     if (out->voters == self.voters && (unknown || out->learners == self.learners)) {
         tell_blocked(&self, out);
     } else {

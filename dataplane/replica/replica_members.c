@@ -259,6 +259,19 @@ static void plan_enter(const struct replica_members_view *view,
     if (out->propose) { decide(out, REPLICA_MEMBERS_ENTER, "entering the joint configuration"); }
 }
 
+// A node joins as a learner, and becomes a voter only through a joint configuration.
+static void check_step(const struct raft_membership *now, const struct raft_membership *next) {
+    ASSERT(raft_membership_check(next));
+    ASSERT(next->config_epoch == now->config_epoch + 1);
+    for (uint32_t i = 0; i < next->count; i++) {
+        if (next->members[i].role != RAFT_VOTER) { continue; }
+        const struct raft_member *before = raft_membership_find(now, next->members[i].node);
+        ASSERT(before != NULL);
+        ASSERT(before->incarnation == next->members[i].incarnation);
+        ASSERT_IF(before->role != RAFT_VOTER, raft_membership_is_joint(next));
+    }
+}
+
 void replica_members_plan(const struct replica_members_view *view,
                           struct replica_members_decision *out) {
     ASSERT(raft_membership_check(view->members));
@@ -275,7 +288,7 @@ void replica_members_plan(const struct replica_members_view *view,
         plan_enter(view, out);
     }
     ASSERT(!(out->propose && out->transfer.v != 0));
-    ASSERT_IF(out->propose, raft_membership_check(&out->next));
+    if (out->propose) { check_step(view->members, &out->next); }
 }
 
 // --- At a replica -------------------------------------------------------------------------------

@@ -55,6 +55,9 @@ enum status replica_table_go_alone(struct replica_table *self,
     struct log_entry entry = lone_entry(replica, order->epoch);
     const struct log_hard_state hard = {entry.term, .commit = f.commit,
                                         .incarnation = order->epoch};
+    // The survivor keeps all that it knows to be committed, under a new incarnation.
+    ASSERT(entry.index > f.commit);
+    ASSERT(hard.incarnation > replica->incarnation);
     replica__close(replica);
     const struct log_write write = {descriptor->id, ++self->sequence_high, .hard_state = &hard,
                                     .entries = &entry, .entry_count = 1};

@@ -158,6 +158,9 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
         return true;
     }
     replica__follow_range(self);
+    // The store and the descriptors agree: the halves are adjacent, and in the same epoch.
+    ASSERT(self->descriptor.epoch == halves.right.epoch);
+    ASSERT(slice_equal(bytes_slice(self->descriptor.end), bytes_slice(halves.right.start)));
     self->split_unflushed = entry->index;
     struct replica_halves **link = &table->halves;
     while (*link != NULL) {
@@ -172,6 +175,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
 
 static void open_right(struct replica_table *table, const struct replica_halves *halves) {
     const struct shard_descriptor *right = &halves->right;
+    ASSERT(shard_descriptor_has_node(right, table->config.self));
     const enum status st = replica_table_open_as(table, right, halves->incarnation, false);
     struct replica *replica = replica_table_find(table, right->id);
     if (replica == NULL) {

@@ -3,6 +3,7 @@
 // key that is deleted thus goes in two compactions. A version that has expired at gc is a delete.
 #include "storage/mvcc/mvcc_gc.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_internal.h"
@@ -38,6 +39,8 @@ bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice v
 
 // What cannot be read counts as an older version.
 static void look(struct mvcc_dropper *self, struct slice key) {
+    ASSERT(self->view != NULL);
+    ASSERT(is_behind(&self->sieve, key));
     uint8_t sought[MVCC_KEY_SIZE_MAX];
     memcpy(sought, key.data, key.size);
     mvcc__ts_encode(self->sieve.gc, sought + key.size - ENGINE_VERSION_SUFFIX_SIZE);
@@ -48,6 +51,9 @@ static void look(struct mvcc_dropper *self, struct slice key) {
     if (!engine_cursor_valid(self->view)) { return; }
     const struct slice found = engine_cursor_key(self->view);
     self->newest = mvcc_key_ts(found);
+    // Only a version of the same key, at or below gc, may justify a drop.
+    ASSERT_SLOW(is_same_key(&self->sieve, found));
+    ASSERT_SLOW(is_behind(&self->sieve, found));
     if (!is_delete(found, engine_cursor_value(self->view), self->sieve.gc)) { return; }
     engine_cursor_next(self->view);
     self->only_delete =

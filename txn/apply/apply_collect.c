@@ -118,6 +118,7 @@ static void begin_pass(struct apply *self) {
 }
 
 static void shorten_lists(struct apply *self) {
+    ASSERT(self->collect_after.size == 0);  // only a complete pass knows what is needed
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[i];
         uint32_t kept = 0;

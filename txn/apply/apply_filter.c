@@ -86,6 +86,16 @@ static void sort_rows(struct rows *rows) {
     rows->count = kept;
 }
 
+static bool are_disjoint(const struct rows *rows) {
+    for (uint32_t i = 1; i < rows->count; i++) {
+        if (slice_compare(bytes_slice(rows->items[i - 1].high), bytes_slice(rows->items[i].low)) >
+            0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 // Returns the place of the first row that ends behind the key.
 static uint32_t first_behind(const struct rows *rows, struct slice key) {
     uint32_t low = 0;
@@ -175,6 +185,9 @@ static void add_space(struct rows *rows, uint8_t kind, uint64_t name, struct app
 static void add_shard(struct apply_filters *table, const struct apply *self,
                       struct apply_shard *shard) {
     struct apply_horizon horizon = shard->garbage.flushed;
+    // Filters never run ahead of the state: whatever resets a state also revokes its horizon.
+    ASSERT(!hlc_before(shard->held.gc, horizon.gc));
+    ASSERT(!hlc_before(shard->timestamp, horizon.timestamp));
     if (MUTANT(FILTER_UNFLUSHED) && horizon.gc.v != 0) { horizon.gc = shard->held.gc; }
     if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.timestamp = shard->timestamp; }
     const struct apply__age age = apply__age_of(self, shard, horizon.timestamp);
@@ -191,6 +204,7 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     if (horizon.gc.v == 0) { return; }
     struct apply__spans spans;
     apply__spans(shard, &spans);
+    if (spans.count <= APPLY_SPAN_VERSIONS) { return; }  // its range is not known yet
     const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
     add_row(&table->versions, span->start, span->end)->horizon = horizon;
 }
@@ -217,11 +231,16 @@ void apply_flush_done(struct apply *self, bool flushed) {
     table->base.create = create;
     atomic_init(&table->refs, 1);
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        ASSERT(!hlc_before(it->garbage.flushing.gc, it->garbage.flushed.gc));
+        ASSERT(!hlc_before(it->garbage.flushing.timestamp, it->garbage.flushed.timestamp));
         it->garbage.flushed = it->garbage.flushing;
         add_shard(table, self, it);
     }
     sort_rows(&table->versions);
     sort_rows(&table->local);
+    // Otherwise one shard's frontier would decide about the records of another.
+    ASSERT_SLOW(are_disjoint(&table->versions));
+    ASSERT_SLOW(are_disjoint(&table->local));
     publish(self, table);
     self->flushed_since = true;
 }

@@ -31,6 +31,8 @@ static void note_ranged(struct apply *self, struct apply_shard *shard) {
 }
 
 void apply__range_put(struct apply *self, struct apply_shard *shard) {
+    // A restart derives the open space from the epoch in this record.
+    ASSERT(shard->space == apply__space_name(shard->id, shard->epoch));
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     struct buf value;
     struct codec_writer w;
@@ -172,6 +174,11 @@ bool apply_awaits_split(const struct apply *self, struct slice key) {
     return false;
 }
 
+static bool overlaps_no_other(const struct apply *self, const struct apply_shard *shard) {
+    const struct shard_range range = range_of(shard);
+    return apply_is_free(self, shard->id, &range) || MUTANT(SNAPSHOT_ANY);
+}
+
 static void set_range(struct apply *self, struct apply_shard *shard,
                       const struct shard_range *range) {
     shard->epoch = range->epoch;
@@ -211,6 +218,7 @@ static void port_rerange(void *ctx, struct shard_id id, const struct shard_range
     apply__forget_state(self, shard);
     apply__space_clear(self, shard->space);
     set_range(self, shard, range);
+    ASSERT_SLOW(overlaps_no_other(self, shard));
     apply__become_hollow(self, shard);
 }
 
@@ -232,6 +240,11 @@ static enum status judge(const struct apply_shard *shard, const struct state_spl
 static void make_right(struct apply *self, const struct apply_shard *left,
                        const struct state_split *order) {
     struct apply_shard *right = apply__shard(self, order->split->right);
+    ASSERT(right != left);
+    ASSERT(!right->ranged);
+    ASSERT(right->closed_count == 0);
+    // Locks are not handed over, so the right half could not resolve a prepared transaction.
+    ASSERT(lock_table_count(left->locks) == 0 || MUTANT(SPLIT_PREPARED));
     if (left->closed_count > 0 && !MUTANT(RECORDS_LEFT)) {
         right->closed_count = left->closed_count;
         right->closed = mem_alloc_array(left->closed_count, sizeof(left->closed[0]));
@@ -246,6 +259,9 @@ static void make_right(struct apply *self, const struct apply_shard *left,
         self, right,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
     apply__held_split(self, left, right);
+    // The halves share files, from which versions below the frontier may already be gone.
+    ASSERT(hlc_equal(right->held.gc, left->held.gc));
+    ASSERT(right->held.pin_count == left->held.pin_count || MUTANT(PINS_NOT_SPLIT));
     apply__put_base(self, right->id, order->base);
     apply__mark_dirty(self, right);
 }
@@ -262,6 +278,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     self->largest = hlc_larger(self->largest, left->timestamp);
     apply__mark_dirty(self, left);
     if (out->status != STATUS_OK) { return; }
+    ASSERT_SLOW(overlaps_no_other(self, left));
     const struct slice key = order->split->key;
     apply__space_close(self, left);
     left->garbage.census = (struct command_census){0};
@@ -274,7 +291,11 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     apply__forget_stage(self, left);
     set_range(self, left,
               &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
+    // Both ranges and the applied index go into one batch, so a crash cannot leave half a split.
+    ASSERT(left->written + 1 == order->entry->index);
     apply__write(self);
+    ASSERT(left->written == order->entry->index);
+    ASSERT_SLOW(overlaps_no_other(self, left));
 }
 
 void apply__range_port(struct state_machine *port) {

@@ -94,6 +94,7 @@ void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct h
 // --- Entries ---
 
 static void remove_pin(struct command_held *held, uint32_t at) {
+    ASSERT(at < held->pin_count);
     held->pin_count--;
     memmove(held->pins + at, held->pins + at + 1, (held->pin_count - at) * sizeof(*held->pins));
 }
@@ -140,12 +141,26 @@ static enum status set_pin(struct command_held *held, const struct command_retai
     held->pins[at] = (struct command_pin){order->id, order->at.v != 0 ? order->at : held->gc,
                                           .until = hlc_add_us(now, order->ttl_us)};
     memcpy(held->pins[at].owner, order->owner, sizeof(order->owner));
+    ASSERT(held->pin_count <= COMMAND_PINS_MAX);  // or the record would not decode
+    ASSERT(!hlc_before(held->pins[at].at, held->gc) || MUTANT(PIN_TOO_LATE));
     return STATUS_OK;
+}
+
+// An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
+static void check_frontier(const struct command_held *held, struct hlc_ts before,
+                           const struct log_entry *entry) {
+    if (hlc_equal(held->gc, before)) { return; }
+    ASSERT(hlc_before(before, held->gc));
+    ASSERT(!hlc_before(entry->closed, held->gc) || MUTANT(ABOVE_CLOSED));
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        ASSERT(!hlc_before(held->pins[i].at, held->gc) || MUTANT(PINS_AT_LEADER));
+    }
 }
 
 void apply__retain(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                    struct apply_result *out) {
     struct command_held *held = &shard->held;
+    const struct hlc_ts before = held->gc;
     struct command_retain order;
     if (command_retain_decode(entry->payload, &order) != STATUS_OK) {
         out->status = STATUS_INVALID_ARGUMENT;
@@ -163,6 +178,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     if (order.action == COMMAND_RETAIN_PIN) {
         out->status = set_pin(held, &order, entry->timestamp);
     }
+    check_frontier(held, before, entry);
     put_held(self, shard, entry->timestamp);
 }
 

@@ -76,7 +76,17 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
     return found;
 }
 
+static bool is_listed(const struct apply *self, uint64_t name) {
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
+            if (self->ranged[i]->closed[k].name == name) { return true; }
+        }
+    }
+    return false;
+}
+
 void apply__space_close(struct apply *self, struct apply_shard *shard) {
+    ASSERT_SLOW(!is_listed(self, shard->space));
     struct apply_space space = {.name = shard->space, .needed = true};
     bool any = false;
     for (size_t i = 0; i < sizeof(kinds); i++) {
@@ -90,21 +100,13 @@ void apply__space_close(struct apply *self, struct apply_shard *shard) {
 }
 
 void apply__space_clear(struct apply *self, uint64_t name) {
+    ASSERT_SLOW(!is_listed(self, name));
     for (size_t i = 0; i < sizeof(kinds); i++) {
         uint8_t low[APPLY_SHARD_KEY_SIZE];
         uint8_t high[APPLY_SHARD_KEY_SIZE];
         engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kinds[i], name, low),
                      start_of(kinds[i], name + 1, high));
     }
-}
-
-static bool is_listed(const struct apply *self, uint64_t name) {
-    for (uint32_t i = 0; i < self->ranged_count; i++) {
-        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
-            if (self->ranged[i]->closed[k].name == name) { return true; }
-        }
-    }
-    return false;
 }
 
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {

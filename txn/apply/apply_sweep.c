@@ -86,6 +86,8 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     (void)bytes_ref(sweep->age.end);
     buf_init(&sweep->row, MVCC_KEY_SIZE_MAX);
     if (versions_are_due(shard)) {
+        ASSERT(garbage->flushed.gc.v != 0);
+        ASSERT(!hlc_before(shard->held.gc, garbage->flushed.gc));
         sweep->wanted[APPLY_SPAN_VERSIONS] = true;
         sweep->sieve.gc = sweep->census.gc = garbage->flushed.gc;
         garbage->versions_due = next_due(garbage, garbage->flushed.gc);
@@ -94,6 +96,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
         sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0 && !garbage->flushed.has_closed;
         const uint64_t kept = hlc_add_us(HLC_ZERO, self->kept_us).v;
+        ASSERT(garbage->flushed.timestamp.v > kept);
         garbage->outcomes_due =
             next_due(garbage, (struct hlc_ts){garbage->flushed.timestamp.v - kept - 1});
     }
@@ -111,10 +114,14 @@ struct apply_sweep *apply_sweep_begin(struct apply *self) {
 }
 
 static void keep_expiries(const struct apply_sweep *sweep, struct apply_garbage *garbage) {
+    // A partial sweep may have missed the last expiry, whose key would then stay on disk.
+    ASSERT(apply_sweep_is_over(sweep));
+    ASSERT(!hlc_before(sweep->expiry_last, sweep->expiry_first));
     const struct hlc_ts gc = sweep->census.gc;
     const struct hlc_ts rested = {gc.v + (sweep->age.now.v - gc.v) / SWEEPS_PER_PERIOD};
     garbage->expiry_last = sweep->expiry_last;
     garbage->expiry_due = hlc_smaller(hlc_larger(sweep->expiry_first, rested), sweep->expiry_last);
+    ASSERT_IF(sweep->expiry_last.v != 0, garbage->expiry_due.v != 0);
 }
 
 // The shard was split under the sweep: each piece may hold what it has found.
@@ -190,6 +197,7 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
 }
 
 static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct stretch *out) {
+    ASSERT(span->family != ENGINE_EFFECT);  // outbox messages never age out
     struct engine_cursor *cursor =
         engine_cursor_create_below(self->engine, span->family, span->end);
     engine_cursor_reach(cursor, ENGINE_REACH_BULK);

@@ -147,6 +147,7 @@ static enum status begin_pause(struct participant_exec *self, const struct repli
     struct participant_pause *pause = mem_alloc(sizeof(*pause));
     *pause = (struct participant_pause){
         participant->pauses, self->shard, request->right, key, now_ns, now_ns + pause_ns};
+    ASSERT(*find_pause(participant, self->shard) == NULL);  // one split of a shard at a time
     participant->pauses = pause;
     return STATUS_OK;
 }
@@ -160,6 +161,8 @@ static bool is_prepared(const struct participant_exec *self) {
 
 static bool propose(struct participant_exec *self, struct replica *replica,
                     const struct participant_pause *pause, struct command_response *out) {
+    ASSERT(shard_id_equal(pause->shard, replica_shard(replica)));
+    ASSERT(!is_prepared(self));
     struct err err;
     if (replica_may_split(replica, &err) != STATUS_OK) {
         participant__end_pause(self->participant, self->shard);
