@@ -18,11 +18,6 @@ config_setting(
 )
 
 config_setting(
-    name = "clang",
-    define_values = {"compiler": "clang"},
-)
-
-config_setting(
-    name = "mutants",
-    define_values = {"mutants": "yes"},
+    name = "no_lto",
+    define_values = {"lto": "no"},
 )

@@ -34,10 +34,7 @@ COPTS = _LANGUAGE + _WARNINGS
 # programs that ask for it pay for it when they are linked.
 def _unless_special(options):
     return select({
-        "//deploy/bazel:asan": [],
-        "//deploy/bazel:tsan": [],
-        "//deploy/bazel:clang": [],
-        "//deploy/bazel:mutants": [],
+        "//deploy/bazel:no_lto": [],
         "//conditions:default": options,
     })
 
