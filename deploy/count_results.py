@@ -2,14 +2,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts what the tests really did, from Bazel's event file and the logs it points to.
 
-usage: count_results.py BAZEL_STATUS EVENTS_JSON [AREA:STATUS:LOG ...]
+usage: count_results.py [--no-skips] [--names FILE] BAZEL_STATUS EVENTS_JSON...
+  --no-skips   a skipped test is a failure
+  --names      gets the name of every case that passed
 
-A cmocka program counts by its cases, any other test counts as one. A test that never ran (it did
-not build, it timed out before it wrote anything) is one failure. A suite outside Bazel says
-"N passed, N failed" in its last line. The exit code is 0 only when nothing failed and something
-ran and Bazel itself was content.
+A cmocka program or a Python file counts by its cases, a script by its line "N passed, N failed",
+and any other test as one. A test that never ran (it did not build, it timed out before it wrote
+anything) is one failure, and so is a script that reports nothing. The exit code is 0 only when
+nothing failed and something ran and Bazel itself was content.
 """
 
+import argparse
 import json
 import os
 import re
@@ -17,20 +20,28 @@ import sys
 import urllib.parse
 
 CASE_OK = re.compile(r"^\[ +OK \] (\S+)", re.M)
-CASE_FAILED = re.compile(r"^\[  (?:FAILED|ERROR )  \] (\w+)$", re.M)
-CASE_SKIPPED = re.compile(r"^\[  SKIPPED \] (\w+)$", re.M)
+CASE_FAILED = re.compile(r"^\[  (?:FAILED|ERROR )  \] (\S+)(?: \(.*)?$", re.M)
+CASE_SKIPPED = re.compile(r"^\[  SKIPPED \] (\S+(?: \(.*)?)$", re.M)
 SUITE_SKIPPED = re.compile(r"^!!!! NOT TESTED: (.*)$", re.M)
-SUITE_LINE = re.compile(r"^(\d+) passed, (\d+) failed$")
-NO_TESTS_FOUND = 4  # bazel's exit code for "built, but there is nothing to test"
+SUITE_LINE = re.compile(r"^(\d+) passed, (\d+) failed$", re.M)
+CPU_TIME = re.compile(r"^CPU time: ([\d.]+) s$", re.M)  # tests/harness/run ends with it
+
+
+def skips(text):
+    return sorted(set(CASE_SKIPPED.findall(text))) + SUITE_SKIPPED.findall(text)
 
 
 def count_log(text, passed_by_exit_code):
     """(passed, failed) of one log; (0, 0) only when all its cases were skipped."""
     good = len(CASE_OK.findall(text))
     bad = len(set(CASE_FAILED.findall(text)))
-    if passed_by_exit_code:
-        return (good, bad) if good + bad > 0 or CASE_SKIPPED.search(text) else (1, 0)
-    return good, max(bad, 1)
+    if good + bad == 0 and SUITE_LINE.search(text):
+        good, bad = map(int, SUITE_LINE.findall(text)[-1])
+    if not passed_by_exit_code:
+        return good, max(bad, 1)
+    if good + bad > 0 or skips(text):
+        return good, bad
+    return (0, 1) if CPU_TIME.search(text) else (1, 0)
 
 
 def read_uri(uri):
@@ -43,7 +54,7 @@ def read_uri(uri):
 
 
 def is_test(kind):
-    return kind.endswith("_test rule") or kind == "test_suite rule"
+    return kind.endswith("_test rule")
 
 
 def read_events(path):
@@ -72,7 +83,7 @@ def read_events(path):
     return wanted, runs
 
 
-def count_bazel(path, skipped):
+def count_bazel(path, skipped, names):
     passed, failed, broken = 0, 0, []
     wanted, runs = read_events(path)
     for label in sorted(set(wanted) | set(runs)):
@@ -81,43 +92,45 @@ def count_bazel(path, skipped):
             failed += 1
             broken.append(label + "  did not run")
             continue
-        target_failed = 0
+        target_failed, wall, cpu = 0, 0, 0
         for result in results.values():
             text = "".join(read_uri(output.get("uri", ""))
                            for output in result.get("testActionOutput", [])
                            if output.get("name") == "test.log")
             good, bad = count_log(text, result.get("status") == "PASSED")
             passed += good
-            skipped += [label + "  " + name for name in sorted(set(CASE_SKIPPED.findall(text)))]
+            skipped += [label + "  " + name for name in skips(text)]
+            names += [label + " " + name for name in CASE_OK.findall(text) or ["(%d)" % good]]
+            wall += int(result.get("testAttemptDurationMillis", 0)) / 1000
+            cpu += sum(map(float, CPU_TIME.findall(text)[-1:]))
             target_failed += bad
         failed += target_failed
+        cached = all(result.get("cachedLocally") for result in results.values())
+        print("%7.1f s %12s  %s%s" % (wall, "%.1f s CPU" % cpu if cpu else "", label, " (cached)" * cached))
         if target_failed:
             broken.append("%s  %d failed" % (label, target_failed))
     return passed, failed, broken, len(runs)
 
 
-def count_suite(spec, skipped):
-    area, status, log = spec.split(":", 2)
-    with open(log, encoding="utf-8", errors="replace") as file:
-        lines = [line.strip() for line in file if line.strip()]
-    skipped += ["tests/%s/run  %s" % (area, why) for why in SUITE_SKIPPED.findall("\n".join(lines))]
-    match = SUITE_LINE.match(lines[-1]) if lines else None
-    good, bad = (int(match.group(1)), int(match.group(2))) if match else (0, 0)
-    if (status != "0" or not match) and bad == 0:
-        bad = 1
-    return good, bad, ["tests/%s/run  %d failed" % (area, bad)] if bad else []
-
-
 def main():
-    bazel_status, events = int(sys.argv[1]), sys.argv[2]
-    skipped = []
-    passed, failed, broken, targets = count_bazel(events, skipped)
-    for spec in sys.argv[3:]:
-        good, bad, names = count_suite(spec, skipped)
-        passed, failed, broken = passed + good, failed + bad, broken + names
-    if bazel_status not in (0, NO_TESTS_FOUND) and failed == 0:
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--no-skips", action="store_true")
+    parser.add_argument("--names", default=os.devnull)
+    parser.add_argument("status", type=int)
+    parser.add_argument("events", nargs="+")
+    options = parser.parse_args()
+    passed, failed, targets, broken, skipped, names = 0, 0, 0, [], [], []
+    for events in options.events:
+        good, bad, labels, count = count_bazel(events, skipped, names)
+        passed, failed, broken, targets = passed + good, failed + bad, broken + labels, targets + count
+    with open(options.names, "w", encoding="utf-8") as file:
+        file.writelines(name + "\n" for name in sorted(names))
+    if options.no_skips and skipped:
+        failed += len(skipped)
+        broken.append("this run allows no skipped tests")
+    if options.status != 0 and failed == 0:
         failed += 1
-        broken.append("bazel  exit code %d" % bazel_status)
+        broken.append("a build step  exit code %d" % options.status)
     if passed + failed == 0:
         failed += 1
         broken.append("no test ran")

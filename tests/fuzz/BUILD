@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
+load("//tests/harness:defs.bzl", "script_test")
 
 lightcone_cc_library(
     name = "targets",
@@ -66,4 +67,15 @@ cc_binary(
         ":targets",
         "//dataplane/obs",
     ],
+)
+
+script_test(
+    name = "fuzz_test",
+    src = "run",
+    args = [
+        "--program bazel-bin/tests/fuzz/fuzz",
+        "--jobs 1",
+    ],
+    data = [":fuzz"] + glob(["found/**"]),
+    tags = ["manual"],
 )

@@ -32,7 +32,7 @@ BAD_LOG = ("[       OK ] a\n[  FAILED  ] b\n[==========] 2 test(s) run.\n"
            "[  PASSED  ] 1 test(s).\n[  FAILED  ] tests: 1 test(s), listed below:\n"
            "[  FAILED  ] b\n\n 1 FAILED TEST(S)\n")
 
-# (name, bazel status, [(label, status or None or "filtered", log)], suites, wanted line)
+# (name, bazel status, [(label, status or None or "filtered", log)], suites, wanted line, options...)
 CASES = [
     ("cases_of_a_program", 0, [("//a", "PASSED", OK_LOG)], [], "2 passed, 0 failed"),
     ("skipped_is_not_passed", 0, [("//a", "PASSED", "[  SKIPPED ] a\n[  SKIPPED ] a\n")],
@@ -51,11 +51,16 @@ CASES = [
     ("suite_without_summary", 0, [("//a", "PASSED", OK_LOG)], [("0", "x\n")],
      "2 passed, 1 failed"),
     ("suite_that_exits_1", 0, [], [("1", "3 passed, 0 failed\n")], "3 passed, 1 failed"),
+    ("suite_that_ran_nothing", 0, [("//a", "PASSED", OK_LOG)], [("0", "0 passed, 0 failed\n")], "2 passed, 1 failed"),
+    ("python_cases", 3, [], [("1", "[       OK ] m.C.a (0.1 s) \n[  FAILED  ] m.C.b (0.1 s) \n[  FAILED  ] m.C.c (0.1 s) \n")],
+     "1 passed, 2 failed"),
+    ("skips_can_be_forbidden", 0, [], [("0", OK_LOG + "[  SKIPPED ] m.C.c (0.0 s) no root\n")], "2 passed, 1 failed", "--no-skips"),
 ]
 
 
 def run_case(case):
-    _, status, tests, suites, wanted = case
+    _, status, tests, suites, wanted, *options = case
+    tests = tests + [("//suite", "FAILED" if int(code) else "PASSED", text + "CPU time: 1.0 s\n") for code, text in suites]
     with tempfile.TemporaryDirectory() as here:
         events = os.path.join(here, "events.json")
         with open(events, "w", encoding="utf-8") as file:
@@ -69,13 +74,7 @@ def run_case(case):
                         log_file.write(text)
                     rows += [completed(label), result(label, outcome, log)]
                 file.write("".join(json.dumps(row) + "\n" for row in rows))
-        specs = []
-        for number, (code, text) in enumerate(suites):
-            log = os.path.join(here, "suite%d" % number)
-            with open(log, "w", encoding="utf-8") as log_file:
-                log_file.write(text)
-            specs.append("area%d:%s:%s" % (number, code, log))
-        done = subprocess.run([sys.executable, PROGRAM, str(status), events] + specs,
+        done = subprocess.run([sys.executable, PROGRAM, str(status), events] + options,
                               stdout=subprocess.PIPE, text=True, check=False)
     last = "\n".join(done.stdout.splitlines()[-len(wanted.splitlines()):])
     return last == wanted and (done.returncode == 0) == wanted.endswith(" 0 failed"), done.stdout

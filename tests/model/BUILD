@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:defs.bzl", "script_test")
+
+script_test(
+    name = "model_test",
+    src = "run",
+    data = glob(["*.pml"]),
+    shard_count = 6,
+    tags = ["full"],
+)
