@@ -17,12 +17,10 @@ lightcone_cc_binary(
 
 cluster_test(
     name = "data_test",
-    tags = ["sanitize"],
 )
 
 cluster_test(
     name = "txn_test",
-    tags = ["sanitize"],
 )
 
 cluster_test(
@@ -32,6 +30,7 @@ cluster_test(
 cluster_test(
     name = "library_test",
     data = [":bank"],
+    slow = ["LibraryTest.test_a_bank_of_threads_while_nodes_are_killed_and_paused"],
 )
 
 cluster_test(

@@ -2,6 +2,8 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
 load("//tests/harness:defs.bzl", "cluster_test")
 
+package(default_visibility = ["//tests/harness:__pkg__"])
+
 # What tls_client_test.py runs.
 lightcone_cc_binary(
     name = "visit",
@@ -26,6 +28,7 @@ DATA = {
     ],
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "lock_test": ["//:docs/LOCKS.md"],
+    "outbox_test": ["//tests/bench:load"],
     "tls_client_test": [":visit"],
     "users_test": ["//:docs/USERS.md"],
 }
@@ -41,12 +44,35 @@ TAGS = {
     "lock_faults_test": ["full"],
 }
 
-SHARDS = {
+# The cases of the other files that only --full runs.
+SLOW = {
+    "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
+    "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],
+    "members_test": ["MembersTest.test_a_dead_node_is_replaced_and_lets_go_when_it_returns"],
+    "metrics_test": ["ScaleTest"],
+    "operations_test": ["OperationsTest.test_every_founder_is_lost_for_good_in_turn"],
+    "outbox_test": [
+        "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
+        "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
+    ],
+    "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
+    "send_test": [
+        "SendTest.test_kafka_has_every_effect_after_kills",
+        "SendTest.test_senders_share_a_file_while_they_die",
+    ],
+    "split_test": ["SplitTest.test_kills_and_moves_lose_nothing"],
+    "subscribe_test": [
+        "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",
+        "SubscribeTest.test_a_full_shard_refuses_emits_but_lets_a_pipeline_drain",
+    ],
+    "tls_client_test": ["ChangeTest"],
+    "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
+    "watch_test": ["WatchTest.test_a_history_beyond_one_walk_comes_in_order"],
 }
 
 [cluster_test(
     name = name,
     data = DATA.get(name, []),
-    shard_count = SHARDS.get(name),
+    slow = SLOW.get(name, []),
     tags = TAGS.get(name, []),
 ) for name in [file[:-len(".py")] for file in glob(["*_test.py"])]]

@@ -27,3 +27,20 @@ filegroup(
         "//api/proto:schemas",
     ],
 )
+
+script_test(
+    name = "run_test",
+    src = "run_test.py",
+    data = ["ports.py"],
+)
+
+# The tests of real nodes that deploy/test runs under the sanitizers.
+test_suite(
+    name = "sanitized_clusters",
+    tags = ["manual"],
+    tests = [
+        "//tests/clients:data_test",
+        "//tests/clients:txn_test",
+        "//tests/e2e:busy_test",
+    ],
+)

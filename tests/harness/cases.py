@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the unittest cases of some files, or one Bazel shard of them. Reports each case as cmocka does, so that one counter reads both.
 
-usage: cases.py FILE_test.py... [CLASS[.CASE]...]
+usage: cases.py FILE_test.py... [CLASS[.CASE]...] [-CLASS[.CASE]...]
+A leading minus excludes a class or a case.
 """
 import importlib
 import os
@@ -54,8 +55,9 @@ def load(file: pathlib.Path, names: list[str]) -> unittest.TestSuite:
 
 def main() -> int:
     files = [word for word in sys.argv[1:] if word.endswith(".py")]
-    names = [word for word in sys.argv[1:] if word not in files]
-    cases = [case for file in files for case in flatten(load(pathlib.Path(file), names))]
+    names = [word for word in sys.argv[1:] if word not in files and not word.startswith("-")]
+    excluded = [f".{word[1:]}." for word in sys.argv[1:] if word.startswith("-")]
+    cases = [case for file in files for case in flatten(load(pathlib.Path(file), names)) if not any(name in f"{case.id()}." for name in excluded)]
     cases = cases[int(os.environ.pop("TEST_SHARD_INDEX", 0))::int(os.environ.pop("TEST_TOTAL_SHARDS", 1))]
     if not cases:
         sys.exit("no test case to run")

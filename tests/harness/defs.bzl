@@ -19,6 +19,13 @@ def script_test(name, src, tags = [], **kwargs):
     """A test that keeps a core busy. It sees only `src` and `data`, with built files under bazel-bin."""
     _test(name, src, tags = tags + [CPU_BOUND], **kwargs)
 
-def cluster_test(name, src = None, data = [], tags = [], **kwargs):
-    """A test of real nodes, which also gets the harness, the CLI and the daemon. `src` defaults to NAME.py."""
-    _test(name, src or name + ".py", data = data + ["//tests/harness"], tags = tags + ["cluster"], **kwargs)
+def cluster_test(name, src = None, args = [], data = [], tags = [], slow = [], **kwargs):
+    """A test of real nodes, which also gets the harness, the CLI and the daemon. `src` defaults to NAME.py.
+
+    The classes and cases in `slow` run in a second target, NAME_slow, which only --full includes.
+    """
+    src = src or name + ".py"
+    data = data + ["//tests/harness"]
+    _test(name, src, args + ["-" + case for case in slow], data, tags + ["cluster"], **kwargs)
+    if slow:
+        _test(name + "_slow", src, slow, data, tags + ["cluster", "full"])
