@@ -291,3 +291,8 @@ lightcone_cc_binary(
         "//api/daemon:process",
     ],
 )
+
+exports_files(
+    ["cli.h"],
+    visibility = ["//tests:__subpackages__"],
+)

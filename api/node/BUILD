@@ -207,3 +207,8 @@ lightcone_cc_library(
         "//dataplane/shard",
     ],
 )
+
+exports_files(
+    ["config_schema.c"],
+    visibility = ["//tests:__subpackages__"],
+)

@@ -46,3 +46,8 @@ lightcone_cc_library(
         "//txn/command",
     ],
 )
+
+exports_files(
+    ["catalog_settings.c"],
+    visibility = ["//tests:__subpackages__"],
+)

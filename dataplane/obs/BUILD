@@ -21,3 +21,8 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )
+
+exports_files(
+    ["metrics_list.h"],
+    visibility = ["//tests:__subpackages__"],
+)

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:defs.bzl", "script_test")
+
+[script_test(
+    name = name,
+    src = name + ".py",
+    data = glob(
+        [
+            "*.py",
+            "baseline/*",
+        ],
+        exclude = ["*_test.py"],
+    ) + [
+        "//:clients",
+        "//api/cli:cli.h",
+        "//api/cli:lightcone",
+        "//api/client/public:include/lightcone.h",
+        "//api/client/public:liblightcone.so.0",
+        "//api/daemon:lightconed",
+        "//api/node:config_schema.c",
+        "//api/proto:schemas",
+        "//controlplane/catalog:catalog_settings.c",
+        "//dataplane/obs:metrics_list.h",
+    ],
+) for name in [
+    "checkers_test",
+    "compat_test",
+]]

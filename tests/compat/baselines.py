@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The public interfaces of this checkout, and their released baselines. As a program, it rewrites the baselines (see `update`)."""
+import pathlib
+from typing import Callable, Iterable
+
+import lightcone
+
+import abi
+import c_header
+import clients
+import commands
+import schema
+import tables
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FOLDER = ROOT / "tests/compat/baseline"
+ABI = FOLDER / "liblightcone.abi"
+CLI = ROOT / "bazel-bin/api/cli/lightcone"
+DAEMON = ROOT / "bazel-bin/api/daemon/lightconed"
+HEADER = ROOT / "bazel-bin/api/client/public/include/lightcone.h"
+LIBRARY = ROOT / "bazel-bin/api/client/public/liblightcone.so.0"
+TYPINGS = ROOT / "api/clients/javascript/index.d.ts"
+
+
+def table_sources() -> str:
+    return "".join((ROOT / path).read_text() for path in tables.SOURCES)
+
+
+INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
+    "protobuf": lambda: schema.facts(ROOT / "api/proto"),
+    "header": lambda: c_header.facts(HEADER.read_text()),
+    "cli": lambda: commands.cli_facts(commands.completion(CLI)),
+    "daemon": lambda: commands.daemon_facts(DAEMON),
+    "tables": lambda: tables.facts(table_sources()),
+    "python": lambda: clients.python_facts(lightcone),
+    "javascript": lambda: clients.javascript_facts(TYPINGS.read_text()),
+}
+
+
+def released(name: str) -> list[str]:
+    return (FOLDER / f"{name}.txt").read_text().splitlines()
+
+
+def lost(before: Iterable[str], now: Iterable[str]) -> str:
+    """Returns the facts that no longer hold, one per line."""
+    facts = set(before)
+    if not facts:
+        raise ValueError("the baseline is empty")
+    return "\n".join(sorted(facts - set(now)))
+
+
+def main() -> None:
+    for name, facts in INTERFACES.items():
+        (FOLDER / f"{name}.txt").write_text("".join(f"{fact}\n" for fact in sorted(set(facts()))))
+    ABI.write_text(abi.record(LIBRARY, HEADER.read_text()))
+
+
+if __name__ == "__main__":
+    main()
