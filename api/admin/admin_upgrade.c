@@ -22,7 +22,9 @@ static struct transport_peer_stats peer_of(struct admin_call *call, struct node_
 }
 
 uint32_t admin__spoken_version(struct admin_call *call, struct node_id node) {
-    if (node_id_equal(node, node_self(call->admin->node)->id)) { return CLUSTER_VERSION_MAX; }
+    if (node_id_equal(node, node_self(call->admin->node)->id)) {
+        return node_spoken_version(call->admin->node);
+    }
     return peer_of(call, node).version;
 }
 
@@ -35,7 +37,7 @@ static void reply(struct admin_call *call) {
 static bool is_raised(struct admin_call *call) {
     const struct node_core *core = admin__core(call);
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_MAX &&
+    return catalog_cluster_version(catalog) >= node_spoken_version(call->admin->node) &&
            node_core_all_hold(core, catalog_version(catalog));
 }
 
@@ -82,7 +84,7 @@ static void upgraded(struct node_upgrade_call *upgrade, enum status status, stru
 void admin__cluster_upgrade(struct admin_call *call) {
     const Lightcone__V1__ClusterUpgradeRequest *request = (const void *)call->request;
     struct catalog *catalog = node_core_catalog(admin__core(call));
-    if (catalog_cluster_version(catalog) >= CLUSTER_VERSION_MAX) {
+    if (catalog_cluster_version(catalog) >= node_spoken_version(call->admin->node)) {
         admin__wait(call, is_raised, reply);
         return;
     }

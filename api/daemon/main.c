@@ -134,6 +134,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                 .read_waiting_max = (uint32_t)config->read_waiting_max,
                 .calls_max = (uint32_t)config->max_inflight_calls,
                 .shard_bytes_max = config->max_inflight_bytes,
+                .spoken_version = (uint32_t)config->dev_max_cluster_version,
             },
     };
     for (uint32_t i = 0; i < config->join_count; i++) {

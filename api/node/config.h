@@ -55,6 +55,8 @@ struct node_config {
     char audit_file[NODE_CONFIG_PATH_SIZE_MAX];
     // dev: allows what only development needs (cutting nodes off), false.
     bool dev;
+    // dev_max_cluster_version: the node claims no newer format version; needs dev. 0 = no cap.
+    uint64_t dev_max_cluster_version;
     // limits.max_commit_bytes: of one commit, 16 MiB.
     uint64_t max_commit_bytes;
     // limits.max_inflight_calls: of clients at this gateway, 16384.

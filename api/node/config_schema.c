@@ -5,6 +5,7 @@
 // that is not in the name of a setting does not exist.
 #include "api/node/config_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -42,6 +43,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {"tls.plain_peers", CONFIG__FLAG, FIELD(tls_plain_peers), 0, 1},
     TEXT(CONFIG__PATH, "audit.file", audit_file),
     {"dev", CONFIG__FLAG, FIELD(dev), 0, 1},
+    NUMBER("dev_max_cluster_version", dev_max_cluster_version, 0, CLUSTER_VERSION_MAX),
     NUMBER("limits.max_commit_bytes", max_commit_bytes, KIB, 16 * MIB),
     NUMBER("limits.max_inflight_calls", max_inflight_calls, 1, 1000000),
     NUMBER("limits.max_inflight_bytes", max_inflight_bytes, 16 * MIB, UINT64_C(16) << 30),
@@ -417,6 +419,9 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
     }
     if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
+    }
+    if (self->dev_max_cluster_version != 0 && !self->dev) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "dev_max_cluster_version: needs dev: true");
     }
     enum status st = config_check_disk(self, err);
     if (st != STATUS_OK) { return st; }

@@ -221,16 +221,16 @@ static enum status read_file(const struct identity *self, int fd, struct buf *ou
     }
 }
 
-static enum status too_old(const struct identity *self, struct err *err) {
+static enum status too_old(const struct identity *self, uint32_t spoken, struct err *err) {
     if (self->needed_version == 0) {
         return err_set(err, STATUS_NOT_SUPPORTED,
                        "%.*s: " IDENTITY_FILE " was written by a newer version", DIR_SHOWN_SIZE_MAX,
                        self->path);
     }
     return err_set(err, STATUS_NOT_SUPPORTED,
-                   "%.*s: its cluster was upgraded to version %u, this program speaks up to %d: "
+                   "%.*s: its cluster was upgraded to version %u, this program speaks up to %u: "
                    "start a newer version",
-                   DIR_SHOWN_SIZE_MAX, self->path, self->needed_version, CLUSTER_VERSION_MAX);
+                   DIR_SHOWN_SIZE_MAX, self->path, self->needed_version, spoken);
 }
 
 // NOT_FOUND when there is none.
@@ -254,7 +254,7 @@ static enum status identity_load(struct identity *self, struct err *err) {
     if (st == STATUS_OK) {
         st = identity_decode(self, buf_slice(&bytes));
         if (st == STATUS_NOT_SUPPORTED) {
-            st = too_old(self, err);
+            st = too_old(self, CLUSTER_VERSION_MAX, err);
         } else if (st != STATUS_OK) {
             (void)err_set(err, st,
                           "%.*s: " IDENTITY_FILE " is damaged; restore it, or remove the whole "
@@ -466,6 +466,10 @@ enum status identity_found(struct identity *self, const struct join_cluster *clu
     enum status st = identity_store(self, err);
     if (st != STATUS_OK) { self->founded = false; }
     return st;
+}
+
+enum status identity_check_version(const struct identity *self, uint32_t spoken, struct err *err) {
+    return identity_needed_version(self) <= spoken ? STATUS_OK : too_old(self, spoken, err);
 }
 
 uint32_t identity_needed_version(const struct identity *self) {

@@ -45,6 +45,9 @@ bool identity_cluster(const struct identity *self, struct join_cluster *out_clus
 NODISCARD enum status identity_keep_versions(struct identity *self, uint32_t needed, uint32_t known,
                                              struct err *err);
 uint32_t identity_needed_version(const struct identity *self);
+// NOT_SUPPORTED when the directory needs a newer cluster version than `spoken`.
+NODISCARD enum status identity_check_version(const struct identity *self, uint32_t spoken,
+                                             struct err *err);
 // Returns the record of support (support.h); 0 = none.
 uint64_t identity_support_ns(const struct identity *self);
 // Keeps another one, as identity_keep_versions does. From version 3 of the cluster on.

@@ -301,6 +301,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     }
     config.founded_version = self->cluster.founded_version;
     config.cluster_version = self->cluster.version;
+    config.spoken_version = node_spoken_version(self);
     config.needed_version = identity_needed_version(self->identity);
     config.support_record_ns = identity_support_ns(self->identity);
     config.env = &self->machine;
@@ -435,6 +436,7 @@ static enum status open_transport(struct node *self, struct err *err) {
         .insecure = self->options.insecure,
         .tls = self->options.tls,
         .plain_peers = self->options.plain_peers,
+        .spoken_version = node_spoken_version(self),
         .wall_us = env_wall,
     };
     return transport_create(&config, &self->transport, err);
@@ -453,6 +455,9 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->mark.fd = -1;
     buf_init(&self->peers.job.bytes, NODE_PEERS_SIZE_MAX);
     enum status st = identity_open(self->data_dir, &self->identity, err);
+    if (st == STATUS_OK) {
+        st = identity_check_version(self->identity, node_spoken_version(self), err);
+    }
     if (st == STATUS_OK) { st = node_mark_open(&self->mark, self->data_dir, err); }
     log_stamp_above(self->mark.mark.v);
     if (self->mark.damaged) { LOG_WARN("node.clock.mark_damaged"); }
@@ -550,6 +555,9 @@ struct node_core *node_core_get(struct node *self) {
 }
 struct transport *node_transport(struct node *self) {
     return self->transport;
+}
+uint32_t node_spoken_version(const struct node *self) {
+    return self->options.spoken_version != 0 ? self->options.spoken_version : CLUSTER_VERSION_MAX;
 }
 const struct catalog_node *node_self(const struct node *self) {
     return &self->self;

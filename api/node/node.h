@@ -43,6 +43,7 @@ struct node_options {
     struct replica_brake_limits admission;  // stop 0 = the defaults
     uint64_t disk_reserve_size;             // bytes that are kept free; 0 = no bound
     uint64_t shard_bytes_max;               // proposals in flight of one shard
+    uint32_t spoken_version;                // the newest cluster version it claims; 0 = no cap
     // Loop, all optional: the node got its identity and its core (once); the catalogue changed; the
     // core's turn has ended and answers may go out.
     void (*ready)(void *ctx);
@@ -76,6 +77,8 @@ int64_t node_dev_clock(const struct node *self);
 struct node_core *node_core_get(struct node *self);
 struct transport *node_transport(struct node *self);
 const struct catalog_node *node_self(const struct node *self);
+// Returns the newest cluster version that this node supports.
+uint32_t node_spoken_version(const struct node *self);
 // Loop; all zero while the node has no identity.
 const struct join_cluster *node_cluster(const struct node *self);
 uint64_t node_uptime_ms(const struct node *self);

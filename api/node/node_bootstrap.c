@@ -100,9 +100,12 @@ enum status node__take_identity(struct node *self, const struct join_cluster *cl
 static void on_welcome(struct node *self, struct slice body) {
     struct join_cluster cluster;
     enum status st = join_welcome_decode(body, &cluster);
+    if (st == STATUS_OK && cluster.version > node_spoken_version(self)) {
+        st = STATUS_NOT_SUPPORTED;
+    }
     if (st == STATUS_NOT_SUPPORTED) {
         LOG_ERROR("node.join.too_old", LOG_U64("cluster_version", cluster.version),
-                  LOG_U64("spoken", CLUSTER_VERSION_MAX));
+                  LOG_U64("spoken", node_spoken_version(self)));
         return;
     }
     if (st != STATUS_OK) {

@@ -119,7 +119,7 @@ static void add_member(struct join_cluster *cluster, const struct catalog_node *
 
 // Returns the newest version that all nodes speak which have asked to join.
 static uint32_t common_version(const struct node *self) {
-    uint32_t version = CLUSTER_VERSION_MAX;
+    uint32_t version = node_spoken_version(self);
     for (uint32_t i = 0; i < self->joiner_count; i++) {
         if (self->joiners[i].version < version) { version = self->joiners[i].version; }
     }

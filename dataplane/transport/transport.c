@@ -206,6 +206,7 @@ static void set_defaults(struct transport_config *config) {
     set_u32(&config->strangers_max, 64);
     set_u32(&config->handshake_ms_max, 5000);
     set_u32(&config->stranger_idle_ms_max, 30000);
+    set_u32(&config->spoken_version, CLUSTER_VERSION_MAX);
     if (config->queue_bytes_max == 0) { config->queue_bytes_max = 64 << 20; }
     if (config->offline_bytes_max == 0) { config->offline_bytes_max = 4 << 20; }
     if (config->offline_bytes_max > config->queue_bytes_max) {
@@ -251,7 +252,7 @@ enum status transport_create(const struct transport_config *config, struct trans
     set_defaults(&self->config);
     self->loop = config->loop;
     self->uv = loop_uv(config->loop);
-    self->hello.instance = transport_instance(loop_entropy(), CLUSTER_VERSION_MAX);
+    self->hello.instance = transport_instance(loop_entropy(), self->config.spoken_version);
     set_hello(self, &config->identity);
     transport_pool_init(&self->pool);
     transport__timer_init(self);

@@ -81,6 +81,7 @@ struct transport_config {
     size_t offline_bytes_max;       // the same while not connected; 0: 4 MiB
     uint32_t handshake_ms_max;      // connect and handshake; 0: 5000
     uint32_t stranger_idle_ms_max;  // no frame either way without an identity; 0: 30000
+    uint32_t spoken_version;        // the cluster version announced to peers; 0: the newest
     struct tls_keeper *tls;         // NULL: plain text; borrowed until destroy
     bool plain_peers;               // with tls: nodes without it are peers too
     // The time at which certificates are judged, of handlers.ctx; NULL: the machine's.

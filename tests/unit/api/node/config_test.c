@@ -316,6 +316,11 @@ static void test_config_addresses(void **state) {
     }
 }
 
+static void test_config_version_cap_needs_dev(void **state) {
+    (void)state;
+    refuse("dev_max_cluster_version: 3\n", "node.yaml: dev_max_cluster_version: needs dev: true");
+}
+
 static void test_config_wildcard_needs_advertise(void **state) {
     (void)state;
     refuse("listen: {peer: \"0.0.0.0:7400\"}\n",
@@ -527,6 +532,7 @@ int main(void) {
         cmocka_unit_test(test_config_degrees_wrong),
         cmocka_unit_test(test_config_number_limits_from_both_sides),
         cmocka_unit_test(test_config_addresses),
+        cmocka_unit_test(test_config_version_cap_needs_dev),
         cmocka_unit_test(test_config_wildcard_needs_advertise),
         cmocka_unit_test(test_config_join_limit),
         cmocka_unit_test(test_config_text_sizes),
