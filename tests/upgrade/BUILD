@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "COPTS")
+load("//tests/harness:defs.bzl", "cluster_test")
+
 filegroup(
     name = "former_files",
     srcs = [
@@ -6,4 +9,51 @@ filegroup(
         "versions.txt",
     ],
     visibility = ["//tests:__subpackages__"],
+)
+
+cc_binary(
+    name = "clock_shim.so",
+    testonly = True,
+    srcs = ["clock_shim.c"],
+    copts = COPTS,
+    linkshared = True,
+)
+
+VERSIONS = [
+    "versions.py",
+    ":former_files",
+]
+
+cluster_test(
+    name = "stored_test",
+    data = VERSIONS + glob(["data/*.tar.xz"]) + [
+        "stored.py",
+        ":clock_shim.so",
+    ],
+)
+
+cluster_test(
+    name = "capped_test",
+    src = "upgrade_test.py",
+    args = ["CappedTest"],
+    data = VERSIONS,
+)
+
+cluster_test(
+    name = "upgrade_test",
+    args = [
+        "UpgradeTest",
+        "UnreleasedTest",
+    ],
+    data = VERSIONS + ["//tests/bench:load"],
+    shard_count = 6,
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "years_test",
+    src = "years",
+    args = ["--writes=30000"],
+    data = VERSIONS,
+    tags = ["full"],
 )

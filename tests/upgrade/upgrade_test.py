@@ -2,31 +2,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes of former releases and of today in one cluster: there, back, there again, and then for good.
 
-LIGHTCONE_FORMER names the folders with the programs of versions 1, 2, ..., separated by colons; `run` builds them.
+A release runs its own binaries. An unreleased version is today's binary with a cap, except under `run --history` (versions.py).
 """
+import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import queue
 import subprocess
-import sys
 import tempfile
 import unittest
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients"))
+import cluster as clusters
+from apart import ROWS, outrun, replica_of, roles
+from cluster import Cluster, Node, cli, free_ports, get, put, wait
+from load import Load
+from stubs import pb, rpc
+from versions import FORMER, LATEST, RELEASES, TABLE, capped
 
-import cluster as clusters  # noqa: E402
-from apart import ROWS, outrun, replica_of, roles  # noqa: E402
-from cluster import Cluster, Node, cli, free_ports, get, put, wait  # noqa: E402
-from load import Load  # noqa: E402
-from stubs import pb, rpc  # noqa: E402
-
-FORMER = dict(enumerate((pathlib.Path(folder) for folder in os.environ["LIGHTCONE_FORMER"].split(":")), 1))
-OLD, OLD_COMMAND = str(FORMER[1] / "lightconed"), str(FORMER[1] / "lightcone")
 NEW = clusters.LIGHTCONED
-LATEST = len(FORMER) + 1
 REFUSED_TEXT = "does not speak the cluster's version"
 
 
@@ -73,12 +70,24 @@ def refusals(node, keyspace, mutations):
             list(data.Transact(iter(steps), timeout=30))[-1].error.message]
 
 
-class UpgradeTest(unittest.TestCase):
-    def test_a_rolling_upgrade_there_back_and_for_good(self):
-        for release, folder in FORMER.items():
-            with self.subTest(release=release):
-                self.roll(release, str(folder / "lightconed"))
+@contextlib.contextmanager
+def ignoring_ttl(node):
+    """Yields the address of a proxy that drops the TTL from KeyspaceAlter, as a node that does not know the field does."""
+    class Proxy(rpc.AdminServicer):
+        def KeyspaceAlter(self, request, context):
+            request.ClearField("ttl_ms")
+            return node.admin.KeyspaceAlter(request, timeout=30)
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(1))
+    rpc.add_AdminServicer_to_server(Proxy(), server)
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    try:
+        yield f"127.0.0.1:{port}"
+    finally:
+        server.stop(None)
 
+
+class RollingCase(unittest.TestCase):
     def roll(self, release, old):
         with begin([old] * 3) as cluster:
             cluster.found().create("load", 4)
@@ -86,9 +95,10 @@ class UpgradeTest(unittest.TestCase):
                 for node in cluster.nodes[:2]:
                     restart(cluster, node, NEW)
                     load.wait_for_progress()
-                refused = upgrade(cluster.nodes[0])
-                self.assertEqual(refused.returncode, 1)
-                self.assertIn(f"speaks version {release}, not {LATEST}", refused.stderr)
+                if release < LATEST:
+                    refused = upgrade(cluster.nodes[0])
+                    self.assertEqual(refused.returncode, 1)
+                    self.assertIn(f"speaks version {release}, not {LATEST}", refused.stderr)
                 status = json.loads(cli("cluster", "status", "--format", "json", address=cluster.nodes[0].rpc).stdout)
                 self.assertEqual(status["cluster_version"], release)
                 self.assertEqual(sorted(item["cluster_version"] for item in status["spoken_versions"]),
@@ -108,7 +118,8 @@ class UpgradeTest(unittest.TestCase):
                 self.assertEqual(upgrade(cluster.nodes[2]).returncode, 0)  # again: nothing to do
                 for node in cluster.nodes:
                     self.assertEqual(node.stop(), 0)
-                    self.assertIn("newer version", start_fails(node, old))
+                    if release < LATEST:
+                        self.assertIn("newer version", start_fails(node, old))
                     node.start()
                     cluster.wait_until_whole()
                 self.assertEqual([version(node) for node in cluster.nodes], [LATEST] * 3)
@@ -118,8 +129,35 @@ class UpgradeTest(unittest.TestCase):
             sums = {cli("kv", "checksum", "load", address=node.rpc).stdout for node in cluster.nodes}
             self.assertEqual(len(sums), 1, sums)
 
+
+class CappedTest(RollingCase):
+    """The default tier's share: it needs no old binary."""
+
+    def test_a_rolling_upgrade_from_the_first_format(self):
+        self.roll(1, capped(1))
+
+
+class UnreleasedTest(RollingCase):
+    """One case for each version, so that they spread over the shards."""
+
+
+for row in TABLE:
+    if not row.released:
+        setattr(UnreleasedTest, f"test_a_rolling_upgrade_from_version_{row.version}", lambda self, row=row: self.roll(row.version, row.daemon()))
+
+
+class UpgradeTest(RollingCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.oldest = FORMER[1].daemon()
+
+    def test_a_rolling_upgrade_there_back_and_for_good(self):
+        for former in RELEASES:
+            with self.subTest(former):
+                self.roll(former.version, former.daemon())
+
     def test_what_committed_before_the_upgrade_is_known_after_it(self):
-        with begin([OLD]) as cluster:
+        with begin([self.oldest]) as cluster:
             node = cluster.nodes[0]
             cluster.found().create("some", 4, replicas=1)
 
@@ -139,9 +177,9 @@ class UpgradeTest(unittest.TestCase):
                                      (pb.COMMIT_RESULT_COMMITTED, first[number].timestamp), f"{number} {upgraded}")
 
     def test_a_directory_of_a_former_release_opens_whole(self):
-        for release, folder in FORMER.items():
-            with self.subTest(release=release):
-                self.open_old(release, str(folder / "lightconed"))
+        for former in TABLE:
+            with self.subTest(former):
+                self.open_old(former.version, former.daemon())
 
     def open_old(self, release, old):
         with begin([old]) as cluster:
@@ -166,8 +204,8 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(version(node), release)
 
     def test_snapshots_go_from_one_release_to_the_other(self):
-        for sender, receiver in ((OLD, NEW), (NEW, OLD)):
-            with begin([OLD] * 3) as cluster:
+        for sender, receiver in ((self.oldest, NEW), (NEW, self.oldest)):
+            with begin([self.oldest] * 3) as cluster:
                 cluster.found().create("bench", 1)
                 for node in cluster.nodes:
                     restart(cluster, node, sender)
@@ -188,15 +226,15 @@ class UpgradeTest(unittest.TestCase):
 
     def test_no_emit_is_dropped_before_the_upgrade(self):
         script = "put a 1\nemit mail a hello\n"
-        for folder in (FORMER[1], FORMER[2]):
-            with begin([NEW, NEW, str(folder / "lightconed")]) as cluster:
+        for former in (FORMER[1], FORMER[2]):
+            with begin([NEW, NEW, former.daemon()]) as cluster:
                 cluster.found().create("some", 2)
                 new, _, old = cluster.nodes
                 create = ("outbox", "topics", "create", "some", "mail")
                 self.assertIn("cluster upgrade", cli(*create, address=new.rpc, check=False).stderr)
                 request = clusters.put_request("some", b"a", b"1")
                 request.mutations.add(emit=pb.Effect(topic="mail", key=b"a"))
-                for node, text in ((old, "neither put"), (new, "no such topic")):
+                for node, text in ((old, "neither put" if former.is_real else "no such topic"), (new, "no such topic")):
                     self.assertIn(text, node.data_service.Commit.future(request, timeout=10).details())
                 self.assertIsNone(get(new, "some", b"a"))
                 restart(cluster, old, NEW)
@@ -206,7 +244,7 @@ class UpgradeTest(unittest.TestCase):
                 self.assertIn("hello", cli("outbox", "show", "some", "mail", address=old.rpc).stdout)
 
     def test_effects_and_versions_of_version_3_are_sent_and_watched_after_the_upgrade(self):
-        old = str(FORMER[3] / "lightconed")
+        old = FORMER[3].daemon()
         with begin([old] * 3) as cluster:
             cluster.found().create("some", 2, splits=[b"m"])
             node = cluster.nodes[0]
@@ -238,7 +276,12 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual({next(sent), next(sent)}, {it["id"] for it in before})
 
     def test_high_keys_and_types_wait_for_version_5(self):
-        with begin([str(FORMER[4] / "lightconed"), NEW, NEW]) as cluster:
+        for former in FORMER[1], FORMER[4]:
+            with self.subTest(former):
+                self.high_keys_and_types(former)
+
+    def high_keys_and_types(self, former):
+        with begin([former.daemon(), NEW, NEW]) as cluster:
             cluster.found().create("some", 3, splits=[b"m", b"\xff\xff"])
             cli("kv", "incr", "some", "n", "41", address=cluster.nodes[0].rpc)
             news = [pb.Mutation(put=pb.Put(key=b"\xff\xff1", value=b"high")),
@@ -267,7 +310,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual((get(node, "some", b"n"), get(node, "some", b"\xff\xff1")), (b"7", b"high"))
 
     def test_shards_of_version_5_split_after_the_upgrade(self):
-        with begin([str(FORMER[5] / "lightconed")] * 3) as cluster:
+        with begin([FORMER[5].daemon()] * 3) as cluster:
             cluster.found().create("some", 2, splits=[b"m"])
             first, away = cluster.nodes[0], cluster.nodes[2]
             puts = [pb.Mutation(put=pb.Put(key=key, value=b"old")) for key in (b"a", b"g")]
@@ -290,7 +333,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertNotIn("replica.snapshot.receive", away.log_text())
 
     def test_keyspaces_of_version_6_are_deleted_after_the_upgrade(self):
-        with begin([str(FORMER[6] / "lightconed")] * 3) as cluster:
+        with begin([FORMER[6].daemon()] * 3) as cluster:
             cluster.found()
             first = cluster.nodes[0]
             for name in ("some", "other"):
@@ -315,7 +358,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(get(first, "other", b"key"), b"old")
 
     def test_keyspaces_of_version_7_keep_every_version_until_they_are_altered(self):
-        with begin([str(FORMER[7] / "lightconed")] * 3) as cluster:
+        with begin([FORMER[7].daemon()] * 3) as cluster:
             cluster.found().create("old", 1)
             first = cluster.nodes[0]
             then = put(first, "old", b"key", b"first").timestamp
@@ -338,7 +381,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(get(first, "old", b"key"), b"second")
 
     def test_a_catalogue_of_version_8_takes_grants_after_the_upgrade(self):
-        old = str(FORMER[8] / "lightconed")
+        old = FORMER[8].daemon()
         with begin([old, NEW, old, NEW]) as cluster:
             cluster.found().create("some", 1)
             first, new = cluster.nodes[:2]
@@ -367,7 +410,11 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(get(first, "some", b"key"), b"old")
 
     def test_no_key_outlives_its_end_before_the_upgrade(self):
-        with begin([NEW, NEW, str(FORMER[9] / "lightconed")]) as cluster:
+        self.expiry(FORMER[1], "neither put")
+        self.expiry(FORMER[9], "none of put" if FORMER[9].is_real else "cluster upgrade")
+
+    def expiry(self, former, old_refusal):
+        with begin([NEW, NEW, former.daemon()]) as cluster:
             cluster.found().create("some", 2, splits=[b"m"])
             new, _, old = cluster.nodes
             plain = pb.Mutation(put=pb.Put(key=b"z", value=b"plain"))
@@ -386,7 +433,7 @@ class UpgradeTest(unittest.TestCase):
                             self.assertIn(text, message)
                 self.assertEqual(ends(node), dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0))
             alter = pb.KeyspaceAlterRequest(keyspace="some", ttl_ms=3600000)
-            refuse(old, "none of put")
+            refuse(old, old_refusal)
             self.assertRaises(grpc.RpcError, old.admin.KeyspaceAlter, alter, timeout=30)
             refuse(new, "cluster upgrade")
             self.assertRaisesRegex(grpc.RpcError, "cluster upgrade", new.admin.KeyspaceAlter, alter, timeout=30)
@@ -401,8 +448,8 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(ends(new), {b"a": end, **dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0)})
 
     def test_backups_between_version_9_and_today_lose_no_end(self):
-        former = str(FORMER[9] / "lightcone")
-        with begin([NEW]) as new, begin([str(FORMER[9] / "lightconed")]) as old, tempfile.TemporaryDirectory() as folder:
+        former = FORMER[9 if FORMER[9].is_real else 10].built("lightcone")
+        with begin([NEW]) as new, begin([FORMER[9].daemon()]) as old, tempfile.TemporaryDirectory() as folder:
             def run(program, cluster, line, refusal=None):
                 done = subprocess.run([program, "--address", cluster.addresses, *line.split()], cwd=folder, capture_output=True, text=True,
                                       timeout=60, check=False)
@@ -418,13 +465,20 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(get(old.nodes[0], "plain", b"a"), b"1")
             run(clusters.LIGHTCONE, new, "kv put some a 1 --ttl 1h")
             run(clusters.LIGHTCONE, new, "backup create some --to saved --since last")
-            run(former, new, "backup restore saved --into other", "a newer release")
             for line in "backup restore saved --into other", "keyspace create other --ttl 1h":
                 run(clusters.LIGHTCONE, old, line, "cluster upgrade")
-            run(clusters.LIGHTCONE, old, "keyspace alter some --ttl 1h --retention 1d", "former release")
+            manifests = sorted(pathlib.Path(folder).rglob("MANIFEST"), key=lambda path: int(json.loads(path.read_text())["timestamp"]))
+            self.assertEqual([json.loads(path.read_text())["format"] for path in manifests], [1, 1, 2])  # version 9 reads only format 1
+            if not FORMER[9].is_real:  # the CLI of version 10 gets the first format that it does not read
+                manifests[-1].write_text(json.dumps({**json.loads(manifests[-1].read_text()), "format": 3}))
+            run(former, new, "backup restore saved --into other", "a newer release")
+            with contextlib.nullcontext(old.addresses) if FORMER[9].is_real else ignoring_ttl(old.nodes[0]) as address:
+                done = cli(*"keyspace alter some --ttl 1h --retention 1d".split(), address=address, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("former release", done.stderr)
 
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
-        for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, OLD], 1)):
+        for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, self.oldest], 1)):
             with begin(programs) as cluster:
                 wait(lambda: all(node.log.exists() for node in cluster.nodes))
                 cluster.found()
@@ -437,7 +491,7 @@ class UpgradeTest(unittest.TestCase):
         with begin([NEW] * 3) as cluster:
             cluster.found()
             late = Node(pathlib.Path(cluster.directory.name), 4, free_ports(2), [node.peer for node in cluster.nodes])
-            late.program = OLD
+            late.program = self.oldest
             late.start()
             try:
                 wait(lambda: REFUSED_TEXT in late.log_text(), 20, "the reason in the log of the old program")
@@ -451,7 +505,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual(version(late), LATEST)
 
     def test_a_lost_node_is_left_out_and_may_come_back_with_the_new_program(self):
-        with begin([OLD] * 3) as cluster:
+        with begin([self.oldest] * 3) as cluster:
             cluster.found().create("some", 2)
             lost = cluster.nodes[2]
             lost_id = next(number for number, node in cluster.node_ids().items() if node is lost)
@@ -483,12 +537,9 @@ class UpgradeTest(unittest.TestCase):
         with begin([NEW]) as cluster:
             cluster.found().create("some", 2, replicas=1)
             address = cluster.nodes[0].rpc
-            for words in (["cluster", "status"], ["cluster", "status", "--format", "json"], ["node", "list"],
-                          ["kv", "put", "some", "a", "1"], ["kv", "get", "some", "a"], ["shard", "list"]):
-                done = subprocess.run([OLD_COMMAND, "--address", address, *words], capture_output=True, text=True,
-                                      timeout=30, check=False)
-                self.assertEqual(done.returncode, 0, f"{words}: {done.stderr}")
-
-
-if __name__ == "__main__":
-    unittest.main()
+            for program in (former.built("lightcone") for former in RELEASES):
+                for words in (["cluster", "status"], ["cluster", "status", "--format", "json"], ["node", "list"],
+                              ["kv", "put", "some", "a", "1"], ["kv", "get", "some", "a"], ["shard", "list"]):
+                    done = subprocess.run([program, "--address", address, *words], capture_output=True, text=True,
+                                          timeout=30, check=False)
+                    self.assertEqual(done.returncode, 0, f"{program} {words}: {done.stderr}")

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// Preloaded into the programs that write and open the stored data directories. It adds
+// CLOCK_SHIM_OFFSET_S seconds to their wall clock, so that outcomes, pins and TTLs have the same
+// age on any date. It also hides the host name, which RocksDB writes into every table.
+//
+// Only calls from the executable are shifted. Libraries pass absolute deadlines to the kernel, and
+// would spin or hang on a clock that differs from the kernel's.
+#include <link.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+static uintptr_t code_start;
+static uintptr_t code_size;
+static long offset_s;
+
+static int find_code(struct dl_phdr_info *info, size_t size, void *ctx) {
+    (void)size;
+    (void)ctx;
+    for (size_t i = 0; i < info->dlpi_phnum; i++) {
+        if (info->dlpi_phdr[i].p_type == PT_LOAD && (info->dlpi_phdr[i].p_flags & PF_X) != 0) {
+            code_start = info->dlpi_addr + info->dlpi_phdr[i].p_vaddr;
+            code_size = info->dlpi_phdr[i].p_memsz;
+        }
+    }
+    return 1;  // the executable is listed first
+}
+
+__attribute__((constructor)) static void start(void) {
+    const char *offset = getenv("CLOCK_SHIM_OFFSET_S");
+    offset_s = offset != NULL ? strtol(offset, NULL, 10) : 0;
+    (void)dl_iterate_phdr(find_code, NULL);
+}
+
+int clock_gettime(clockid_t clock_id, struct timespec *tp) {
+    const int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
+    const uintptr_t caller = (uintptr_t)__builtin_return_address(0);
+    if (result == 0 && clock_id == CLOCK_REALTIME && caller - code_start < code_size) {
+        tp->tv_sec += offset_s;
+    }
+    return result;
+}
+
+int gethostname(char *name, size_t len) {
+    (void)snprintf(name, len, "-");
+    return 0;
+}

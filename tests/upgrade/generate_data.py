@@ -1,0 +1,195 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Writes data/VERSION-COMMIT.tar.xz for each row of versions.txt that has none, with that commit's own binaries.
+
+usage: tests/harness/run tests/upgrade/generate_data.py
+
+An archive holds a killed node's data directory, its backups, and expected.json: what the old binary answered just before the kill.
+"""
+import base64
+import io
+import json
+import pathlib
+import queue
+import socket
+import tarfile
+import time
+from typing import Any
+
+from cluster import Cluster, put, wait
+from stored import DAY_MS, TIMEOUT, admin, archive_of, clock_at, command, messages, observe, rows
+from stubs import pb, rpc
+from versions import TABLE, Former
+
+QUIET_S = 12  # without a new table for so long, flushes and garbage collection have finished
+
+
+def write(key: bytes, value: bytes) -> dict[str, Any]:
+    return {"put": {"key": key, "value": value}}
+
+
+class Writer:
+    def __init__(self, cluster: Cluster, version: int) -> None:
+        self.cluster, self.node, self.version = cluster, cluster.nodes[0], version
+        self.commits: list[str] = []
+
+    def commit(self, *mutations: dict[str, Any], result: int = pb.COMMIT_RESULT_COMMITTED, **more: Any) -> int:
+        request = pb.CommitRequest(keyspace="main", txn_id=b"%016d" % len(self.commits), mutations=mutations, **more)
+        answer = self.node.data_service.Commit(request, timeout=TIMEOUT)
+        assert answer.result == result, answer
+        self.commits.append(base64.b64encode(request.SerializeToString()).decode())
+        return int(answer.timestamp)
+
+    def keyspace(self, name: str, **more: Any) -> None:
+        self.cluster.create(name, 1, replicas=1, **more)
+        put(self.node, name, b"key", name.encode())
+
+    def catalogue(self) -> None:
+        node = self.node
+        self.cluster.create("main", 3, replicas=1, splits=[b"h", b"p"])
+        if self.version >= 3:
+            for name in "mail", "paused":
+                admin(node, "TopicCreate", keyspace="main", name=name)
+        if self.version >= 4:
+            admin(node, "TopicAlter", keyspace="main", name="mail", refusals_max=1)
+            admin(node, "TopicAlter", keyspace="main", name="paused", paused=True, visibility_ms=7000, bytes_max=1 << 24)
+        if self.version >= 6:
+            admin(node, "ClusterSettings", set=[{"name": "balance", "value": "off"}, {"name": "ranges.size_max_mb", "value": "77"}])
+            admin(node, "KeyspaceAlter", keyspace="main", policy={"voters": 1, "leaders": "region1"})
+        if self.version >= 7:
+            admin(node, "ClusterSettings", set=[{"name": "keyspaces.keep_ms", "value": str(2 * DAY_MS)}])
+            for name in "deleted", "erased":
+                self.keyspace(name)
+                admin(node, "KeyspaceDelete", keyspace=name, by="operator")
+            admin(node, "KeyspaceErase", keyspace="erased", by="operator")
+        if self.version >= 8:
+            self.collected_keyspace()
+        if self.version >= 9:
+            admin(node, "GrantAdd", user="app", role=pb.ROLE_WRITER, keyspace="main", prefix=b"a", by="operator")
+            admin(node, "GrantAdd", user="ops", role=pb.ROLE_OPERATOR, by="operator")
+            admin(node, "TokenCreate", user="app", ttl_ms=DAY_MS, by="operator")
+            admin(node, "TokenCreate", user="ops", never_expires=True, by="operator")
+            admin(node, "TokenRevoke", id=admin(node, "TokenCreate", user="app", ttl_ms=DAY_MS).token.id)
+            admin(node, "ClusterSettings", set=[{"name": "auth", "value": "log"}])
+        if self.version >= 10:
+            self.keyspace("sessions", ttl_ms=DAY_MS)
+
+    def collected_keyspace(self) -> None:
+        """Leaves a renamed keyspace whose GC threshold has passed an old version and moves no further."""
+        self.keyspace("short")
+        overwritten = put(self.node, "short", b"key", b"newer").timestamp
+        number = admin(self.node, "KeyspaceAlter", keyspace="short", retention_ms=10000).keyspace.id
+        wait(lambda: admin(self.node, "ShardRetain", keyspace_id=number).gc >= overwritten, 120, "garbage collection")
+        admin(self.node, "KeyspaceAlter", keyspace="short", keep_all=True)
+        admin(self.node, "KeyspaceAlter", keyspace="short", name="collected")
+
+    def data(self, tag: bytes) -> int:
+        """Writes one of each kind of record; returns a timestamp from before the deletes."""
+        self.commit(write(b"both", tag))
+        self.commit(write(b"empty-" + tag, b""), write(b"\x00\xff\x00" + tag, bytes(range(256))))
+        past = self.commit(*(write(b"%c-%s-%02d" % (first, tag, row), tag * row) for first in b"aekz" for row in range(30)))
+        put(self.node, "main", b"large-" + tag, tag * 40000)
+        self.commit({"delete": {"key": b"a-%s-07" % tag}}, {"delete": {"key": b"z-flushed-%02d" % len(tag)}})
+        self.commit({"delete_range": {"start": b"k-%s-10" % tag, "end": b"k-%s-20" % tag}})
+        # If its outcome were lost, a retry of the failed commit would succeed.
+        self.commit(write(b"guarded", tag), conditions=[{"key": b"guard-" + tag, "exists": True}], result=pb.COMMIT_RESULT_CONDITION_FAILED)
+        self.commit(write(b"guard-" + tag, b""))
+        for key, kind in (b"counter", pb.MERGE_TYPE_COUNTER), (b"total", pb.MERGE_TYPE_GROW_COUNTER):
+            self.commit({"merge": {"key": key, "type": kind, "amount": 20}})
+        for key, kind in (b"set", pb.MERGE_TYPE_SET), (b"members", pb.MERGE_TYPE_GROW_SET), (b"register", pb.MERGE_TYPE_REGISTER):
+            for element in b"other", tag:
+                self.commit({"merge": {"key": key, "type": kind, "element": element}})
+        self.commit({"merge": {"key": b"set", "type": pb.MERGE_TYPE_SET, "element": b"other", "remove": True}})
+        if self.version >= 3:
+            self.outbox(tag, past)
+        if self.version >= 5:
+            self.commit(write(b"\xff\xff" + tag, b"high"), {"assign": {"key": b"assigned-" + tag, "type": pb.MERGE_TYPE_COUNTER, "value": b"7"}})
+        if self.version >= 8:
+            number = next(item.id for item in admin(self.node, "KeyspaceList").keyspaces if item.name == "main")
+            admin(self.node, "ShardRetain", keyspace_id=number, pin={"id": len(tag), "at": past, "owner": tag.decode()}, ttl_ms=DAY_MS)
+        if self.version >= 10:
+            self.commit({"put_expiring": {"key": b"expired-" + tag, "value": tag, "ttl_ms": 1}})
+            self.commit({"put_expiring": {"key": b"day-" + tag, "value": tag, "ttl_ms": DAY_MS}},
+                        {"put_expiring": {"key": b"years-" + tag, "value": tag, "expires_at": past + (3000 * DAY_MS * 1000 << 12)}})
+        return past
+
+    def outbox(self, tag: bytes, now: int) -> None:
+        def emit(key: bytes, **more: Any) -> dict[str, Any]:
+            return {"emit": {"topic": "mail", "key": key + tag, "payload": tag, **more}}
+
+        def reference(message: Any) -> dict[str, Any]:
+            return {"topic": "mail", "key": message.effect.key, "position": message.position}
+        self.commit(emit(b"a-", headers={"name": "value"}), emit(b"a-"), emit(b"consumed-"), emit(b"z-", not_before=now + (DAY_MS * 1000 << 12)))
+        self.commit({"consume": reference(next(item for item in messages(self.node) if item.effect.key == b"consumed-" + tag))}, emit(b"relayed-"))
+        if self.version < 4:
+            return
+        self.commit(emit(b"dead-"))
+        requests: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        requests.put(pb.SubscribeRequest(keyspace="main", topic="mail"))
+        stream = rpc.OutboxStub(self.node.channel).Subscribe(iter(requests.get, None), timeout=TIMEOUT)
+        victim = next(item for batch in stream for item in batch.effects if item.effect.key == b"dead-" + tag)
+        requests.put(pb.SubscribeRequest(answers=[{"effect": reference(victim), "refused": "no such address"}]))
+        wait(lambda: any(item.effect.key == victim.effect.key for item in messages(self.node, dead=True)))
+        requests.put(None)
+        stream.cancel()
+
+    def tables(self) -> set[pathlib.Path]:
+        return set((self.node.data / "data").glob("*.sst"))
+
+    def flush(self) -> None:
+        """Changes the catalogue, which makes the node flush."""
+        before = self.tables()
+        self.keyspace("other")
+        wait(lambda: self.tables() - before, 90, "a flush")
+        while self.tables() != before:
+            before = self.tables()
+            time.sleep(QUIET_S)
+
+
+def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
+    """Archives the files without owners, dates, or RocksDB's informational files."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:xz") as archive:
+        for path in sorted(folder.rglob("*")):
+            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "node1.")):
+                content = path.read_bytes()
+                assert folder.name.encode() not in content and socket.gethostname().encode() not in content, f"{path} names this machine"
+                entry = tarfile.TarInfo(str(path.relative_to(folder)))
+                entry.size = len(content)
+                archive.addfile(entry, io.BytesIO(content))
+    target.write_bytes(packed.getvalue())
+
+
+def generate(former: Former) -> None:
+    cluster, version = Cluster(1), former.version
+    node = cluster.nodes[0]
+    node.program, node.environment = former.built("lightconed"), clock_at(0)
+    with cluster:
+        writer = Writer(cluster.found(), version)
+        assert max(admin(node, "ClusterStatus").cluster_version, 1) == version
+        writer.catalogue()
+        inputs = {"past": writer.data(b"flushed"), "commits": writer.commits}
+        if version >= 6:
+            admin(node, "ShardSplit", shard=Cluster.shards("main", node)[0].id, key=b"d")
+        if version >= 8:
+            command(former.built("lightcone"), node, "backup create main --to backups")
+        writer.flush()
+        flushed = writer.tables()
+        writer.data(b"unflushed")
+        if version >= 8:
+            command(former.built("lightcone"), node, "backup create main --to backups --since last")
+        written = rows(node, version, "main")
+        seen = observe(node, version, inputs)
+        node.kill()
+        assert writer.tables() == flushed, "the second half was flushed too"
+        assert seen["rows"]["main"] == written, "a retried commit was applied again"
+        assert all(seen.values()), f"a query found nothing: {[name for name in seen if not seen[name]]}"
+        (node.data.parent / "expected.json").write_text(json.dumps({"inputs": inputs, "seen": seen}, indent=1))
+        pack(node.data.parent, archive_of(former))
+
+
+if __name__ == "__main__":
+    for row in TABLE:
+        if not archive_of(row).exists():
+            generate(row)
+            print(archive_of(row).name, flush=True)

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the generator of the stored data directories and their test share: the clock, and the queries whose answers are compared."""
+import base64
+import hashlib
+import os
+import pathlib
+import subprocess
+import time
+from typing import Any, Iterable
+
+from google.protobuf.json_format import MessageToDict  # type: ignore[import]
+
+from cluster import Node
+from stubs import pb, rpc
+from versions import HERE, Former
+
+WRITTEN_AT_S = 1704067200  # 2024-01-01
+DAY_MS = 86400000
+TIMEOUT = 30
+
+
+def archive_of(former: Former) -> pathlib.Path:
+    return HERE / "data" / f"{former.version:02}-{former.commit}.tar.xz"
+
+
+def clock_at(age_s: int) -> dict[str, str]:
+    """Returns the environment of a process for which the directories were written so many seconds ago."""
+    shim = (HERE.parents[1] / "bazel-bin/tests/upgrade/clock_shim.so").resolve(strict=True)
+    return {"LD_PRELOAD": str(shim), "CLOCK_SHIM_OFFSET_S": str(WRITTEN_AT_S + age_s - int(time.time()))}
+
+
+def command(program: str, node: Node, line: str) -> None:
+    """Runs a CLI command with the node's clock, beside its data directory."""
+    subprocess.run([program, "--address", node.rpc, *line.split()], cwd=node.data.parent, env={**os.environ, **node.environment},
+                   stdout=subprocess.DEVNULL, timeout=120, check=True)
+
+
+def plain(value: Any) -> Any:
+    if isinstance(value, bytes):
+        return value.decode("latin-1") if len(value) <= 100 else "sha256:" + hashlib.sha256(value).hexdigest()
+    return MessageToDict(value) if hasattr(value, "DESCRIPTOR") else value
+
+
+def pick(messages: Iterable[Any], fields: str) -> list[dict[str, Any]]:
+    """Returns the named fields of each message as JSON values. Fields that later versions add stay out of the comparison."""
+    return [{name: plain(getattr(message, name)) for name in fields.split()} for message in messages]
+
+
+def rows(node: Node, version: int, keyspace: str, **options: Any) -> list[dict[str, Any]]:
+    pages = node.data_service.Scan(pb.ScanRequest(keyspace=keyspace, **options), timeout=TIMEOUT)
+    return pick((row for page in pages for row in page.rows), "key value version expires_at" + (" type" if version >= 5 else ""))
+
+
+def messages(node: Node, dead: bool = False) -> list[Any]:
+    found: list[Any] = []
+    request = pb.OutboxShowRequest(keyspace="main", topic="mail", dead=dead)
+    while True:
+        page = rpc.OutboxStub(node.channel).Show(request, timeout=TIMEOUT)
+        found += page.effects
+        if not page.resume:
+            return found
+        request.resume = page.resume
+
+
+def admin(node: Node, method: str, **fields: Any) -> Any:
+    request = pb.DESCRIPTOR.services_by_name["Admin"].methods_by_name[method].input_type.name
+    return getattr(node.admin, method)(getattr(pb, request)(**fields), timeout=TIMEOUT)
+
+
+def observe(node: Node, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
+    """Reads everything that a directory of this version holds. `inputs` has the commits to retry and the timestamp of a past snapshot."""
+    keyspaces = admin(node, "KeyspaceList").keyspaces
+    ids = {keyspace.name: keyspace.id for keyspace in keyspaces}
+    retried = [node.data_service.Commit(pb.CommitRequest.FromString(base64.b64decode(text)), timeout=TIMEOUT) for text in inputs["commits"]]
+    seen = {
+        "cluster": plain(admin(node, "ClusterStatus").cluster_id),
+        "keyspaces": pick(keyspaces, "id name replicas retention_ms ttl_ms" + (" policy" if version >= 6 else "")),
+        "shards": pick(admin(node, "ShardList").shards, "id start end epoch"),
+        "outcomes": pick(retried, "txn_id result timestamp failed_condition"),
+        "rows": {name: rows(node, version, name) for name in ids},
+        "past rows": rows(node, version, "main", consistency=pb.CONSISTENCY_AT, at=inputs["past"]),
+        "history": [pick(admin(node, "KeyHistory", keyspace="main", key=key).versions, "kind timestamp size") for key in (b"both", b"counter")],
+    }
+    if version >= 3:
+        seen["messages"] = pick(messages(node), "effect position id timestamp")
+    if version >= 4:
+        seen["dead letters"] = pick(messages(node, dead=True), "effect position id timestamp tries buried reason")
+        seen["topics"] = pick(admin(node, "TopicList").topics, "keyspace name paused refusals_max visibility_ms bytes_max")
+    if version >= 6:
+        seen["settings"] = {item.name: item.value for item in admin(node, "ClusterSettings").settings if item.value != item.default_value}
+    if version >= 7:
+        seen["deleted keyspaces"] = pick(admin(node, "KeyspaceList", deleted=True).keyspaces, "id name")
+    if version >= 8:
+        seen["pins"] = pick(admin(node, "ShardRetain", keyspace_id=ids["main"]).pins, "id at until owner")
+        seen["gc threshold"] = admin(node, "ShardRetain", keyspace_id=ids["collected"]).gc
+    if version >= 9:
+        seen["grants"] = pick(admin(node, "GrantList").grants, "id user role keyspace prefix by at")
+        seen["tokens"] = pick(admin(node, "TokenList").tokens, "id user expires expired by at")
+    return seen

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Today's binary opens the data directories and backups that the binary of each format version wrote (generate_data.py)."""
+import contextlib
+import json
+import tarfile
+import unittest
+
+import grpc
+
+from cluster import LIGHTCONE, Cluster, get, wait
+from stored import DAY_MS, TIMEOUT, WRITTEN_AT_S, admin, archive_of, clock_at, command, messages, observe, rows
+from stubs import pb
+from versions import FORMER, LATEST, TABLE
+
+MINUTES_S, YEAR_S = 600, 365 * DAY_MS // 1000
+
+
+def unpack(former, cluster, prefix):
+    """Extracts the files with this prefix into the cluster's folder, and returns expected.json."""
+    with tarfile.open(archive_of(former)) as archive:
+        archive.extractall(cluster.directory.name, [entry for entry in archive if entry.name.startswith(prefix)])
+        return json.load(archive.extractfile("expected.json"))
+
+
+def wait_until_open(cluster):
+    node = cluster.nodes[0]
+
+    def has_new_address():
+        if not node.alive:
+            raise AssertionError("the node has exited")
+        with contextlib.suppress(grpc.RpcError):
+            return [item.rpc_address for item in admin(node, "NodeList").nodes] == [node.rpc]
+    wait(has_new_address)
+    cluster.wait_until_whole()
+
+
+@contextlib.contextmanager
+def opened(former, age_s):
+    cluster = Cluster(1)
+    cluster.nodes[0].environment = clock_at(age_s)
+    expected = unpack(former, cluster, "data1/")
+    with cluster:
+        wait_until_open(cluster)
+        yield cluster, expected
+
+
+class StoredTest(unittest.TestCase):
+    def test_every_format_version_has_a_directory(self):
+        with Cluster(1) as cluster:
+            self.assertEqual(admin(cluster.found().nodes[0], "ClusterStatus").cluster_version, LATEST)
+        self.assertEqual(list(FORMER), list(range(1, LATEST + 1)))
+
+    def test_a_directory_opens_upgrades_and_restarts_with_all_its_data(self):
+        for former in TABLE:
+            with self.subTest(former), opened(former, MINUTES_S) as (cluster, expected):
+                node = cluster.nodes[0]
+                self.check(node, former, expected, former.version)
+                admin(node, "ClusterUpgrade")
+                self.check(node, former, expected, LATEST)
+                node.kill()
+                node.start()
+                wait_until_open(cluster)
+                self.check(node, former, expected, LATEST)
+                self.check_writes(node, former)
+
+    def check(self, node, former, expected, cluster_version):
+        self.assertEqual(admin(node, "ClusterStatus").cluster_version, cluster_version)
+        seen = observe(node, former.version, expected["inputs"])
+        for name, answer in expected["seen"].items():
+            self.assertEqual(seen[name], answer, f"{name} at cluster version {cluster_version}")
+
+    def check_writes(self, node, former):
+        """Old records must also work as the input of new commits."""
+        mutations = [{"merge": {"key": b"counter", "type": pb.MERGE_TYPE_COUNTER, "amount": 2}},
+                     {"merge": {"key": b"set", "type": pb.MERGE_TYPE_SET, "element": b"unflushed", "remove": True}}]
+        if former.version >= 3:
+            first, *rest = messages(node)
+            mutations.append({"consume": {"topic": "mail", "key": first.effect.key, "position": first.position}})
+        node.data_service.Commit(pb.CommitRequest(keyspace="main", mutations=mutations), timeout=TIMEOUT)
+        self.assertEqual(get(node, "main", b"counter"), b"42")
+        self.assertIn(b"flushed", get(node, "main", b"set"))
+        self.assertNotIn(b"unflushed", get(node, "main", b"set"))
+        if former.version >= 3:
+            self.assertEqual(messages(node), rest)
+        if former.version >= 7:
+            admin(node, "KeyspaceRestore", keyspace="deleted")
+            self.assertEqual(get(node, "deleted", b"key", timeout=TIMEOUT), b"deleted")
+
+    def test_a_directory_opened_a_year_later_lacks_only_expired_rows(self):
+        now = (WRITTEN_AT_S + YEAR_S) * 1000000 << 12
+        for former in TABLE:
+            with self.subTest(former), opened(former, YEAR_S) as (cluster, expected):
+                for keyspace, stored in expected["seen"]["rows"].items():
+                    self.assertEqual(rows(cluster.nodes[0], former.version, keyspace), [row for row in stored if not 0 < row["expires_at"] < now])
+
+    def test_a_full_and_an_incremental_backup_restore_into_a_new_cluster(self):
+        for former in (former for former in TABLE if former.version >= 8):
+            cluster = Cluster(1)
+            node = cluster.nodes[0]
+            node.environment = clock_at(MINUTES_S)
+            with self.subTest(former), cluster:
+                stored = unpack(former, cluster.found(), "backups/")["seen"]["rows"]["main"]
+                command(LIGHTCONE, node, "backup verify backups")
+                command(LIGHTCONE, node, "backup restore backups --into restored")
+                restored = rows(node, former.version, "restored")
+                self.assertEqual([{**row, "version": 0} for row in restored], [{**row, "version": 0} for row in stored])
