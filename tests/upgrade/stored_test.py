@@ -61,6 +61,8 @@ class StoredTest(unittest.TestCase):
                 node.start()
                 wait_until_open(cluster)
                 self.check(node, former, expected, LATEST)
+                admin(node, "KeyspaceAlter", keyspace="main", ttl_ms=DAY_MS)  # from now on the gateway adds a TTL to the retried puts
+                self.assertEqual(observe(node, former.version, expected["inputs"])["outcomes"], expected["seen"]["outcomes"])
                 self.check_writes(node, former)
 
     def check(self, node, former, expected, cluster_version):

@@ -355,7 +355,9 @@ struct one_phase {
 static bool is_of_request(const struct command_outcome *outcome, const struct one_phase *request) {
     if (outcome->request_hash == command_commit_sent_hash(request->commit)) { return true; }
     const bool named = request->name != 0;
-    return outcome->request_hash == (named ? request->name : command_commit_name(request->commit));
+    return outcome->request_hash ==
+               (named ? request->name : command_commit_name(request->commit)) ||
+           outcome->request_hash == command_commit_plain_hash(request->commit);
 }
 
 // True when *out is the answer: the id has an outcome already.

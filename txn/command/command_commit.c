@@ -450,6 +450,29 @@ struct slice command__without_default(struct slice encoded) {
     return has_default ? slice_make(encoded.data, encoded.size - expiry_size(put.expiry)) : encoded;
 }
 
+uint64_t command_commit_plain_hash(struct slice commit) {
+    const struct slice bytes = command_trace_skip(commit);
+    struct command_commit_reader reader = command_commit_mutations(bytes);
+    struct command_mutation put;
+    struct buf plain;
+    buf_init(&plain, bytes.size);
+    size_t start = 0;  // of what is not copied yet
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && command_commit_each(&reader, &put)) {
+        if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT) { continue; }
+        const size_t end = bytes.size - codec_remaining(&reader.reader);
+        st = buf_append(&plain,
+                        slice_make(bytes.data + start, end - expiry_size(put.expiry) - start));
+        start = end;
+    }
+    const bool copied =
+        st == STATUS_OK && start > 0 &&
+        buf_append(&plain, slice_make(bytes.data + start, bytes.size - start)) == STATUS_OK;
+    const uint64_t hash = hash64(copied ? buf_slice(&plain) : bytes, 0);
+    buf_deinit(&plain);
+    return hash;
+}
+
 uint64_t command_commit_name(struct slice encoded) {
     enum { READS = 1 << 8, CONDITIONS = 1 << 16 };
     struct command_commit_reader reader;

@@ -35,6 +35,9 @@ struct command_trace command_trace_of(struct slice commit);
 struct slice command_trace_skip(struct slice commit);
 // Hashes the bytes of a commit, without its trace.
 uint64_t command_commit_sent_hash(struct slice commit);
+// The same without any default TTL: the hash that cluster version 1 stored for this request. It
+// copies a commit that has such TTLs; without memory for that, they count. The commit is verified.
+uint64_t command_commit_plain_hash(struct slice commit);
 // Adds the header, whose value lies in `text`. Returns false when there is no trace, and for an
 // effect that has one of its own or no room for it.
 bool command_emit_set_trace(struct command_emit *emit, const struct command_trace *trace,

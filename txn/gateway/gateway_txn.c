@@ -294,7 +294,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->txn = split->txn;
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};
     if (txn->begin.v == 0) { txn->begin = now; }
-    txn->sent_hash = command_commit_sent_hash(txn->call->payload);
+    txn->sent_hash = command_commit_plain_hash(txn->call->payload);
     txn->known_everywhere = env_has_version(self->config.env, CLUSTER_VERSION_2);
     txn->request_hash =
         txn->known_everywhere ? command_commit_name(txn->call->payload) : txn->sent_hash;

@@ -114,6 +114,10 @@ static void test_only_a_default_is_left_out_of_what_names_a_request(void **state
         assert_int_not_equal(after, plain);
         assert_int_not_equal(command_commit_name(encode(AFTER(6), count)), after);
         assert_int_not_equal(command_commit_name(encode(AT(5), count)), after);
+        const uint64_t stored = command_commit_sent_hash(encode(NEVER, count));
+        assert_int_equal(command_commit_plain_hash(encode(NEVER, count)), stored);
+        assert_int_equal(command_commit_plain_hash(encode(DEFAULT(1 << 20), count)), stored);
+        assert_int_not_equal(command_commit_plain_hash(encode(AFTER(5), count)), stored);
     }
     const uint64_t sent = command_commit_sent_hash(encode(NEVER, 1));
     assert_int_equal(command_commit_sent_hash(encode(DEFAULT(5), 1)), sent);
