@@ -101,8 +101,8 @@ static json_t *encode(const struct backup_manifest *self) {
     for (size_t i = 0; i < self->cut_count; i++) {
         (void)json_array_append_new(cuts, key_json(self->cuts[i]));
     }
-    for (const struct backup_object *it = self->objects; it != self->objects + self->object_count;
-         it++) {
+    for (size_t n = 0; n < self->object_count; n++) {
+        const struct backup_object *it = &self->objects[n];
         (void)json_array_append_new(objects,
                                     json_pack("{s:I,s:I,s:s}", "size", (json_int_t)it->size, "rows",
                                               (json_int_t)it->rows, "sha256", it->sha256));

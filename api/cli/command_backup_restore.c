@@ -30,7 +30,8 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf, uin
         return err_set(err, shelf->why.status, "%.150s; name another with --backup",
                        shelf->why.message);
     }
-    for (const struct backup_manifest *it = shelf->items; it != shelf->items + shelf->count; it++) {
+    for (size_t n = 0; n < shelf->count; n++) {
+        const struct backup_manifest *it = &shelf->items[n];
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
             (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) ||
             (at != 0 && it->timestamp > at)) {

@@ -58,7 +58,8 @@ static void print_table(struct cli *cli, const struct pins *pins) {
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (const struct found *it = pins->items; it != pins->items + pins->count; it++) {
+    for (size_t n = 0; n < pins->count; n++) {
+        const struct found *it = &pins->items[n];
         table_cell(&table, "%016" PRIx64, it->pin.id);
         table_cell(&table, "%s", text_format_timestamp(it->pin.at, text));
         table_cell(&table, "%s", text_format_timestamp(it->pin.until, text));

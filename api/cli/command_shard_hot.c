@@ -82,7 +82,8 @@ static struct sums hottest(const struct gather *gather, bool of_keys, size_t lim
 
 static json_t *sums_json(struct sums sums, bool of_keys, const struct txn_show_names *names) {
     json_t *array = json_array();
-    for (const struct sum *sum = sums.items; sum < sums.items + sums.count; sum++) {
+    for (size_t n = 0; n < sums.count; n++) {
+        const struct sum *sum = &sums.items[n];
         json_t *object = json_object();
         cli_json_u64(object, "shard", sum->first->shard);
         cli_json_string(object, "keyspace", txn_show_keyspace(names, sum->first->keyspace_id));
@@ -108,7 +109,8 @@ static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
     struct buf key;
     table_init(&table, columns, of_keys ? 5 : 4);
     buf_init(&key, TEXT_BUF_MAX);
-    for (const struct sum *sum = sums.items; sum < sums.items + sums.count; sum++) {
+    for (size_t n = 0; n < sums.count; n++) {
+        const struct sum *sum = &sums.items[n];
         table_cell(&table, "%" PRIu64, sum->first->shard);
         table_cell(&table, "%s", txn_show_keyspace(names, sum->first->keyspace_id));
         table_cell(&table, "%.*f", sum->reads > 0 && sum->reads < 10, sum->reads);

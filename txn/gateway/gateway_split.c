@@ -308,9 +308,9 @@ void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct c
         .read_count = part->read_count,
         .condition_count = part->condition_count,
         .mutation_count = part->mutation_count,
-        .reads = self->reads + part->read_at,
-        .conditions = self->conditions + part->condition_at,
-        .mutations = self->mutations + part->mutation_at,
+        .reads = part->read_count > 0 ? self->reads + part->read_at : NULL,
+        .conditions = part->condition_count > 0 ? self->conditions + part->condition_at : NULL,
+        .mutations = part->mutation_count > 0 ? self->mutations + part->mutation_at : NULL,
     };
     command_trace_encode(w, &self->trace, &commit);
     command_commit_encode(w, &commit);

@@ -89,9 +89,12 @@ static bool conflicts(const struct lock_table *table, const struct sketch *self,
     struct buf part;
     buf_init(&part, 1 << 16);
     encode(self, &part);
-    const bool found = lock_table_conflicts(table, self->txn, buf_slice(&part), out);
+    // The key of a conflict points into the request, which must outlive this call.
+    static uint8_t request[1 << 16];
+    const struct slice encoded = buf_slice(&part);
+    memcpy(request, encoded.data, encoded.size);
     buf_deinit(&part);
-    return found;
+    return lock_table_conflicts(table, self->txn, (struct slice){request, encoded.size}, out);
 }
 
 static struct sketch sketch_of(uint8_t id, uint64_t begin, uint64_t prepared) {
