@@ -84,6 +84,7 @@ cluster_test(
         "//:docs/TLS.md",
         "//dataplane/base:release_header",
         "//tests/alerts:fixtures",
+        "//tests/upgrade:former_files",
     ],
     tags = [
         "external",

@@ -55,5 +55,8 @@ bool death_by_assert(death_fn run, void *ctx) {
 
 bool death_by_fatal(death_fn run, void *ctx) {
     const struct death death = death_of(run, ctx);
-    return death.exit_status == STOP_EXIT_STATUS && strstr(death.text, "FATAL at ") != NULL;
+    const bool fatal =
+        death.exit_status == STOP_EXIT_STATUS && strstr(death.text, "FATAL at ") != NULL;
+    if (!fatal) { (void)fprintf(stderr, "exit status %d: %s\n", death.exit_status, death.text); }
+    return fatal;
 }

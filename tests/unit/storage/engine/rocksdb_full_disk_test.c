@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -124,6 +125,20 @@ static void assert_all_there(struct fixture *f, int count) {
     buf_deinit(&out);
 }
 
+// A failed flush frees what it had written, which is more the further flushes had fallen behind.
+// So this compares with the file system, at a moment when no flush is writing.
+static bool reports_the_free_space(struct fixture *f) {
+    for (int i = 0; i < WAIT_ROUNDS; i++) {
+        struct engine_pressure pressure;
+        struct statvfs disk;
+        engine_pressure(f->engine, &pressure);
+        assert_int_equal(statvfs(f->store, &disk), 0);
+        if (pressure.disk_free_size == disk.f_bavail * disk.f_frsize) { return true; }
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+    }
+    return false;
+}
+
 // Goal: `data` refuses with NO_SPACE, keeps and serves what it took, and takes more as soon as
 // there is room, without being opened anew.
 static void test_rocksdb_data_comes_back_when_there_is_room(void **state) {
@@ -142,9 +157,8 @@ static void test_rocksdb_data_comes_back_when_there_is_room(void **state) {
     assert_true(taken > 10);
     assert_int_equal(engine_flush(f->engine), STATUS_NO_SPACE);
     assert_int_equal(put(f, taken, false), STATUS_NO_SPACE);
+    assert_true(reports_the_free_space(f));
     engine_pressure(f->engine, &pressure);
-    // What a flush that failed had written is free again: up to three memtables.
-    assert_true(pressure.disk_free_size < 4 * MIB);
     assert_true(pressure.background_errors > 0);
     assert_all_there(f, taken);
     assert_int_equal(unlink(f->ballast), 0);
