@@ -15,6 +15,15 @@
 
 #include <string.h>
 
+// A finished compaction. Few of the states between the durable and the newest one are ever read, so
+// they lose its keys only when they are needed.
+struct compaction {
+    struct sim_node *input;
+    struct sim_node *dropped;
+    uint64_t sequence;  // of the first state that is known to lack the keys
+    struct compaction *next;
+};
+
 struct sim_engine {
     struct engine base;
     struct sim_engine_options options;
@@ -31,6 +40,7 @@ struct sim_engine {
     // The compaction under way: its input, and the keys that it will drop.
     struct sim_node *compacted;
     struct sim_node *dropped;
+    struct compaction *finished;  // newest first
 };
 
 enum sim_op_kind { SIM_PUT, SIM_REMOVE, SIM_REMOVE_RANGE };
@@ -450,22 +460,53 @@ void sim_engine_compaction_begin(struct engine *engine, struct prng *prng) {
 }
 
 // A key that has been written again lies in another block of memory, and stays.
+static struct sim_node *drop_keys(struct sim_node *root, const struct compaction *compaction) {
+    for (uint64_t rank = 0; rank < sim_tree_sum(compaction->dropped).count; rank++) {
+        struct sim_item judged;
+        struct sim_item item;
+        sim_tree_at(compaction->dropped, rank, &item);
+        (void)sim_tree_get(compaction->input, item.key, &judged);
+        if (sim_tree_get(root, judged.key, &item) && item.key.data == judged.key.data) {
+            root = sim_tree_remove(root, judged.key);
+        }
+    }
+    return root;
+}
+
+static void catch_up(struct sim_engine *self, uint32_t index) {
+    for (const struct compaction *it = self->finished;
+         it != NULL && it->sequence > self->durable + index; it = it->next) {
+        self->roots[index] = drop_keys(self->roots[index], it);
+    }
+    self->root = self->roots[self->root_count - 1];
+}
+
+static void forget_compactions(struct sim_engine *self, uint64_t up_to_sequence) {
+    struct compaction **link = &self->finished;
+    while (*link != NULL && (*link)->sequence > up_to_sequence) {
+        link = &(*link)->next;
+    }
+    while (*link != NULL) {
+        struct compaction *it = *link;
+        *link = it->next;
+        sim_tree_unref(it->input);
+        sim_tree_unref(it->dropped);
+        mem_free(it);
+    }
+}
+
 uint64_t sim_engine_compaction_end(struct engine *engine) {
     struct sim_engine *self = engine_of(engine);
     const uint64_t count = sim_tree_sum(self->dropped).count;
-    for (uint64_t rank = 0; rank < count; rank++) {
-        struct sim_item judged;
-        struct sim_item item;
-        sim_tree_at(self->dropped, rank, &item);
-        (void)sim_tree_get(self->compacted, item.key, &judged);
-        for (uint32_t i = 0; i < self->root_count; i++) {
-            if (sim_tree_get(self->roots[i], judged.key, &item) &&
-                item.key.data == judged.key.data) {
-                self->roots[i] = sim_tree_remove(self->roots[i], judged.key);
-            }
-        }
+    if (count > 0) {
+        struct compaction *it = mem_alloc(sizeof(*it));
+        *it = (struct compaction){sim_tree_ref(self->compacted), sim_tree_ref(self->dropped),
+                                  sim_engine_sequence(engine), self->finished};
+        self->finished = it;
+        struct sim_node **newest = &self->roots[self->root_count - 1];
+        self->roots[0] = drop_keys(self->roots[0], it);
+        self->root = *newest = drop_keys(*newest, it);
     }
-    self->root = self->roots[self->root_count - 1];
     give_up_compaction(self);
     return count;
 }
@@ -490,6 +531,7 @@ static void engine_op_close(struct engine *base) {
     for (uint32_t i = 0; i < self->root_count; i++) {
         sim_tree_unref(self->roots[i]);
     }
+    forget_compactions(self, UINT64_MAX);
     mem_free(self->roots);
     mem_free(self);
 }
@@ -538,6 +580,8 @@ void sim_engine_make_durable(struct engine *engine, uint64_t sequence) {
     self->root_count -= drop;
     memmove(self->roots, self->roots + drop, self->root_count * sizeof(struct sim_node *));
     self->durable = sequence;
+    catch_up(self, 0);
+    forget_compactions(self, sequence);
 }
 
 // --- Faults ---
@@ -560,6 +604,7 @@ void sim_engine_crash_at(struct engine *engine, uint64_t sequence) {
     }
     self->root = self->roots[keep];
     sim_engine_make_durable(engine, sequence);
+    forget_compactions(self, UINT64_MAX);
 }
 
 void sim_engine_set_full(struct engine *engine, bool full) {
@@ -579,6 +624,7 @@ void sim_engine_set_debt(struct engine *engine, uint32_t debt) {
 static void damage(struct sim_engine *self, struct slice full, struct slice value, bool corrupt) {
     for (uint32_t i = 0; i < self->root_count; i++) {
         struct sim_item item;
+        catch_up(self, i);
         if (!sim_tree_get(self->roots[i], full, &item)) { continue; }
         // The views die with the node that holds them.
         struct sim_node *kept = sim_tree_ref(self->roots[i]);

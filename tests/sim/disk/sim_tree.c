@@ -9,12 +9,22 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
+#include <endian.h>
 #include <string.h>
+
+enum { HEAD_WORDS = 3 };
+
+// The first bytes of a key as big-endian words, padded with zeros. They decide nearly all
+// comparisons without a visit to the key's block, which is rarely in the cache.
+struct head {
+    uint64_t words[HEAD_WORDS];
+};
 
 // Key and value are one block, shared by the copies of a node.
 struct sim_node {
     struct sim_node *left;
     struct sim_node *right;
+    struct head head;
     struct bytes *data;
     uint64_t priority;
     uint64_t hash;  // of this item
@@ -28,6 +38,27 @@ enum { PRIORITY_SEED = 1, ITEM_SEED = 2 };
 
 static struct slice key_of(const struct sim_node *node) {
     return slice_make(node->data->data, node->key_size);
+}
+
+static struct head head_of(struct slice key) {
+    struct head head = {{0}};
+    if (key.size > 0) {
+        memcpy(head.words, key.data, key.size < sizeof(head) ? key.size : sizeof(head));
+    }
+    for (size_t i = 0; i < HEAD_WORDS; i++) {
+        head.words[i] = be64toh(head.words[i]);
+    }
+    return head;
+}
+
+// Compares the node's key with a key that has this head.
+static inline int compare(const struct sim_node *node, const struct head *head, struct slice key) {
+    for (size_t i = 0; i < HEAD_WORDS; i++) {
+        if (node->head.words[i] != head->words[i]) {
+            return node->head.words[i] < head->words[i] ? -1 : 1;
+        }
+    }
+    return slice_compare(key_of(node), key);
 }
 
 static void item_of(const struct sim_node *node, struct sim_item *out) {
@@ -53,8 +84,12 @@ void sim_tree_unref(struct sim_node *root) {
     mem_free(root);
 }
 
-struct sim_sum sim_tree_sum(const struct sim_node *root) {
+static struct sim_sum sum_of(const struct sim_node *root) {
     return root == NULL ? (struct sim_sum){0, 0, 0} : root->sum;
+}
+
+struct sim_sum sim_tree_sum(const struct sim_node *root) {
+    return sum_of(root);
 }
 
 static struct sim_sum add(struct sim_sum a, struct sim_sum b) {
@@ -66,7 +101,7 @@ static struct sim_sum own_sum(const struct sim_node *node) {
 }
 
 static struct sim_node *summed(struct sim_node *node) {
-    node->sum = add(own_sum(node), add(sim_tree_sum(node->left), sim_tree_sum(node->right)));
+    node->sum = add(own_sum(node), add(sum_of(node->left), sum_of(node->right)));
     return node;
 }
 
@@ -74,6 +109,7 @@ static struct sim_node *node_create(const struct sim_item *item) {
     struct sim_node *node = mem_alloc(sizeof(*node));
     node->refs = 1;
     node->key_size = (uint32_t)item->key.size;
+    node->head = head_of(item->key);
     node->corrupt = item->corrupt;
     node->data = bytes_create(item->key.size + item->value.size);
     if (item->key.size > 0) { memcpy(node->data->data, item->key.data, item->key.size); }
@@ -141,7 +177,7 @@ static struct sim_node *merge(struct sim_node *left, struct sim_node *right) {
 // Replaces the item of a key that is there; the shape stays.
 static struct sim_node *replace(struct sim_node *root, struct sim_node *fresh) {
     struct sim_node *node = own(root);
-    const int order = slice_compare(key_of(fresh), key_of(node));
+    const int order = compare(fresh, &node->head, key_of(node));
     if (order < 0) {
         node->left = replace(node->left, fresh);
     } else if (order > 0) {
@@ -163,7 +199,7 @@ static struct sim_node *insert(struct sim_node *root, struct sim_node *fresh) {
         return summed(fresh);
     }
     struct sim_node *node = own(root);
-    if (slice_compare(key_of(fresh), key_of(node)) < 0) {
+    if (compare(fresh, &node->head, key_of(node)) < 0) {
         node->left = insert(node->left, fresh);
     } else {
         node->right = insert(node->right, fresh);
@@ -216,8 +252,9 @@ struct sim_node *sim_tree_remove_range(struct sim_node *root, struct slice start
 }
 
 bool sim_tree_get(const struct sim_node *root, struct slice key, struct sim_item *out) {
+    const struct head head = head_of(key);
     while (root != NULL) {
-        const int order = slice_compare(key, key_of(root));
+        const int order = -compare(root, &head, key);
         if (order == 0) {
             item_of(root, out);
             return true;
@@ -230,8 +267,9 @@ bool sim_tree_get(const struct sim_node *root, struct slice key, struct sim_item
 bool sim_tree_after(const struct sim_node *root, struct slice key, bool strict,
                     struct sim_item *out) {
     const struct sim_node *best = NULL;
+    const struct head head = head_of(key);
     while (root != NULL) {
-        const int order = slice_compare(key_of(root), key);
+        const int order = compare(root, &head, key);
         if (order > 0 || (order == 0 && !strict)) {
             best = root;
             root = root->left;
@@ -246,8 +284,9 @@ bool sim_tree_after(const struct sim_node *root, struct slice key, bool strict,
 bool sim_tree_before(const struct sim_node *root, struct slice key, bool strict,
                      struct sim_item *out) {
     const struct sim_node *best = NULL;
+    const struct head head = head_of(key);
     while (root != NULL) {
-        const int order = slice_compare(key_of(root), key);
+        const int order = compare(root, &head, key);
         if (order < 0 || (order == 0 && !strict)) {
             best = root;
             root = root->right;
@@ -278,8 +317,9 @@ void sim_tree_at(const struct sim_node *root, uint64_t rank, struct sim_item *ou
 
 struct sim_sum sim_tree_sum_below(const struct sim_node *root, struct slice end) {
     struct sim_sum sum = {0, 0, 0};
+    const struct head head = head_of(end);
     while (root != NULL) {
-        if (slice_compare(key_of(root), end) < 0) {
+        if (compare(root, &head, end) < 0) {
             sum = add(sum, add(own_sum(root), sim_tree_sum(root->left)));
             root = root->right;
         } else {
