@@ -140,6 +140,7 @@ lightcone_cc_library(
         "clients_txn_tokens.c",
         "clients_txn_wire.c",
         "clients_watches.c",
+        "coverage.c",
         "damage.c",
         "debts.c",
         "faults.c",
@@ -148,6 +149,7 @@ lightcone_cc_library(
         "node.c",
         "operator.c",
         "plan.c",
+        "plan_mixed.c",
         "runner.c",
         "splits.c",
         "steward.c",
@@ -156,6 +158,7 @@ lightcone_cc_library(
         "trace.c",
         "upgrade.c",
         "waits.c",
+        "wall_clocks.c",
         "workers.c",
         "world.c",
     ],
@@ -173,6 +176,7 @@ lightcone_cc_library(
         "clients_past.h",
         "clients_txn.h",
         "clients_watches.h",
+        "coverage.h",
         "damage.h",
         "debts.h",
         "faults.h",
@@ -181,6 +185,7 @@ lightcone_cc_library(
         "node.h",
         "operator.h",
         "plan.h",
+        "plan_mixed.h",
         "runner.h",
         "splits.h",
         "steward.h",
@@ -189,6 +194,7 @@ lightcone_cc_library(
         "trace.h",
         "upgrade.h",
         "waits.h",
+        "wall_clocks.h",
         "workers.h",
         "world.h",
     ],
@@ -243,16 +249,36 @@ lightcone_cc_test(
     deps = [":world"],
 )
 
-# Twice 300 seeds, some minutes on one core; LIGHTCONE_SEEDS=A..B chooses others.
 lightcone_cc_test(
-    name = "seeds_test",
-    size = "large",
-    srcs = ["seeds_test.c"],
-    args = ["$(location regressions.txt)"],
-    data = ["regressions.txt"],
-    tags = ["sim"],
+    name = "coverage_test",
+    srcs = ["coverage_test.c"],
     deps = [":world"],
 )
+
+# The swarms; see README.md, "Tests".
+[
+    lightcone_cc_test(
+        name = name,
+        size = "large",
+        srcs = ["seeds_test.c"],
+        args = [args],
+        data = ["regressions.txt"],
+        shard_count = shard_count,
+        tags = ["sim"] + tags,
+        deps = [
+            ":world",
+            "//dataplane/base",
+        ],
+    )
+    for name, args, shard_count, tags in [
+        ("regressions_test", "regressions $(location regressions.txt)", None, []),
+        ("current_seeds_test", "pairs 1..100", None, []),
+        ("seeds_test", "frozen $(location regressions.txt)", 9, ["full"]),
+        ("more_seeds_test", "current 1001..1150", None, ["full"]),
+        ("fresh_seeds_test", "fresh 2001..2020", None, ["manual"]),
+        ("sanitized_seeds_test", "current 1..8 10 20 30 40", None, ["manual"]),
+    ]
+]
 
 lightcone_cc_test(
     name = "mutants_test",

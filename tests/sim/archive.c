@@ -197,7 +197,7 @@ static void on_compaction(struct sim_world *world, struct sim_event *event) {
 
 void sim_archive_init(struct sim_archive *self, struct sim_world *world) {
     *self = (struct sim_archive){{.fire = on_compaction}, .world = world};
-    if (world->plan.retention_ms == 0) { return; }
+    if (!sim_plan_collects(&world->plan)) { return; }
     prng_init(&self->prng, hash64(SLICE_LITERAL("archive"), world->plan.seed));
     self->store = sim_engine_create(&(struct sim_engine_options){0});
 }

@@ -281,7 +281,7 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
     const struct slice to =
         end.size > 0 ? slice_make(high, mvcc_key_encode(end, HLC_MAX, high)) : SLICE_EMPTY;
     // Replicas collect versions at their own times; the archive compares those.
-    const bool collects = self->world->plan.retention_ms != 0;
+    const bool collects = sim_plan_collects(&self->world->plan);
     const uint64_t versions =
         (collects ? 0
                   : sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to)) +

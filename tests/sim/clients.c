@@ -88,7 +88,7 @@ static void encode_scan(struct sim_client *self, const struct sim_op *op, struct
                                 .row_limit = (uint32_t)prng_between(&self->prng, 1, 8),
                                 .reverse = self->reverse};
     // The keys of clients_past.h lie behind these.
-    if (self->world->plan.retention_ms != 0) {
+    if (self->world->plan.retention_ms != 0 || self->world->plan.narrow_ranges) {
         scan.end = key_of(self->world, op->shard, self->world->plan.keys_per_shard, end);
     }
     struct codec_writer w;
@@ -124,6 +124,14 @@ static struct command_condition draw_condition(struct sim_client *self, const st
         .kind = COMMAND_VALUE_EQUALS, .key = key, .value = value_encode(op->expected, space)};
 }
 
+// The checkers of the other workloads must know every delete of their keys.
+static struct slice range_end(const struct sim_world *world, uint32_t shard,
+                              uint8_t out[SIM_KEY_SIZE]) {
+    if (world->plan.narrow_ranges) { return sim_load_key(world, shard, '@', 0, out); }
+    return world->plan.expiry ? sim_load_key(world, shard, 'X', 0, out)
+                              : sim_shard_start(world, shard + 1, out);
+}
+
 static void encode_commit(struct sim_client *self, const struct sim_op *op, struct txn_id id,
                           struct sim_call *call) {
     uint8_t keys[SIM_OP_ITEMS_MAX][SIM_KEY_SIZE];
@@ -143,10 +151,7 @@ static void encode_commit(struct sim_client *self, const struct sim_op *op, stru
     if (self->range) {
         mutations[0].kind = COMMAND_DELETE_RANGE;
         mutations[0].key = sim_shard_start(self->world, op->shard, ends[0]);
-        // The judge of clients_expiry.h knows every delete of its keys.
-        mutations[0].value = !self->world->plan.large_values
-                                 ? sim_shard_start(self->world, op->shard + 1, ends[1])
-                                 : sim_load_key(self->world, op->shard, 'X', 0, ends[1]);
+        mutations[0].value = range_end(self->world, op->shard, ends[1]);
     }
     struct command_commit commit = {.txn = id,
                                     .condition_count = op->conditional ? 1 : 0,
@@ -466,13 +471,14 @@ static void all_keys(const struct sim_client *self, struct sim_op *op) {
 }
 
 // A scan or a range would meet the keys of other loads.
-static bool is_only_load(const struct sim_plan *plan) {
+static bool may_use_ranges(const struct sim_plan *plan) {
+    if (plan->narrow_ranges) { return true; }
     return plan->txn_client_count == 0 && !plan->ids && !plan->counts && !plan->effects;
 }
 
 static void draw_read(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_READ;
-    self->scanning = prng_chance(&self->prng, 1, 4) && is_only_load(&self->world->plan);
+    self->scanning = prng_chance(&self->prng, 1, 4) && may_use_ranges(&self->world->plan);
     self->reverse = prng_chance(&self->prng, 1, 2);
     if (!self->scanning) {
         draw_keys(self, op, 3);
@@ -483,7 +489,7 @@ static void draw_read(struct sim_client *self, struct sim_op *op) {
 
 static void draw_commit(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_COMMIT;
-    self->range = prng_chance(&self->prng, 1, 40) && is_only_load(&self->world->plan);
+    self->range = prng_chance(&self->prng, 1, 40) && may_use_ranges(&self->world->plan);
     if (self->range) {
         all_keys(self, op);
         return;
@@ -557,9 +563,9 @@ static void random_step(struct sim_client *self) {
 // others have caught up (docs/protocols/time.md, HLC): then another one must do. And a node whose
 // disk hung leads nothing until it has done well for a while. And a gateway may still be full
 // (these have 64 places) of calls whose clients are gone, until their leader knows that it is none
-// (seed 104732): it says that the call did not happen, and every client comes again then. A clock
-// that strobed goes on by its monotonic one until a majority agrees, and may be ahead by then (seed
-// 6675).
+// (v5 seed 104732): it says that the call did not happen, and every client comes again then. A clock
+// that strobed goes on by its monotonic one until a majority agrees, and may be ahead by then (v5
+// seed 6675).
 static bool final_retry(struct sim_client *self) {
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool again = self->world->plan.clock_hours || hangs || self->turned_away ||

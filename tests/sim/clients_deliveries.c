@@ -181,6 +181,7 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     struct sim_world *world = self->stream.world;
     struct sim_copy *copy = world->deliveries.copies;
     ASSERT(tries > 0);
+    world->seen.features[SIM_FEATURE_DELIVERIES] = true;
     mail_of(world, row)->delivered = true;
     if (self->silences > 0 && prng_chance(&self->stream.prng, 1, 10)) {
         self->silences--;

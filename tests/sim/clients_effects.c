@@ -170,6 +170,8 @@ static struct sim_effect *see(struct sim_world *world, const struct command_outb
     if (world->plan.traces && !has_trace_of(&row->emit, job)) {
         sim_fail(world, "effects: one lacks the trace of its commit");
     }
+    world->seen.features[SIM_FEATURE_EFFECTS] = true;
+    world->seen.features[SIM_FEATURE_TRACES] |= has_trace_of(&row->emit, job);
     effect->seen = row->position;
     return effect;
 }
@@ -237,8 +239,9 @@ void sim_effects_start(struct sim_world *world) {
 
 bool sim_effects_are_resolved(struct sim_world *world) {
     const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
+    const bool needed = world->plan.effects || world->plan.streams || world->plan.counts;
     for (const struct shard_descriptor *shard = NULL;
-         world->plan.effects && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
+         needed && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
         struct shard_id id;
         struct apply *state = sim_state_of(world, bytes_slice(shard->start), &id);
         if (lock_table_count(apply_locks(state, id)) > 0) { return false; }

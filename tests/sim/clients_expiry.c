@@ -234,7 +234,7 @@ static void ask_patiently(struct sim_expiry_client *self) {
     struct prng *prng = &self->actor.prng;
     const uint32_t first = draw_shard(self) * SIM_EXPIRY_KEYS;
     struct command_snapshot snapshot = {.consistency = COMMAND_ANY};
-    if (world->expiry.latest.v != 0 && prng_chance(prng, 1, 4)) {
+    if (world->expiry.latest.v != 0 && world->plan.retention_ms != 0 && prng_chance(prng, 1, 4)) {
         snapshot.consistency = COMMAND_AT;
         snapshot.at.v =
             world->expiry.latest.v - prng_below(prng, span_of(world->plan.retention_ms));

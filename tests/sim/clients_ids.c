@@ -121,6 +121,7 @@ static void call_done(struct sim_call *call, const struct router_result *result)
     if (result != NULL && self->settling) {
         note_settled(pair, result);
     } else if (result != NULL && result->status == STATUS_OK) {
+        self->world->seen.features[SIM_FEATURE_IDS] = true;
         pair->told[request] = SIM_IDS_COMMITTED;
         pair->at[request] = result->certificate.timestamp;
     } else if (result != NULL && result->status != STATUS_UNKNOWN_OUTCOME) {

@@ -17,7 +17,7 @@ static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
 
 // A delete that has been collected has no timestamp any more.
 static uint64_t hash_change(const struct sim_world *world, struct command_change change) {
-    if (world->plan.retention_ms != 0 && !change.old.found) { change.old.version = HLC_ZERO; }
+    if (sim_plan_collects(&world->plan) && !change.old.found) { change.old.version = HLC_ZERO; }
     return hash_row(&change.old, hash_row(&change.now, hash64(change.key, 0)));
 }
 
@@ -55,6 +55,7 @@ static void on_take(struct sim_world *world, struct sim_event *event) {
         if (change.now.version.v != self->resolved.v + 1) {
             sim_fail(world, "watch: a change is out of order");
         }
+        world->seen.features[SIM_FEATURE_WATCHES] |= !world->clients_stop;
         self->latest = change.now.version;
         self->open_sum += hash_change(world, change);
     }

@@ -135,6 +135,7 @@ void sim_disk_downgrade(struct sim_node *node) {
                                       buf_slice(&record));
         }
         ASSERT(st == STATUS_OK);
+        node->world->seen.faults[SIM_FAULT_OLD_FORMAT] = true;
         count++;
     }
     SIM_NOTE(node->world, node, SIM_TRACE_FAULT, "old format", count, 0, 0);

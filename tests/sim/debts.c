@@ -25,6 +25,7 @@ static void begin_debt(struct sim_world *world) {
     const uint64_t debt = prng_between(&self->prng, DEBT_MIN, 2 * DEBT_STALLS - DEBT_MIN);
     const uint64_t most_ms = LASTS_MS_MAX >> prng_below(&self->prng, 6);
     self->until_ns[node->position] = world->now_ns + prng_between(&self->prng, 10, most_ms) * MS;
+    world->seen.faults[SIM_FAULT_DEBT] = true;
     self->stalls += of_data && debt >= DEBT_STALLS;
     sim_engine_set_debt(of_data ? node->data_engine : node->log_engine, (uint32_t)debt);
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "debt", debt, of_data, 0);

@@ -103,10 +103,8 @@ static void ring(struct sim_faults *self, struct sim_partition *partition) {
     }
 }
 
-static uint32_t some_leader(struct sim_faults *self) {
+static uint32_t leader_of(struct sim_faults *self, const struct sim_shard_record *shard) {
     struct sim_world *world = self->world;
-    const struct sim_shard_record *shard =
-        &world->checks.shards[prng_below(&self->prng, world->checks.shard_count)];
     uint32_t first = draw_node(self);
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
@@ -115,6 +113,11 @@ static uint32_t some_leader(struct sim_faults *self) {
         if (replica != NULL && replica_is_leader(replica)) { return node->position; }
     }
     return first;
+}
+
+static uint32_t some_leader(struct sim_faults *self) {
+    const struct sim_checks *checks = &self->world->checks;
+    return leader_of(self, &checks->shards[prng_below(&self->prng, checks->shard_count)]);
 }
 
 static void draw_partition(struct sim_faults *self, struct sim_partition *p, enum sim_fault kind) {
@@ -144,6 +147,7 @@ static void draw_partition(struct sim_faults *self, struct sim_partition *p, enu
 
 static void start_partition(struct sim_faults *self, struct sim_partition *p, enum sim_fault kind) {
     p->active = true;
+    self->world->seen.faults[kind] = true;
     p->end = (struct sim_event){.fire = on_partition_end};
     p->flap = (struct sim_event){.fire = on_flap};
     set_blocking(self->world, p, true);
@@ -175,6 +179,7 @@ static void slow_links(struct sim_faults *self) {
         uint32_t to = draw_node(self);
         net->slower_ns[from][to] = prng_between(&self->prng, 5000000, 800000000);
         net->slower_until_ns[from][to] = until;
+        self->world->seen.faults[SIM_FAULT_SLOW_LINK] = true;
         SIM_NOTE(self->world, NULL, SIM_TRACE_FAULT, "slow_link", from + 1, to + 1, 0);
     }
 }
@@ -184,10 +189,12 @@ static void slow_links(struct sim_faults *self) {
 static void crash(struct sim_faults *self, struct sim_node *node) {
     if (!node->up) { return; }
     sim_node_crash(node);
+    self->world->seen.faults[SIM_FAULT_CRASH] = true;
     sim_world_put(self->world, &node->restart, self->world->now_ns + draw_duration(self));
 }
 
 static void crash_all(struct sim_faults *self) {
+    self->world->seen.faults[SIM_FAULT_CRASH_ALL] = true;
     for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
         crash(self, &self->world->nodes[i]);
     }
@@ -212,6 +219,7 @@ static void rolling(struct sim_faults *self) {
     if (heap_has(&self->rolling.heap)) { return; }
     self->rolling_left = self->world->plan.node_count;
     self->rolling.fire = on_rolling;
+    self->world->seen.faults[SIM_FAULT_ROLLING] = true;
     SIM_NOTE(self->world, NULL, SIM_TRACE_FAULT, "rolling", 0, 0, 0);
     sim_world_put(self->world, &self->rolling, self->world->now_ns);
 }
@@ -237,18 +245,33 @@ static void pause_node(struct sim_faults *self) {
     struct sim_node *node = &self->world->nodes[draw_node(self)];
     uint64_t lasts = draw_duration(self);
     if (!node->up) { return; }
+    self->world->seen.faults[SIM_FAULT_PAUSE] = true;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "pause", lasts, 0, 0);
     sim_node_pause(node, lasts);
 }
 
+// The error hits a running node, or one that reboots, alone or with all others.
+static void break_clock(struct sim_faults *self, struct sim_node *node) {
+    const uint64_t way = prng_below(&self->prng, 4);
+    sim_wall_clocks_break(node, &self->prng);
+    self->world->seen.faults[SIM_FAULT_CLOCK_LARGE] |= node->up && way > 1;
+    if (way == 0) { crash(self, node); }
+    if (way == 1) { crash_all(self); }
+}
+
 static void clock_jump(struct sim_faults *self) {
     struct sim_node *node = &self->world->nodes[draw_node(self)];
+    if (self->world->plan.clock_error_us_max != 0 && prng_chance(&self->prng, 2, 3)) {
+        break_clock(self, node);
+        return;
+    }
     // Beyond the lead that nodes refuse (1 s, less the ceiling's 400 ms) only in worlds of hours.
     uint64_t most_us = prng_between(&self->prng, 1000, 400000);
     if (self->world->plan.clock_hours && prng_chance(&self->prng, 1, 3)) {
         most_us = UINT64_C(5) * 3600 * 1000000;
     }
     node->wall_offset_us = (int64_t)prng_between(&self->prng, 0, 2 * most_us) - (int64_t)most_us;
+    self->world->seen.faults[SIM_FAULT_CLOCK_JUMP] = true;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "clock_jump", node->wall_offset_us, 0, 0);
 }
 
@@ -270,6 +293,7 @@ static void strobe(struct sim_faults *self) {
     strobe->offsets_us[1] =
         strobe->offsets_us[0] > 0 ? -(int64_t)(apart / 2) : (int64_t)(apart / 2);
     strobe->until_ns = self->world->now_ns + draw_duration(self);
+    self->world->seen.faults[SIM_FAULT_STROBE] = true;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "strobe", apart, every, 0);
     sim_world_put(self->world, &strobe->next, self->world->now_ns);
 }
@@ -320,6 +344,7 @@ static void lose(struct sim_faults *self, enum sim_fault kind) {
     if (!node->up || !sim_damage_allowed(world, node)) { return; }
     if (wipes && !has_identity_left(world)) { return; }
     sim_node_crash(node);
+    world->seen.faults[kind] = true;
     if (wipes) {
         sim_damage_wipe(world, node);  // the operator gives it an identity
         return;
@@ -342,12 +367,14 @@ static void transfer(struct sim_faults *self) {
     struct node_id target = world->nodes[draw_node(self)].id;
     const struct sim_shard_record *shard =
         &world->checks.shards[prng_below(&self->prng, world->checks.shard_count)];
+    if (world->plan.rotates_faults) { node = &world->nodes[leader_of(self, shard)]; }
     if (!node->up || sim_node_is_paused(node)) { return; }
     struct replica *replica = replica_table_find(node_core_table(node->core), shard->id);
     if (replica == NULL) { return; }
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "transfer", shard->id.v, target.v, 0);
     // Refused by who does not lead: then nothing happens.
     enum status st = replica_transfer(replica, target);
+    world->seen.faults[SIM_FAULT_TRANSFER] |= st == STATUS_OK;
     ASSERT(st != STATUS_CORRUPT);
     sim_node_touch(node);
 }
@@ -355,6 +382,7 @@ static void transfer(struct sim_faults *self) {
 static void resign(struct sim_faults *self) {
     struct sim_node *node = &self->world->nodes[draw_node(self)];
     if (!node->up || sim_node_is_paused(node)) { return; }
+    self->world->seen.faults[SIM_FAULT_RESIGN] = true;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "resign", 0, 0, 0);
     replica_table_resign(node_core_table(node->core), false);
     sim_node_touch(node);
@@ -465,13 +493,32 @@ static bool is_standing(enum sim_fault kind) {
     return (standing >> kind & 1) != 0;
 }
 
+static uint64_t kinds_due(struct sim_faults *self) {
+    const struct sim_plan *plan = &self->world->plan;
+    uint64_t due = 0;
+    uint64_t fewest = UINT64_MAX;
+    for (uint32_t i = 0; i < SIM_FAULT_COUNT; i++) {
+        if ((plan->faults >> i & 1) == 0 || is_standing((enum sim_fault)i)) { continue; }
+        // A kind that has had no effect yet gets more turns.
+        const uint64_t turns = self->counts[i] / (self->world->seen.faults[i] ? 1 : 3);
+        const uint64_t count = plan->rotates_faults ? turns : 0;
+        if (count < fewest) {
+            fewest = count;
+            due = 0;
+        }
+        if (count == fewest) { due |= UINT64_C(1) << i; }
+    }
+    return due;
+}
+
 static void on_next(struct sim_world *world, struct sim_event *event) {
     (void)event;
     struct sim_faults *self = &world->faults;
     if (self->begun >= world->plan.fault_max) { return; }
+    const uint64_t due = kinds_due(self);
     enum sim_fault kind = (enum sim_fault)prng_below(&self->prng, SIM_FAULT_COUNT);
     for (uint32_t i = 0; i < SIM_FAULT_COUNT; i++) {  // the next one that the plan has
-        if ((world->plan.faults >> kind & 1) != 0 && !is_standing(kind)) {
+        if ((due >> kind & 1) != 0) {
             begin(self, kind);
             break;
         }
@@ -506,7 +553,7 @@ void sim_faults_stop(struct sim_faults *self) {
 }
 
 static void heal_node(struct sim_node *node) {
-    node->wall_offset_us = 0;
+    node->wall_offset_us = node->world->wall_clocks.healed_offset_us;
     node->wall_ppm = 0;
     node->slow_disk_until_ns = 0;
     node->trouble = SIM_DISK_WELL;
@@ -520,6 +567,7 @@ static void break_for_good(struct sim_faults *self, struct sim_node *node) {
     struct sim_world *world = self->world;
     uint64_t way = prng_below(&self->prng, 4);
     struct sim_partition *p = free_partition(self);
+    world->seen.faults[SIM_FAULT_BROKEN] = true;
     node->paused_until_ns = 0;
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "broken for good", way, 0, 0);
     if (way == 0 || p == NULL) {

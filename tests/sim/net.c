@@ -145,6 +145,7 @@ static uint64_t draw_delay(struct sim_net *self, uint32_t from, uint32_t to) {
     if (self->world->now_ns < self->slower_until_ns[from][to]) {
         delay += self->slower_ns[from][to];
     }
+    self->world->seen.faults[SIM_FAULT_SLOW_NET] |= happens(slow, plan->slow_ppm);
     return delay + (happens(slow, plan->slow_ppm) ? scale(slow >> 32, plan->slow_ns_max) : 0);
 }
 
@@ -161,6 +162,7 @@ static void put(struct sim_net *self, struct sim_node *to, const struct message 
 static uint64_t leaves_ns(struct sim_net *self, const struct sim_node *to,
                           const struct message *what) {
     uint64_t *drained = &self->drained_ns[what->from->position][to->position];
+    self->world->seen.faults[SIM_FAULT_NARROW_LINK] |= *drained > self->world->now_ns;
     if (*drained < self->world->now_ns) { *drained = self->world->now_ns; }
     if (what->type == PEER_RAFT || what->type == PEER_SNAPSHOT) {
         *drained += what->body->size * self->world->plan.byte_ns;
@@ -181,6 +183,7 @@ static void post(struct sim_net *self, struct sim_node *to, const struct message
     uint64_t *last = &self->last_ns[what->from->position][to->position];
     uint64_t at = leaves_ns(self, to, what) + draw_delay(self, what->from->position, to->position);
     if ((!self->world->plan.reorder || self->calm) && at < *last) { at = *last; }
+    self->world->seen.faults[SIM_FAULT_REORDER] |= at < *last;
     if (at > *last) { *last = at; }
     put(self, to, what, at);
 }
@@ -200,6 +203,7 @@ void sim_net_send(struct sim_net *self, struct sim_node *from, struct node_id to
     }
     uint64_t bits = prng_next(&self->prng);
     bool drop = happens(bits, plan->drop_ppm) && !self->calm;
+    self->world->seen.faults[SIM_FAULT_DROP] |= drop;
     drop = sim_storm_sent(&self->world->storm, from, to, type, body) || drop;
     bool twice = happens(bits >> 20, plan->duplicate_ppm) && !self->calm;
     bool replay = happens(bits >> 40, plan->replay_ppm) && !self->calm;
@@ -215,6 +219,8 @@ void sim_net_send(struct sim_net *self, struct sim_node *from, struct node_id to
         check_sender(self, from, message.body);
     }
     post(self, to, &message);
+    self->world->seen.faults[SIM_FAULT_DUPLICATE] |= twice;
+    self->world->seen.faults[SIM_FAULT_REPLAY] |= replay;
     if (twice) { post(self, to, &message); }
     if (replay) {  // it keeps nothing waiting, and no order
         uint64_t later = prng_below(&self->prng, plan->replay_ns_max);

@@ -45,6 +45,10 @@ static uint64_t world_time_of(struct sim_node *self, uint64_t mono_ns) {
     return self->world->now_ns + left * PPM / (uint64_t)(PPM + self->mono_ppm) + 1;
 }
 
+uint64_t sim_true_wall_us(const struct sim_world *world) {
+    return WALL_BASE_US + world->now_ns / 1000;
+}
+
 uint64_t sim_node_wall_us(const struct sim_node *self) {
     int64_t elapsed = (int64_t)(self->world->now_ns / 1000);
     int64_t drift = elapsed / PPM * self->wall_ppm + elapsed % PPM * self->wall_ppm / PPM;
@@ -78,6 +82,7 @@ static uint64_t sync_time(struct sim_node *self) {
     uint64_t takes = prng_between(&self->prng, plan->sync_ns_min, plan->sync_ns_max);
     takes *= self->sync_scale;
     uint64_t slow = prng_between(&self->prng, 10, 400) * 1000000;
+    self->world->seen.faults[SIM_FAULT_SLOW_DISK] |= self->world->now_ns < self->slow_disk_until_ns;
     return self->world->now_ns < self->slow_disk_until_ns ? takes + slow : takes;
 }
 
@@ -85,6 +90,7 @@ static uint64_t sync_time(struct sim_node *self) {
 static uint64_t stall_time(struct sim_node *self) {
     uint64_t hangs = self->stall_ns;
     self->stall_ns = 0;
+    self->world->seen.faults[SIM_FAULT_DISK_STALL] |= hangs > 0;
     return hangs;
 }
 
@@ -101,6 +107,8 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
         self->sync_hole = true;  // recovery ends at the hole
     }
     if (self->trouble != SIM_DISK_WELL) {
+        const bool full = self->trouble == SIM_DISK_FULL;
+        self->world->seen.faults[full ? SIM_FAULT_FULL_DISK : SIM_FAULT_SYNC_ERROR] = true;
         sim_world_put(self->world, &self->stop, self->world->now_ns);
         return;
     }
@@ -176,6 +184,7 @@ void sim_node_touch(struct sim_node *self) {
         return;
     }
     uint64_t after = longest == 0 ? 0 : prng_below(&self->prng, longest);
+    self->world->seen.faults[SIM_FAULT_SLOW_CPU] |= after > 0;
     sim_world_put(self->world, &self->turn, self->world->now_ns + after);
 }
 
@@ -218,6 +227,7 @@ void sim_node_turn(struct sim_node *self) {
     SIM_NOTE(world, self, SIM_TRACE_TURN, "", 0, 0, 0);
     sim_upgrade_turn(&world->upgrade, self);
     sim_checks_turn(&world->checks, self);
+    sim_wall_clocks_turn(&world->wall_clocks, self);
     sim_archive_turn(&world->archive, self);
     sim_waits_turn(&world->waits, self);
 }
@@ -272,6 +282,7 @@ static void draw_clocks(struct sim_node *self) {
     if (plan->mutant == SIM_MUTANT_WILD_CLOCK) {
         self->mono_ppm = self->position > 0 ? 500000 : -500000;
     }
+    self->world->seen.faults[SIM_FAULT_CLOCK_RATE] |= self->mono_ppm != 0;
     int64_t drift = (int64_t)prng_between(&self->prng, 0, 2 * (uint64_t)plan->drift_ppm);
     self->wall_ppm = drift - (int64_t)plan->drift_ppm;
     self->wall_offset_us =
@@ -367,6 +378,7 @@ void sim_node_fell(struct sim_node *self) {
     }
     self->up = false;
     cancel_events(self);
+    world->seen.faults[SIM_FAULT_FULL_DISK] |= self->data_full;
     sim_archive_lost(&world->archive, self, true);
     sim_workers_stop(self, true);
     self->core = NULL;
@@ -494,6 +506,7 @@ void sim_node_start(struct sim_node *self) {
     if (world->plan.kept_us != 0) {
         apply_set_kept(node_core_apply(self->core), world->plan.kept_us);
     }
+    sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.
     if (hash64_u64(self->incarnation + self->boot) % 3 == 0) {
         replica_table_set_spare(node_core_table(self->core), 0);

@@ -111,4 +111,5 @@ bool sim_node_is_paused(const struct sim_node *self);
 // Its clock agrees with the others', as far as it knows. Clients that are refused go elsewhere.
 bool sim_node_coordinates(const struct sim_node *self);
 uint64_t sim_node_mono_ns(struct sim_node *self);
+uint64_t sim_true_wall_us(const struct sim_world *world);
 uint64_t sim_node_wall_us(const struct sim_node *self);

@@ -98,6 +98,7 @@ static void change_members(struct sim_operator *self, struct sim_node *gateway) 
         fill(self, &command, voters + 1, catalog);
         if (command.target_count > voters) { command.targets[voters].role = SHARD_LEARNER; }
     }
+    self->world->seen.faults[SIM_FAULT_MEMBERS] = true;
     place(self, gateway, &command);
 }
 

@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/prng.h"
+#include "tests/sim/plan_mixed.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -45,6 +46,7 @@ static const struct {
     [SIM_PLAN_V8] = {"v8", CLUSTER_VERSION_8},
     [SIM_PLAN_V9] = {"v9", CLUSTER_VERSION_9},
     [SIM_PLAN_V10] = {"v10", CLUSTER_VERSION_10},
+    [SIM_PLAN_V10_MIXED] = {"v10-mixed", CLUSTER_VERSION_10},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -171,7 +173,10 @@ static bool has(const struct sim_plan *self, enum sim_fault fault) {
 
 // What is not among the faults does not happen at all.
 static void clear_absent(struct sim_plan *self) {
-    if (!has(self, SIM_FAULT_CLOCK_JUMP)) { self->clock_hours = false; }
+    if (!has(self, SIM_FAULT_CLOCK_JUMP)) {
+        self->clock_hours = false;
+        self->clock_error_us_max = 0;
+    }
     if (!has(self, SIM_FAULT_DROP)) { self->drop_ppm = 0; }
     if (!has(self, SIM_FAULT_DUPLICATE)) { self->duplicate_ppm = 0; }
     if (!has(self, SIM_FAULT_SLOW_NET)) { self->slow_ppm = 0; }
@@ -354,12 +359,12 @@ static uint64_t far_call_ns(const struct sim_plan *self) {
     return 8 * self->far_ns_max;
 }
 
-// A sixteenth of the worlds without storms, chosen in the same way: nodes on several continents,
+// Some of the worlds without storms, chosen in the same way: nodes on several continents,
 // all equally far apart or some of them neighbours, with the settings of any other place.
-static void draw_regions(struct sim_plan *self) {
+static void draw_regions(struct sim_plan *self, uint32_t one_of) {
     struct prng prng;
     prng_init(&prng, self->seed ^ UINT64_C(0x726567697026));
-    if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, 16)) { return; }
+    if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, one_of)) { return; }
     const bool equal = prng_chance(&prng, 1, 2);
     self->far_ns_max = prng_between(&prng, 35, 250) * MS;
     self->far_ns_min = equal ? self->far_ns_max : 0;
@@ -370,11 +375,11 @@ static void draw_regions(struct sim_plan *self) {
     self->warm_ns += far_call_ns(self);
 }
 
-// An eighth of the worlds without storms has narrow links, which a few entries crowd.
-static void draw_links(struct sim_plan *self) {
+// Some of the worlds without storms have narrow links, which a few entries crowd.
+static void draw_links(struct sim_plan *self, uint32_t one_of) {
     struct prng prng;
     prng_init(&prng, self->seed ^ UINT64_C(0x6c696e6b73));
-    if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, 8)) { return; }
+    if (self->storm != SIM_STORM_NONE || !prng_chance(&prng, 1, one_of)) { return; }
     self->byte_ns = prng_between(&prng, 200, 2000);
 }
 
@@ -445,29 +450,46 @@ static void draw_slow_stores(struct sim_plan *self) {
     self->pause_one_of = UINT32_C(8) << prng_below(&prng, 5);
 }
 
-void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
-                   uint64_t faults_allowed) {
-    struct prng prng;
-    prng_init(&prng, seed);
-    *self = (struct sim_plan){.id = id, .seed = seed, .newest_version = plans[id].newest_version};
-    self->grants = id >= SIM_PLAN_V9;
-    self->expiry = self->sweeps = self->large_values = self->avoids_outcasts = id >= SIM_PLAN_V10;
-    draw_cluster(self, &prng);
-    draw_load(self, &prng);
-    draw_faults(self, &prng);
+// The plans up to V10, whose features depend on each other and on remainders of the seed.
+static void draw_layered(struct sim_plan *self) {
+    self->grants = self->id >= SIM_PLAN_V9;
+    self->expiry = self->sweeps = self->avoids_outcasts = self->id >= SIM_PLAN_V10;
     draw_storm(self);
     draw_txns(self);
     draw_talks(self);
     draw_lead(self);
     draw_version(self);
-    draw_regions(self);
-    draw_links(self);
+    draw_regions(self, 16);
+    draw_links(self, 8);
     draw_ids(self);
     draw_actors(self);
     draw_splits(self);
     draw_operations(self);
     draw_retention(self);
     draw_slow_stores(self);
+}
+
+static void draw_mixed(struct sim_plan *self, struct prng *prng) {
+    if (prng_chance(prng, 1, 2)) { draw_storm(self); }
+    draw_regions(self, 6);
+    draw_links(self, 5);
+    sim_plan_mix(self);
+    draw_lead(self);
+}
+
+void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
+                   uint64_t faults_allowed) {
+    struct prng prng;
+    prng_init(&prng, seed);
+    *self = (struct sim_plan){.id = id, .seed = seed, .newest_version = plans[id].newest_version};
+    draw_cluster(self, &prng);
+    draw_load(self, &prng);
+    draw_faults(self, &prng);
+    if (id <= SIM_PLAN_V10) {
+        draw_layered(self);
+    } else {
+        draw_mixed(self, &prng);
+    }
     self->faults &= faults_allowed;
     clear_absent(self);
 }
@@ -516,6 +538,26 @@ void sim_plan_ordinary(struct sim_plan *self) {
     self->kept_us = 0;
 }
 
+static void print_features(const struct sim_plan *self) {
+    if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
+    if (self->ids) { (void)printf(" ids"); }
+    if (self->counts) { (void)printf(" counts"); }
+    if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
+    if (self->streams) { (void)printf(" streams"); }
+    if (self->pause_one_of != 0) { (void)printf(" workers"); }
+    if (self->debt_every_ns != 0) { (void)printf(" debts"); }
+    if (self->sleeper) { (void)printf(" sleeper"); }
+    if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
+    if (self->tokens) { (void)printf(" tokens"); }
+    if (self->split_every_ns != 0) { (void)printf(" splits"); }
+    if (self->operates) { (void)printf(" driver"); }
+    if (self->retention_ms != 0) { (void)printf(" gc"); }
+    if (self->grants) { (void)printf(" grants"); }
+    if (self->expiry) { (void)printf(" expiry"); }
+    if (self->disasters) { (void)printf(" disasters"); }
+    if (self->clock_error_us_max != 0) { (void)printf(" clock_large"); }
+}
+
 void sim_plan_print(const struct sim_plan *self) {
     (void)printf("plan=%s ", sim_plan_name(self->id));
     (void)printf("seed=%" PRIu64 " nodes=%" PRIu32 " members=%" PRIu32 " shards=%" PRIu32
@@ -533,16 +575,7 @@ void sim_plan_print(const struct sim_plan *self) {
         (void)printf(" far=%" PRIu64 "..%" PRIu64 "ms", self->far_ns_min / MS,
                      self->far_ns_max / MS);
     }
-    if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
-    if (self->ids) { (void)printf(" ids"); }
-    if (self->counts) { (void)printf(" counts"); }
-    if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
-    if (self->streams) { (void)printf(" streams"); }
-    if (self->pause_one_of != 0) { (void)printf(" workers"); }
-    if (self->debt_every_ns != 0) { (void)printf(" debts"); }
-    if (self->sleeper) { (void)printf(" sleeper"); }
-    if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
-    if (self->tokens) { (void)printf(" tokens"); }
+    print_features(self);
     if (self->old_version != 0) {
         (void)printf(" version=%" PRIu32 "%s%s", self->old_version, self->old_nodes ? ",mixed" : "",
                      self->upgrade_after_ns != 0 ? ",raised" : "");

@@ -90,6 +90,7 @@ enum sim_plan_id {
     SIM_PLAN_V8,
     SIM_PLAN_V9,
     SIM_PLAN_V10,
+    SIM_PLAN_V10_MIXED,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -144,7 +145,7 @@ struct sim_plan {
     uint64_t flush_slow_ns;  // flushes take this much longer
     uint64_t disk_slow_ns;   // thresholds of the watchdog: this, four times and sixteen times it
     uint64_t frontier_ns;
-    uint64_t retention_ms;   // of the keyspace, once the load has set it; 0 = nothing is collected
+    uint64_t retention_ms;   // of the keyspace, once the load has set it; 0 = the default
     bool sweeps;             // run between compactions
     uint64_t kept_us;        // outcomes and records of transactions; 0 = as long as in production
     uint32_t miss_one_of;    // moves of a cursor, for one that is not cached
@@ -158,7 +159,7 @@ struct sim_plan {
     uint32_t read_percent;
     uint32_t condition_percent;  // of commits
     uint32_t repeat_percent;     // of commits
-    bool large_values;           // some values are padded
+    bool narrow_ranges;          // scans and range deletes avoid other workloads' keys
     bool sticky;                 // each client keeps to one gateway, mostly
     uint32_t txn_client_count;   // of transactions over several shards; 0 = none in this world
     uint32_t talk_percent;       // of those that append to lists: interactive
@@ -181,13 +182,17 @@ struct sim_plan {
     uint32_t fault_max;  // no more than so many are begun; shrinking lowers it
     uint64_t fault_every_ns;
     uint64_t fault_lasts_ns;
-    bool clock_hours;
+    bool rotates_faults;          // the kinds take turns, and aim to have an effect
+    bool clock_hours;             // clocks jump by hours, and the final checks are lenient
+    uint64_t clock_error_us_max;  // of large errors (wall_clocks.h); 0 = none
+    uint64_t degraded_ns;         // how long workloads go on while some nodes stay broken
     enum sim_storm storm;
     bool operates;              // the driver runs, and a steward gives it orders
     bool disasters;             // two nodes are lost at once, and shards are recovered
     bool heal_all;              // before liveness is asked for; else only a majority of each group
     uint32_t newest_version;    // that the newest program of the run speaks
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
+    bool completes_upgrade;     // the operator restarts old nodes, and the upgrade must succeed
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
     uint64_t upgrade_after_ns;  // into the load: from then on an upgrade is asked for; 0 = never
 };
@@ -195,6 +200,11 @@ struct sim_plan {
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.
 static inline bool sim_plan_heals(const struct sim_plan *self) {
     return self->operates && self->old_version == 0;
+}
+
+// Tells whether frontiers may move. A large clock error can pass the default retention too.
+static inline bool sim_plan_collects(const struct sim_plan *self) {
+    return self->retention_ms != 0 || self->clock_error_us_max != 0;
 }
 
 // The version that the cluster is founded at.

@@ -33,10 +33,35 @@ static void test_plan_budget_is_whole_where_outcomes_are_kept(void **state) {
     assert_int_equal(sim_plan_budget(&plan, 60000 * MS, 3000 * MS), 3000 * MS);
 }
 
+static bool has_all_features(const struct sim_plan *plan) {
+    return plan->txn_client_count > 0 && plan->talk_percent > 0 && plan->ids && plan->counts &&
+           plan->effects && plan->traces && plan->streams && plan->grants && plan->expiry &&
+           plan->split_every_ns > 0 && plan->operates && plan->retention_ms > 0 &&
+           plan->pause_one_of > 0;
+}
+
+// Goal: seeds of any magnitude run the newest version, and one in ten has all features. A new
+// cluster version fails this test until it has a plan.
+static void test_plan_current_runs_the_whole_product(void **state) {
+    (void)state;
+    for (uint64_t first = 1; first < UINT64_MAX / 3; first *= 3) {
+        uint32_t complete = 0;
+        for (uint64_t seed = first; seed < first + 10; seed++) {
+            struct sim_plan plan;
+            sim_plan_draw(&plan, SIM_PLAN_CURRENT, seed, SIM_FAULTS_ALL);
+            assert_int_equal(plan.newest_version, CLUSTER_VERSION_MAX);
+            assert_true(plan.old_version == 0 || plan.completes_upgrade);
+            complete += has_all_features(&plan);
+        }
+        assert_true(complete >= 1);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_plan_budget_ends_before_outcomes_are_forgotten),
         cmocka_unit_test(test_plan_budget_is_whole_where_outcomes_are_kept),
+        cmocka_unit_test(test_plan_current_runs_the_whole_product),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,8 +48,11 @@ static void run_child(const struct sim_runner *self, const struct sim_plan *plan
 
 void sim_runner_run(const struct sim_runner *self, const struct sim_plan *plan,
                     struct sim_run_report *out) {
+    sim_runner_finish(sim_runner_start(self, plan), out);
+}
+
+struct sim_child sim_runner_start(const struct sim_runner *self, const struct sim_plan *plan) {
     int pipes[2];
-    *out = (struct sim_run_report){0};
     (void)fflush(NULL);
     if (pipe(pipes) != 0) { FATAL("no pipe: %s", strerror(errno)); }
     pid_t child = fork();
@@ -59,15 +62,20 @@ void sim_runner_run(const struct sim_runner *self, const struct sim_plan *plan,
         run_child(self, plan, pipes[1]);
     }
     (void)close(pipes[1]);
+    return (struct sim_child){child, pipes[0]};
+}
+
+void sim_runner_finish(struct sim_child child, struct sim_run_report *out) {
+    *out = (struct sim_run_report){0};
     size_t got = 0;
     ssize_t n = 0;
     do {
-        n = read(pipes[0], (char *)&out->result + got, sizeof(out->result) - got);
+        n = read(child.fd, (char *)&out->result + got, sizeof(out->result) - got);
         got += n > 0 ? (size_t)n : 0;
     } while (n > 0);
-    (void)close(pipes[0]);
+    (void)close(child.fd);
     int status = 0;
-    (void)waitpid(child, &status, 0);
+    (void)waitpid(child.pid, &status, 0);
     out->died = got != sizeof(out->result) || status != 0;
     out->passed = !out->died && !out->result.failed;
     if (out->died) {
@@ -92,6 +100,7 @@ void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report
     const struct sim_result *result = &report->result;
     *(report->passed ? &self->passed : &self->failed) += 1;
     if (report->died) { return; }
+    if (report->passed) { sim_coverage_add(&self->coverage, &result->seen); }
     self->ops += result->ops;
     self->committed_ok += result->stats.ok;
     self->unknown += result->stats.unknown;
@@ -144,6 +153,19 @@ void sim_totals_print(const struct sim_totals *self, double cpu_seconds) {
                  "second %.1f ops, %.1f faults, %.0f events\n",
                  simulated, cpu_seconds, simulated / cpu_seconds, (double)self->ops / simulated,
                  (double)self->faults / simulated, (double)self->events / simulated);
+}
+
+void sim_totals_check_pairs(struct sim_totals *self, bool required) {
+    const uint32_t missing = sim_coverage_missing(&self->coverage);
+    sim_coverage_print(&self->coverage, stdout);
+    if (missing == 0) { return; }
+    if (required) {
+        (void)printf("FAILED: %u pairs never met\n", missing);
+        self->failed++;
+    } else {
+        (void)printf("%u pairs never met; %d runs of the current plan must cover all\n", missing,
+                     SIM_PAIRS_RUNS_MIN);
+    }
 }
 
 double sim_real_seconds(void) {

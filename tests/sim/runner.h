@@ -8,6 +8,8 @@
 
 #include "tests/sim/world.h"
 
+#include <sys/types.h>
+
 struct sim_runner {
     bool twice;   // and compare the hashes
     bool silent;  // children print nothing (mutants are meant to fail)
@@ -22,6 +24,14 @@ struct sim_run_report {
 
 void sim_runner_run(const struct sim_runner *self, const struct sim_plan *plan,
                     struct sim_run_report *out);
+
+// The two halves of sim_runner_run, for several runs at once.
+struct sim_child {
+    pid_t pid;
+    int fd;  // readable when the run has ended
+};
+struct sim_child sim_runner_start(const struct sim_runner *self, const struct sim_plan *plan);
+void sim_runner_finish(struct sim_child child, struct sim_run_report *out);
 
 struct sim_range {
     uint64_t first;
@@ -55,10 +65,15 @@ struct sim_totals {
     uint64_t clock_steps;
     uint32_t split_paths;
     struct sim_txn_stats txns;
+    struct sim_coverage coverage;  // of the runs that passed
 };
 void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report);
 // cpu_seconds: of processor time, for one run of each world.
 void sim_totals_print(const struct sim_totals *self, double cpu_seconds);
+// From this many runs of the current plan on, no pair is missing by chance (README.md, "Coverage").
+enum { SIM_PAIRS_RUNS_MIN = 1000 };
+// Prints the coverage. If all pairs are required and one never met, counts a failure.
+void sim_totals_check_pairs(struct sim_totals *self, bool required);
 // Real seconds since some moment.
 double sim_real_seconds(void);
 // Seconds of processor time that the worlds run so far have used.

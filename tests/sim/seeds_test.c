@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The swarm of continuous integration: the seeds of LIGHTCONE_SEEDS (A..B), or 1..300, each run
-// twice, and the seeds that failed once (regressions.txt). Its last line is "N passed, N failed".
+// The swarms that run as tests. The last line of output is "N passed, N failed".
+//
+//   seeds_test regressions FILE   the runs that once failed
+//   seeds_test frozen FILE        those and a sample of each frozen plan, all twice; sharded
+//   seeds_test current A..B ...   seeds of the current plan, a tenth of them twice; sharded
+//   seeds_test fresh A..B         the same, but LIGHTCONE_SEEDS overrides the range
+//   seeds_test pairs A..B         the same, and then further seeds until every pair has met
+#include "dataplane/base/assert.h"
 #include "tests/sim/runner.h"
 
 #include <inttypes.h>
@@ -8,13 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct sim_runner runner = {.twice = true};
-
-static void run(enum sim_plan_id id, uint64_t seed, struct sim_totals *totals) {
+static void run(enum sim_plan_id id, uint64_t seed, bool twice, struct sim_totals *totals) {
     struct sim_plan plan;
     struct sim_run_report report;
     sim_plan_draw(&plan, id, seed, SIM_FAULTS_ALL);
-    sim_runner_run(&runner, &plan, &report);
+    sim_runner_run(&(struct sim_runner){.twice = twice}, &plan, &report);
     sim_totals_add(totals, &report);
     if (report.passed) { return; }
     sim_plan_print(&plan);
@@ -23,71 +27,127 @@ static void run(enum sim_plan_id id, uint64_t seed, struct sim_totals *totals) {
                  report.result.failure, seed, sim_plan_name(id), seed);
 }
 
-// A line begins with a plan and a seed; the rest is a comment, and so is a line that begins with '#'.
-static bool run_regressions(const char *path, struct sim_totals *totals) {
+// Bazel's protocol for sharded tests.
+static bool is_in_shard(uint64_t item) {
+    const char *count = getenv("TEST_TOTAL_SHARDS");
+    const char *index = getenv("TEST_SHARD_INDEX");
+    if (count == NULL || index == NULL) { return true; }
+    return item % strtoull(count, NULL, 10) == strtoull(index, NULL, 10);
+}
+
+// A swarm that never gets to something proves nothing about it.
+static void require(bool reached, const char *what, struct sim_totals *totals) {
+    if (reached) { return; }
+    (void)printf("FAILED: no run reached %s\n", what);
+    totals->failed++;
+}
+
+// --- Frozen plans ---
+
+// A line has a plan, a seed and a comment, or begins with '#'.
+static void run_regressions(const char *path, bool twice, struct sim_totals *totals) {
     FILE *file = fopen(path, "r");
-    if (file == NULL) {
-        (void)printf("FAILED: cannot read %s\n", path);
-        return false;
-    }
+    if (file == NULL) { FATAL("cannot read %s", path); }
     char line[512];
     while (fgets(line, sizeof(line), file) != NULL) {
         if (line[0] == '#') { continue; }
         char *rest = NULL;
+        char *end = NULL;
         enum sim_plan_id id;
-        if (!sim_plan_find(strtok_r(line, " ", &rest), &id)) {
-            totals->failed++;
-            continue;
-        }
-        run(id, strtoull(rest, NULL, 10), totals);
+        if (!sim_plan_find(strtok_r(line, " ", &rest), &id)) { FATAL("unknown plan %s", line); }
+        const uint64_t seed = strtoull(rest, &end, 10);
+        if (end == rest) { FATAL("no seed after plan %s", line); }
+        run(id, seed, twice, totals);
     }
     (void)fclose(file);
-    return true;
+    const char *missed = sim_splits_path_missed(totals->split_paths);
+    require(missed == NULL, missed, totals);
 }
 
-// What a swarm of some size must have come to, lest it proves nothing about it.
-static bool reached_all(const struct sim_range *range, const struct sim_totals *totals) {
-    enum { SWARM_MIN = 100 };
-    if (range->last - range->first + 1 < SWARM_MIN) { return true; }
-    // The seeds of regressions.txt reach the rarest.
-    const char *missed = totals->clock_steps == 0 ? "node.clock.stepped"
-                                                  : sim_splits_path_missed(totals->split_paths);
-    if (totals->recoveries == 0) { missed = "a recovery"; }
-    if (totals->collected == 0) { missed = "a compaction that drops something"; }
-    if (totals->revoked == 0) { missed = "a grant that is removed"; }
-    if (totals->expired == 0) { missed = "a key that has expired"; }
-    if (totals->fenced == 0) { missed = "a commit of a lock's former owner"; }
-    if (totals->jobs == 0) { missed = "a job of a worker"; }
-    if (totals->stalls == 0) { missed = "a stalled store"; }
-    if (missed != NULL) { (void)printf("FAILED: no world reached %s\n", missed); }
-    return missed == NULL;
+struct sample {
+    enum sim_plan_id id;
+    struct sim_range seeds;
+    uint32_t skipped;  // a bit for each remainder of the seed modulo 4
+};
+
+static const struct sample samples[] = {
+    {SIM_PLAN_V5, {1, 150}, 0},
+    {SIM_PLAN_V5, {151, 300}, 0},
+    {SIM_PLAN_V6_SPLITS, {40000001, 40000050}, 0},
+    {SIM_PLAN_V6, {50000001, 50000050}, 0},
+    {SIM_PLAN_V7, {60000001, 60000050}, 0},
+    {SIM_PLAN_V8, {70000001, 70000050}, 0},
+    {SIM_PLAN_V9, {80000001, 80000050}, 1 << 0 | 1 << 3},
+    {SIM_PLAN_V10, {90000001, 90000050}, 1 << 1 | 1 << 2},
+};
+enum { SAMPLE_COUNT = sizeof(samples) / sizeof(samples[0]) };
+
+static void run_sample(const struct sample *sample, struct sim_totals *totals) {
+    const enum sim_plan_id id = sample->id;
+    for (uint64_t seed = sample->seeds.first; seed <= sample->seeds.last; seed++) {
+        if ((sample->skipped >> seed % 4 & 1) == 0) { run(id, seed, true, totals); }
+    }
+    require(id != SIM_PLAN_V5 || totals->clock_steps > 0, "node.clock.stepped", totals);
+    require(id != SIM_PLAN_V7 || totals->recoveries > 0, "a recovery", totals);
+    require(id != SIM_PLAN_V8 || totals->collected > 0, "a compaction that drops something",
+            totals);
+    require(id != SIM_PLAN_V9 || totals->revoked > 0, "a grant that is removed", totals);
+    if (id != SIM_PLAN_V10) { return; }
+    require(totals->expired > 0, "a key that has expired", totals);
+    require(totals->fenced > 0, "a commit of a lock's former owner", totals);
+    require(totals->jobs > 0, "a job of a worker", totals);
+    require(totals->stalls > 0, "a stalled store", totals);
+}
+
+static void run_frozen(const char *path, struct sim_totals *totals) {
+    for (uint32_t i = 0; i < SAMPLE_COUNT; i++) {
+        if (is_in_shard(i)) { run_sample(&samples[i], totals); }
+    }
+    if (is_in_shard(SAMPLE_COUNT)) { run_regressions(path, true, totals); }
+}
+
+// --- The current plan ---
+
+static void run_current(const char *seeds, bool until_all_pairs, struct sim_totals *totals) {
+    struct sim_range range;
+    if (!sim_range_parse(seeds, &range)) { FATAL("seeds must be A..B, not \"%s\"", seeds); }
+    uint64_t seed = range.first;
+    do {
+        // One in ten, but not always the one that has all features.
+        const bool twice = seed % 10 == seed / 10 % 10;
+        if (is_in_shard(seed)) { run(SIM_PLAN_CURRENT, seed, twice, totals); }
+    } while (seed++ < range.last);
+    // Any change to the product changes what the runs get to, so no short range always has all pairs.
+    while (until_all_pairs && totals->failed == 0 && totals->passed < SIM_PAIRS_RUNS_MIN &&
+           sim_coverage_missing(&totals->coverage) > 0) {
+        run(SIM_PLAN_CURRENT, seed++, false, totals);
+    }
 }
 
 int main(int argc, char **argv) {
+    const char *mode = argc >= 3 ? argv[1] : "";
     const char *wanted = getenv("LIGHTCONE_SEEDS");
-    struct sim_range range;
-    if (!sim_range_parse(wanted != NULL ? wanted : "1..300", &range)) {
-        (void)printf("LIGHTCONE_SEEDS wants A..B, not \"%s\"\n0 passed, 1 failed\n", wanted);
-        return 1;
-    }
     struct sim_totals totals = {0};
-    if (argc > 1 && !run_regressions(argv[1], &totals)) { totals.failed++; }
-    for (uint64_t seed = range.first; seed <= range.last; seed++) {
-        run(SIM_PLAN_V5, seed, &totals);
+    if (strcmp(mode, "regressions") == 0) {
+        run_regressions(argv[2], false, &totals);
+    } else if (strcmp(mode, "frozen") == 0) {
+        run_frozen(argv[2], &totals);
+    } else if (strcmp(mode, "current") == 0) {
+        for (int i = 2; i < argc; i++) {
+            run_current(argv[i], false, &totals);
+        }
+    } else if (strcmp(mode, "fresh") == 0) {
+        run_current(wanted != NULL ? wanted : argv[2], false, &totals);
+    } else if (strcmp(mode, "pairs") == 0) {
+        run_current(argv[2], true, &totals);
+    } else {
+        (void)fprintf(stderr,
+                      "usage: seeds_test regressions|frozen FILE, or current|fresh|pairs A..B\n");
+        return 2;
     }
-    // A sixth as many worlds in which shards split, as many with the driver, with losses, and with
-    // retention; half of that with grants, and as many with expiry.
-    for (uint64_t i = 0; i <= (range.last - range.first) / 6; i++) {
-        const uint64_t offset = range.first + i;
-        run(SIM_PLAN_V6_SPLITS, 40000000 + offset, &totals);
-        run(SIM_PLAN_V6, 50000000 + offset, &totals);
-        run(SIM_PLAN_V7, 60000000 + offset, &totals);
-        run(SIM_PLAN_V8, 70000000 + offset, &totals);
-        run(i % 4 < 2 ? SIM_PLAN_V9 : SIM_PLAN_V10, (i % 4 < 2 ? 80000000 : 90000000) + offset,
-            &totals);
-    }
-    if (!reached_all(&range, &totals)) { totals.failed++; }
-    sim_totals_print(&totals, sim_cpu_seconds() / 2);
+    sim_totals_check_pairs(&totals, totals.passed >= SIM_PAIRS_RUNS_MIN);
+    sim_totals_print(&totals, 0);
+    (void)printf("%.1f CPU seconds\n", sim_cpu_seconds());
     (void)printf("%" PRIu64 " passed, %" PRIu64 " failed\n", totals.passed, totals.failed);
     return totals.failed == 0 ? 0 : 1;
 }

@@ -8,15 +8,20 @@
 #include <popt.h>
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+enum { JOBS_MAX = 256 };
 
 struct options {
     long long seed;
     char *seeds;
     char *plan;
     enum sim_plan_id plan_id;
+    int jobs;
+    int pairs;
     int minutes;
     int trace;
     int verbose;
@@ -116,21 +121,6 @@ static void print_replay(const struct options *options, const struct sim_plan *p
     (void)printf(" --trace\n");
 }
 
-static bool run_seed(const struct options *options, uint64_t seed, struct sim_totals *totals) {
-    struct sim_runner runner = {.twice = !options->once, .echo = options->trace};
-    struct sim_plan plan;
-    struct sim_run_report report;
-    make_plan(options, seed, &plan);
-    sim_runner_run(&runner, &plan, &report);
-    sim_totals_add(totals, &report);
-    if (!report.passed || options->verbose) { print_report(&plan, &report); }
-    if (!report.passed) {
-        (void)printf("FAILED: %s\n", report.result.failure);
-        print_replay(options, &plan);
-    }
-    return report.passed;
-}
-
 static bool still_fails(const struct options *options, struct sim_run_report *out) {
     struct sim_runner runner = {.silent = true};
     struct sim_plan plan;
@@ -190,6 +180,67 @@ static void shrink(const struct options *options) {
     print_replay(&best, &plan);
 }
 
+struct seed_job {
+    struct sim_plan plan;
+    struct sim_child child;
+};
+
+static void finish_job(const struct options *options, const struct seed_job *job,
+                       struct sim_totals *totals) {
+    struct sim_run_report report;
+    sim_runner_finish(job->child, &report);
+    sim_totals_add(totals, &report);
+    if (!report.passed || options->verbose) { print_report(&job->plan, &report); }
+    if (report.passed) { return; }
+    (void)printf("FAILED: %s\n", report.result.failure);
+    print_replay(options, &job->plan);
+    if (options->shrink) {
+        struct options one = *options;
+        one.seed = (long long)job->plan.seed;
+        shrink(&one);
+    }
+}
+
+// Returns a job that has ended, or the first one if the wait was interrupted.
+static struct seed_job *await_job(struct seed_job *jobs, int count) {
+    struct pollfd fds[JOBS_MAX];
+    for (int i = 0; i < count; i++) {
+        fds[i] = (struct pollfd){.fd = jobs[i].child.fd, .events = POLLIN};
+    }
+    (void)poll(fds, (nfds_t)count, -1);
+    for (int i = 0; i < count; i++) {
+        if (fds[i].revents != 0) { return &jobs[i]; }
+    }
+    return jobs;
+}
+
+static void run_range(const struct options *options, struct sim_range range,
+                      struct sim_totals *totals) {
+    const struct sim_runner runner = {.twice = !options->once, .echo = options->trace};
+    const double end = sim_real_seconds() + 60.0 * options->minutes;
+    struct seed_job jobs[JOBS_MAX];
+    int count = 0;
+    bool more = true;
+    for (uint64_t seed = range.first; more || count > 0;) {
+        if (more && count < options->jobs) {
+            struct seed_job *job = &jobs[count++];
+            make_plan(options, seed, &job->plan);
+            job->child = sim_runner_start(&runner, &job->plan);
+            more = seed++ < range.last;
+            continue;
+        }
+        struct seed_job *job = await_job(jobs, count);
+        finish_job(options, job, totals);
+        *job = jobs[--count];
+        if (options->minutes > 0 && sim_real_seconds() > end) { more = false; }
+    }
+}
+
+static bool is_unrestricted(const struct options *options) {
+    return options->plan_id == SIM_PLAN_CURRENT && options->fault_mask == SIM_FAULTS_ALL &&
+           options->fault_max == 0 && options->fault_ms == 0 && !options->ordinary;
+}
+
 static int run_all(const struct options *options) {
     struct sim_range range = {(uint64_t)options->seed, (uint64_t)options->seed};
     if (options->seeds != NULL && !sim_range_parse(options->seeds, &range)) {
@@ -197,15 +248,10 @@ static int run_all(const struct options *options) {
         return 2;
     }
     struct sim_totals totals = {0};
-    double begin = sim_real_seconds();
-    for (uint64_t seed = range.first; seed <= range.last; seed++) {
-        if (!run_seed(options, seed, &totals) && options->shrink) {
-            struct options one = *options;
-            one.seed = (long long)seed;
-            shrink(&one);
-        }
-        double spent = sim_real_seconds() - begin;
-        if (options->minutes > 0 && spent > 60.0 * options->minutes) { break; }
+    run_range(options, range, &totals);
+    if (options->seeds != NULL || options->pairs) {
+        const bool large = totals.passed + totals.failed >= SIM_PAIRS_RUNS_MIN;
+        sim_totals_check_pairs(&totals, options->pairs || (large && is_unrestricted(options)));
     }
     double spent = sim_cpu_seconds();
     sim_totals_print(&totals, options->once ? spent : spent / 2);
@@ -214,11 +260,15 @@ static int run_all(const struct options *options) {
 }
 
 int main(int argc, const char **argv) {
-    struct options options = {.seed = 1, .plan_id = SIM_PLAN_CURRENT, .fault_mask = SIM_FAULTS_ALL};
+    struct options options = {
+        .seed = 1, .jobs = 1, .plan_id = SIM_PLAN_CURRENT, .fault_mask = SIM_FAULTS_ALL};
     struct poptOption table[] = {
         {"seed", 's', POPT_ARG_LONGLONG, &options.seed, 0, "replay one seed", "N"},
         {"seeds", 'S', POPT_ARG_STRING, &options.seeds, 0, "run a range of seeds", "A..B"},
         {"plan", 'p', POPT_ARG_STRING, &options.plan, 0, "use a frozen plan", "NAME"},
+        {"jobs", 'j', POPT_ARG_INT, &options.jobs, 0, "run so many seeds at once", "N"},
+        {"pairs", 0, POPT_ARG_NONE, &options.pairs, 0, "require all pairs, even of few seeds",
+         NULL},
         {"minutes", 'm', POPT_ARG_INT, &options.minutes, 0, "stop after so long", "M"},
         {"trace", 't', POPT_ARG_NONE, &options.trace, 0, "print every event", NULL},
         {"verbose", 'v', POPT_ARG_NONE, &options.verbose, 0, "print every seed", NULL},
@@ -238,6 +288,7 @@ int main(int argc, const char **argv) {
     good = good && (options.faults == NULL || parse_faults(options.faults, &options.fault_mask));
     good = good && (options.mutant == NULL || parse_mutant(options.mutant, &options.mutant_kind));
     good = good && (options.plan == NULL || sim_plan_find(options.plan, &options.plan_id));
+    good = good && options.jobs >= 1 && options.jobs <= JOBS_MAX;
     if (good) {
         code = run_all(&options);
     } else {

@@ -82,11 +82,25 @@ static void retire(struct sim_world *world, const struct catalog *catalog) {
     }
 }
 
+// The driver has acted if a node is dead or decommissioned, or if a shard moves that the operator
+// has not placed.
+static void note_driver(struct sim_world *world, const struct catalog *catalog) {
+    bool *acted = &world->seen.features[SIM_FEATURE_DRIVER];
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        *acted |= node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_DECOMMISSIONED;
+    }
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        *acted |= world->operator.placed == 0 && catalog_shard_at(catalog, i)->target_count > 0;
+    }
+}
+
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_steward *self = &world->steward;
     sim_world_put(world, event, world->now_ns + STEP_NS);
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_6) { return; }
+    note_driver(world, catalog);
     struct sim_node *gateway = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     const struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (!self->call.active && gateway->up && !sim_node_is_paused(gateway) &&

@@ -54,15 +54,45 @@ static void start_new_programs(struct sim_world *world) {
     }
 }
 
+// One step of a rolling upgrade.
+static void restart_old_node(struct sim_world *world) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        struct sim_node *node = &world->nodes[i];
+        if (!node->up || node->spoken == world->plan.newest_version) { continue; }
+        sim_node_crash(node);
+        node->spoken = world->plan.newest_version;
+        world->acting = node;
+        sim_node_start(node);
+        return;
+    }
+}
+
+bool sim_upgrade_has_reached(const struct sim_world *world, uint32_t version) {
+    if (sim_plan_version(&world->plan) >= version) { return true; }
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const uint32_t known = world->nodes[i].versions.known;  // 0 after a wipe
+        if (known != 0 && known < version) { return false; }
+    }
+    return true;
+}
+
+bool sim_upgrade_is_complete(struct sim_world *world) {
+    return !world->plan.completes_upgrade ||
+           (world->upgrade.raised > 0 &&
+            sim_upgrade_has_reached(world, world->plan.newest_version));
+}
+
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_upgrade *self =
         (struct sim_upgrade *)((char *)event - offsetof(struct sim_upgrade, step));
     if (self->raised > 0) { return; }
     sim_world_put(world, &self->step, world->now_ns + STEP_NS);
-    if (world->clients_stop) {
+    const bool resumes = world->plan.completes_upgrade && world->steward.last_client_done;
+    if (world->clients_stop && !resumes) {
         start_new_programs(world);
         return;
     }
+    if (world->plan.completes_upgrade) { restart_old_node(world); }
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (is_under_way(self) || !node->up || sim_node_is_paused(node)) { return; }
     if (node->spoken != world->plan.newest_version) { return; }

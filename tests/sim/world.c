@@ -396,13 +396,14 @@ static void sleep_an_hour(struct sim_world *self) {
     (void)sim_world_until(self, hour_ns, never);
 }
 
-static void load(struct sim_world *self) {
-    if (self->failed) { return; }
-    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "load", 0, 0, 0);
-    for (uint32_t i = 0; i < self->plan.client_count; i++) {
-        sim_client_start(&self->clients[i]);
-    }
-    sim_txn_start(&self->txns);
+static bool has_newer_features(struct sim_world *self) {
+    return sim_upgrade_has_reached(self, CLUSTER_VERSION_5);
+}
+
+// These bypass the API, which would refuse them in an older cluster.
+static void start_newer_workloads(struct sim_world *self) {
+    if (self->newer_workloads || !has_newer_features(self)) { return; }
+    self->newer_workloads = true;
     sim_ids_start(&self->ids);
     sim_effects_start(self);
     if (self->plan.streams) {
@@ -410,6 +411,16 @@ static void load(struct sim_world *self) {
         sim_watches_start(self);
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
+}
+
+static void load(struct sim_world *self) {
+    if (self->failed) { return; }
+    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "load", 0, 0, 0);
+    for (uint32_t i = 0; i < self->plan.client_count; i++) {
+        sim_client_start(&self->clients[i]);
+    }
+    sim_txn_start(&self->txns);
+    start_newer_workloads(self);
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
     if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
@@ -425,13 +436,18 @@ static void load(struct sim_world *self) {
     sim_losses_start(&self->losses);
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
-    (void)sim_world_until(self, self->plan.fault_ns, never);
+    // An upgraded cluster gets as much time with faults as a new one.
+    if (!self->plan.completes_upgrade ||
+        sim_world_until(self, self->plan.fault_ns, sim_upgrade_is_complete)) {
+        start_newer_workloads(self);
+        (void)sim_world_until(self, self->plan.fault_ns, never);
+    }
 }
 
 // Whether a set of nodes leaves a group the majority of its voters. One that is hollow counts as
 // missed, as a damaged node does: it votes and stores and cannot lead or answer, so a group most of
 // whose voters are hollow waits for those that are not (docs/LIMITS.md), which must not be broken
-// for good then. (Seed 104886: two of three were receiving snapshots from the third.)
+// for good then. (v5 seed 104886: two of three were receiving snapshots from the third.)
 static bool spares(const struct sim_world *self, const struct shard_descriptor *at,
                    uint32_t broken) {
     uint32_t voters = 0;
@@ -487,9 +503,14 @@ static void end_changes(struct sim_world *self) {
 }
 
 static bool settle_majority(struct sim_world *self) {
+    self->actors_go_on = self->plan.degraded_ns > 0;
     end_changes(self);
     self->broken = draw_broken(self);
     sim_faults_heal_but(&self->faults, self->broken);
+    if (self->actors_go_on && self->broken != 0) {
+        (void)sim_world_until(self, self->plan.degraded_ns, never);
+    }
+    self->actors_go_on = false;
     if (self->plan.disasters && !within(self, 40, sim_losses_are_recovered, "shards recovered")) {
         return false;
     }
@@ -508,12 +529,17 @@ static bool is_at_rest(struct sim_world *self) {
 
 static void settle(struct sim_world *self) {
     if (self->failed) { return; }
+    self->seen.features[SIM_FEATURE_UPGRADE] = self->upgrade.raised > 0;
     self->clients_stop = true;
     sim_debts_stop(self);
     if (!settle_majority(self)) { return; }
     self->broken = 0;
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
+    if (self->plan.completes_upgrade && !within(self, 40, sim_upgrade_is_complete, "upgraded")) {
+        return;
+    }
+    start_newer_workloads(self);
     if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     if (self->plan.grants &&
         (!within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
@@ -521,7 +547,7 @@ static void settle(struct sim_world *self) {
         return;
     }
     if (self->plan.streams) { sim_deliveries_finish(self); }
-    if (self->plan.retention_ms != 0 && !self->failed) {
+    if (sim_plan_collects(&self->plan) && !self->failed) {
         sim_archive_finish(&self->archive);
         if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
     }
@@ -634,6 +660,27 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     }
 }
 
+// Adds what the counters show to what the parts of the world have noted.
+static void fill_seen(const struct sim_world *self, struct sim_result *out) {
+    struct sim_observed *seen = &out->seen;
+    *seen = self->seen;
+    seen->first_version = seen->last_version = sim_plan_version(&self->plan);
+    for (uint32_t i = 0; i < self->plan.node_count; i++) {
+        const uint32_t known = self->nodes[i].versions.known;
+        if (known > seen->last_version) { seen->last_version = known; }
+    }
+    seen->features[SIM_FEATURE_TRANSACTIONS] = out->txns.ok > 0;
+    seen->features[SIM_FEATURE_INTERACTIVE] = out->txns.talks > 0;
+    seen->features[SIM_FEATURE_COUNTS] = self->counts.count > 0;
+    seen->features[SIM_FEATURE_SPLITS] = out->splits > 0;
+    seen->features[SIM_FEATURE_GC] = out->collected > 0;
+    seen->features[SIM_FEATURE_GRANTS] = out->revoked > 0;
+    seen->features[SIM_FEATURE_EXPIRY] = out->expired > 0;
+    seen->features[SIM_FEATURE_WORKERS] = out->jobs > 0;
+    seen->faults[SIM_FAULT_STORM] = self->plan.storm != SIM_STORM_NONE;
+    seen->faults[SIM_FAULT_DISTANCE] = self->plan.far_ns_max > 0;
+}
+
 void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out) {
     struct sim_world *self = mem_alloc(sizeof(*self));
     *out = (struct sim_result){0};
@@ -644,6 +691,7 @@ void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out) {
     audit(self, out);
     sim_losses_erase(&self->losses);
     fill_result(self, out);
+    fill_seen(self, out);
     if (self->failed) { on_stop(self, self->failure); }
     world_deinit(self);
     mem_free(self);

@@ -19,6 +19,7 @@
 #include "tests/sim/clients_past.h"
 #include "tests/sim/clients_txn.h"
 #include "tests/sim/clients_watches.h"
+#include "tests/sim/coverage.h"
 #include "tests/sim/debts.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
@@ -33,6 +34,7 @@
 #include "tests/sim/trace.h"
 #include "tests/sim/upgrade.h"
 #include "tests/sim/waits.h"
+#include "tests/sim/wall_clocks.h"
 
 #include <setjmp.h>
 
@@ -68,13 +70,17 @@ struct sim_world {
     struct sim_expiry expiry;
     struct sim_debts debts;
     struct sim_archive archive;
+    struct sim_wall_clocks wall_clocks;
+    struct sim_observed seen;
     struct sim_call setup;   // of the bootstrap, one at a time
     struct sim_call *calls;  // active ones
     struct sim_client_stats stats;
     uint32_t keyspace;
     bool clients_stop;
-    uint32_t broken;   // nodes that stay broken while the others must do
-    uint32_t touched;  // nodes whose turn is due at the end of this event
+    bool actors_go_on;     // in spite of clients_stop
+    bool newer_workloads;  // those that the first release lacks have started
+    uint32_t broken;       // nodes that stay broken while the others must do
+    uint32_t touched;      // nodes whose turn is due at the end of this event
     uint64_t restarts;
     struct sim_node *acting;  // whose code runs; it may stop itself
     jmp_buf stopped;
@@ -86,6 +92,7 @@ struct sim_world {
 struct sim_result {
     bool failed;
     char failure[512];
+    struct sim_observed seen;
     uint64_t hash;
     uint64_t events;
     uint64_t faults;  // begun

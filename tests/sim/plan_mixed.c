@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// Every choice has a random stream of its own, selected by a name. So choices are independent, and
+// a later plan can add one without changing the others. The few combinations that cannot run
+// together are all in resolve_conflicts.
+#include "tests/sim/plan_mixed.h"
+
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/prng.h"
+
+#define MS      UINT64_C(1000000)
+#define HOUR_US UINT64_C(3600000000)
+
+// The cluster versions of all releases, oldest first.
+static const uint32_t releases[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_10};
+
+static struct prng stream(const struct sim_plan *self, const char *name) {
+    struct prng prng;
+    prng_init(&prng, hash64(slice_from_string(name), hash64_u64(self->seed)));
+    return prng;
+}
+
+static uint64_t between(const struct sim_plan *self, const char *name, uint64_t low,
+                        uint64_t high) {
+    struct prng prng = stream(self, name);
+    return prng_between(&prng, low, high);
+}
+
+static bool chance(const struct sim_plan *self, const char *name, uint64_t percent) {
+    return between(self, name, 1, 100) <= percent;
+}
+
+static bool has_all_features(const struct sim_plan *self) {
+    return self->seed % SIM_ALL_FEATURES_ONE_OF == 0;
+}
+
+static bool feature(const struct sim_plan *self, const char *name, uint64_t percent) {
+    return has_all_features(self) || chance(self, name, percent);
+}
+
+// Many short runs cover more combinations than a few long ones. Outcomes need a long run to expire.
+static void draw_length(struct sim_plan *self) {
+    if (self->kept_us != 0 || chance(self, "long", 5)) { return; }
+    self->fault_ns = between(self, "length", 4000, self->busy ? 6000 : 10000) * MS;
+}
+
+static void draw_version(struct sim_plan *self) {
+    size_t older = 0;
+    while (older < sizeof(releases) / sizeof(releases[0]) &&
+           releases[older] < self->newest_version) {
+        older++;
+    }
+    if (!chance(self, "upgrade", 33)) { return; }
+    self->old_version = releases[between(self, "release", 0, older - 1)];
+    self->old_nodes = chance(self, "old nodes", 50);
+    self->upgrade_after_ns = between(self, "upgrade time", 1, self->fault_ns / 4);
+    self->completes_upgrade = true;
+}
+
+static void draw_workloads(struct sim_plan *self) {
+    if (self->txn_client_count == 0 && feature(self, "transactions", 45)) {
+        self->txn_client_count = (uint32_t)between(self, "transaction clients", 2, 5);
+    }
+    if (self->txn_client_count > 0 && feature(self, "interactive", 66)) {
+        self->talk_percent = (uint32_t)between(self, "interactive share", 20, 90);
+    }
+    self->ids = feature(self, "ids", 40);
+    self->counts = feature(self, "counts", 40);
+    self->effects = feature(self, "effects", 40);
+    self->traces = self->effects && feature(self, "traces", 75);
+    self->streams = feature(self, "streams", 40);
+    self->grants = feature(self, "grants", 40);
+    self->expiry = feature(self, "expiry", 50);
+}
+
+static void draw_services(struct sim_plan *self) {
+    static const uint64_t retentions_ms[] = {200, 1000, 1000, 1000, 3000};
+    if (feature(self, "splits", 50)) {
+        self->split_every_ns = chance(self, "split bursts", 25) ? 200 * MS : self->fault_ns / 4;
+    }
+    self->operates = feature(self, "driver", 75);
+    if (feature(self, "gc", 50)) {
+        self->retention_ms = retentions_ms[between(self, "retention", 0, 4)];
+        self->sweeps = true;
+        if (self->digest_ns == 0 && chance(self, "digests", 50)) { self->digest_ns = 1000 * MS; }
+    }
+    if (feature(self, "workers", 50)) {
+        self->miss_one_of = UINT32_C(1) << between(self, "cache misses", 0, 4);
+        self->pause_one_of = UINT32_C(8) << between(self, "worker pauses", 0, 4);
+    }
+}
+
+// The more kinds of faults a run has, the shorter each is: otherwise no quorum would ever form.
+static void draw_fault_kinds(struct sim_plan *self) {
+    const uint64_t percent = between(self, "fault density", 5, 70);
+    uint64_t count = 1;
+    self->faults = 0;
+    for (uint32_t i = 0; i < SIM_FAULT_COUNT; i++) {
+        if (!chance(self, sim_fault_name((enum sim_fault)i), percent)) { continue; }
+        self->faults |= UINT64_C(1) << i;
+        count++;
+    }
+    if (self->fault_every_ns > self->fault_ns / count) {
+        self->fault_every_ns = self->fault_ns / count;
+    }
+    if (self->fault_lasts_ns > self->fault_every_ns && chance(self, "short faults", 66)) {
+        self->fault_lasts_ns = self->fault_every_ns;
+    }
+}
+
+static void draw_faults(struct sim_plan *self) {
+    if (self->storm == SIM_STORM_NONE) { draw_fault_kinds(self); }
+    self->rotates_faults = true;
+    // The damage budget refuses most wipes.
+    if (chance(self, "more wipes", 33)) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
+    self->clock_hours = false;
+    if (chance(self, "large clock errors", 33)) {
+        self->faults |= UINT64_C(1) << SIM_FAULT_CLOCK_JUMP;
+        self->clock_error_us_max = (chance(self, "days", 50) ? 96 : 5) * HOUR_US;
+    }
+    self->heal_all = chance(self, "heal all", 25);
+    self->degraded_ns = self->heal_all ? 0 : between(self, "degraded", 200, 3000) * MS;
+    if (chance(self, "debt", 33)) {
+        self->debt_every_ns = between(self, "debt interval", 500, 3000) * MS;
+    }
+    self->sleeper = chance(self, "sleeper", 1);
+    self->disasters = self->operates && chance(self, "disasters", 40);
+    if (self->disasters) {
+        self->node_count = self->member_count = SIM_NODES_MAX;
+        self->replicas = 3;
+    } else if (sim_plan_heals(self) && chance(self, "one founder", 33)) {
+        self->member_count = 1;
+    }
+}
+
+static void resolve_conflicts(struct sim_plan *self) {
+    // Where outcomes expire within seconds, a repeat must be timely by every clock. These workloads
+    // repeat without a time limit.
+    if (has_all_features(self)) { self->kept_us = 0; }
+    if (self->kept_us != 0) {
+        self->ids = self->effects = self->traces = self->sleeper = false;
+        self->clock_error_us_max = 0;
+    }
+    // These workloads rely on some neighbouring keys staying in one shard.
+    self->halves = !self->effects && !self->streams && !self->ids && self->txn_client_count == 0;
+    // After an hour of drift no two clocks would agree.
+    if (self->sleeper) { self->drift_ppm = 0; }
+    // Two documented limits of leases over distance (docs/LIMITS.md).
+    if (self->far_ns_max > 0 && sim_plan_version(self) < CLUSTER_VERSION_3) {
+        self->support_ns = 700 * MS;
+    }
+    const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
+    if (apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
+}
+
+void sim_plan_mix(struct sim_plan *self) {
+    self->avoids_outcasts = true;
+    self->narrow_ranges = true;
+    draw_length(self);
+    draw_version(self);
+    draw_workloads(self);
+    draw_services(self);
+    draw_faults(self);
+    resolve_conflicts(self);
+}

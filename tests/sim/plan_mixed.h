@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// plan_mixed.h - the draws of the current plan: version, features and faults.
+// Invariants: every run ends at the plan's newest version; of any SIM_ALL_FEATURES_ONE_OF
+//             consecutive seeds, one has all features.
+// Ownership:  values.
+// Thread:     pure.
+// See:        tests/sim/README.md "Plans"
+#pragma once
+
+#include "tests/sim/plan.h"
+
+enum { SIM_ALL_FEATURES_ONE_OF = 10 };
+
+// Completes a plan whose cluster, basic workload, network and storm have been drawn.
+void sim_plan_mix(struct sim_plan *self);
