@@ -10,6 +10,8 @@
 // leads, and an idle leader would otherwise not tell (the live-lock of etcd #8243's family).
 #include "dataplane/raft/raft_internal.h"
 
+enum { WITHDRAWALS_MAX = 2 };
+
 // Raft 5.4.1: the candidate's log is at least as complete.
 static bool raft_log_up_to_date(const struct raft_core *core, const struct raft_message *m) {
     uint64_t last_term = raft__log_last_term(&core->log);
@@ -78,6 +80,9 @@ static bool raft_gives_way(struct raft_core *core, const struct raft_message *m)
     if (rival == NULL || !raft__counts(rival)) { return true; }
     // It has refused this one already: to refuse it in turn would leave nobody.
     if (rival->vote == RAFT_VOTE_NO || !raft_stands_better(core, m)) {
+        // A rival that hears nobody asks for ever and never wins. It still gets the pre-vote, but must not end every campaign here.
+        if (core->duel.withdrawals == WITHDRAWALS_MAX) { return true; }
+        core->duel.withdrawals++;
         MARK("raft.duel.gives_way");
         raft__become_follower(core, core->term, (struct node_id){0});
         return true;

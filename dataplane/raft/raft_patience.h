@@ -16,6 +16,7 @@ struct raft_core;
 struct raft_duel {
     uint64_t standing_ns;  // its distance to the nearest majority, as its requests tell it
     bool yields;           // it campaigned a window in vain, and leaves this one to others
+    uint32_t withdrawals;  // campaigns given up for a rival since the last new term or leader
 };
 
 // How long a leader waits for the target of a transfer to take over.

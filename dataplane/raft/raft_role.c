@@ -27,6 +27,7 @@ void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id
         raft__reads_fail(core);
         raft__peers_drop_departed(core);
     }
+    if (term > core->term || leader.v != 0) { core->duel.withdrawals = 0; }
     if (term > core->term) {
         core->term = term;
         core->vote = (struct node_id){0};
@@ -85,6 +86,7 @@ bool raft__may_campaign(const struct raft_core *core) {
 static void raft_campaign_reset(struct raft_core *core, enum raft_role role) {
     ASSERT(core->role != RAFT_LEADER);
     core->role = role;
+    if (role == RAFT_CANDIDATE) { core->duel.withdrawals = 0; }
     core->leader = (struct node_id){0};
     core->self_vote = RAFT_VOTE_NONE;
     for (uint32_t i = 0; i < core->peer_count; i++) {

@@ -129,6 +129,30 @@ static void test_raft_five_regions_elect_though_links_work_one_way(void **state)
     }
 }
 
+// The former leader has the longest log, is heard, and hears nobody. After its restart it knows no
+// distances, so it asks for pre-votes several times within each round trip of the others.
+static void test_raft_far_voters_elect_despite_a_deaf_rival(void **state) {
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct world *w = make_world(3, seed);
+        set_ways(w, 250);
+        struct world_node *deaf = settled_leader(w);
+        for (uint32_t k = 1; k <= 3; k++) {
+            w->cut[k][deaf->number] = w->cut[deaf->number][k] = true;
+        }
+        assert_int_equal(world_propose(deaf, 1, 16), STATUS_OK);
+        world_live(w, 300);
+        for (uint32_t k = 1; k <= 3; k++) {
+            world_crash(world_at(w, k));
+            assert_int_equal(world_restart(world_at(w, k), 0), STATUS_OK);
+            w->cut[deaf->number][k] = false;
+        }
+        uint32_t ms = 0;
+        assert_ptr_not_equal(await_leader(w, 20000, &ms), deaf);
+        world_destroy(w);
+    }
+}
+
 // Entries under way are no lost entries: each crosses each link once, though answers take longer
 // than the leader's patience in one rack.
 static void test_raft_far_followers_get_each_entry_once(void **state) {
@@ -192,6 +216,7 @@ int main(void) {
         cmocka_unit_test(test_raft_far_voters_elect_within_two_round_trips),
         cmocka_unit_test(test_raft_far_voters_elect_soon_after_the_quiet_time),
         cmocka_unit_test(test_raft_five_regions_elect_though_links_work_one_way),
+        cmocka_unit_test(test_raft_far_voters_elect_despite_a_deaf_rival),
         cmocka_unit_test(test_raft_far_followers_get_each_entry_once),
         cmocka_unit_test(test_raft_far_followers_get_what_was_lost_again),
         cmocka_unit_test(test_raft_silent_follower_is_asked_as_often_wherever_it_is),
