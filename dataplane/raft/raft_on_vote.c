@@ -80,7 +80,8 @@ static bool raft_gives_way(struct raft_core *core, const struct raft_message *m)
     if (rival == NULL || !raft__counts(rival)) { return true; }
     // It has refused this one already: to refuse it in turn would leave nobody.
     if (rival->vote == RAFT_VOTE_NO || !raft_stands_better(core, m)) {
-        // A rival that hears nobody asks for ever and never wins. It still gets the pre-vote, but must not end every campaign here.
+        // A rival that hears nobody asks for ever and never wins. It still gets the pre-vote, but
+        // must not end every campaign here.
         if (core->duel.withdrawals == WITHDRAWALS_MAX) { return true; }
         core->duel.withdrawals++;
         MARK("raft.duel.gives_way");

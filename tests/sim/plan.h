@@ -79,8 +79,9 @@ enum sim_mutant {
     SIM_MUTANT_COUNT
 };
 
-// The rules by which a seed is turned into a plan (README.md, "Plans"). Frozen ones never change, so
-// that a seed which has found a bug keeps its meaning. Up to V10, each adds to the one before it.
+// The rules by which a seed is turned into a plan (README.md, "Plans"). Frozen ones never change,
+// so that a seed which has found a bug keeps its meaning. Up to V10, each adds to the one before
+// it.
 enum sim_plan_id {
     SIM_PLAN_V5,
     SIM_PLAN_V5_TRACES,

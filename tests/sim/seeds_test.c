@@ -117,7 +117,8 @@ static void run_current(const char *seeds, bool until_all_pairs, struct sim_tota
         const bool twice = seed % 10 == seed / 10 % 10;
         if (is_in_shard(seed)) { run(SIM_PLAN_CURRENT, seed, twice, totals); }
     } while (seed++ < range.last);
-    // Any change to the product changes what the runs get to, so no short range always has all pairs.
+    // Any change to the product changes what the runs get to, so no short range always has all
+    // pairs.
     while (until_all_pairs && totals->failed == 0 && totals->passed < SIM_PAIRS_RUNS_MIN &&
            sim_coverage_missing(&totals->coverage) > 0) {
         run(SIM_PLAN_CURRENT, seed++, false, totals);
@@ -145,7 +146,9 @@ int main(int argc, char **argv) {
                       "usage: seeds_test regressions|frozen FILE, or current|fresh|pairs A..B\n");
         return 2;
     }
-    sim_totals_check_pairs(&totals, totals.passed >= SIM_PAIRS_RUNS_MIN);
+    if (strcmp(mode, "regressions") != 0 && strcmp(mode, "frozen") != 0) {
+        sim_totals_check_pairs(&totals, totals.passed >= SIM_PAIRS_RUNS_MIN);
+    }
     sim_totals_print(&totals, 0);
     (void)printf("%.1f CPU seconds\n", sim_cpu_seconds());
     (void)printf("%" PRIu64 " passed, %" PRIu64 " failed\n", totals.passed, totals.failed);

@@ -15,8 +15,9 @@ void sim_wall_clocks_break(struct sim_node *node, struct prng *prng) {
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "clock_large", node->wall_offset_us, 0, 0);
 }
 
-// LIMIT: outcomes age by the HLC, so a clock that gets into it from more than a day ahead (see below)
-// makes them expire, and a repeated commit is applied twice. Such runs keep them that much longer.
+// LIMIT: outcomes age by the HLC, so a clock that gets into it from more than a day ahead (see
+// below) makes them expire, and a repeated commit is applied twice. Such runs keep them that much
+// longer.
 void sim_wall_clocks_boot(struct sim_node *node) {
     struct sim_world *world = node->world;
     const uint64_t error_us = world->plan.clock_error_us_max;
