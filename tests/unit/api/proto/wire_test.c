@@ -224,7 +224,8 @@ static void test_proto_reader_survives_random_bytes(void **state) {
         }
         memcpy(tight, bytes, size);
         uint32_t fields;
-        (void)read_all(slice_make(tight, size), &fields);
+        const enum status st = read_all(slice_make(tight, size), &fields);
+        assert_true(st == STATUS_CORRUPT || (st == STATUS_OK && (fields > 0) == (size > 0)));
         assert_true(fields <= size);
         mem_free(tight);
         mem_free(bytes);

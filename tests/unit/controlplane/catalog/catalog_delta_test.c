@@ -331,7 +331,10 @@ static void test_catalog_delta_flipped_bits_never_break_invariants(void **state)
     for (size_t at = 0; at < delta.size * 8; at++) {
         struct catalog *follower = catalog_create();
         delta.data[at / 8] ^= (uint8_t)(1U << at % 8);
-        (void)!catalog_apply_delta(follower, buf_slice(&delta));
+        const uint64_t before = catalog_digest(follower);
+        if (catalog_apply_delta(follower, buf_slice(&delta)) != STATUS_OK) {
+            assert_int_equal(catalog_digest(follower), before);
+        }
         delta.data[at / 8] ^= (uint8_t)(1U << at % 8);
         for (uint32_t i = 0; i < catalog_keyspace_count(follower); i++) {
             const struct catalog_keyspace *keyspace = catalog_keyspace_at(follower, i);

@@ -398,7 +398,8 @@ static void test_catalog_shard_commands_survive_noise(void **state) {
     assert_true(taken > 1000);
 }
 
-// Goal: a shard can have more members than fit into a list of targets. A cancel then keeps all voters, or is refused if the configuration is joint.
+// Goal: a shard can have more members than fit into a list of targets. A cancel then keeps all
+// voters, or is refused if the configuration is joint.
 static void test_catalog_cancel_with_more_members_than_targets(void **state) {
     (void)state;
     struct catalog *catalog = kit_cluster(SHARD_MEMBERS_MAX);

@@ -287,7 +287,7 @@ static void test_codec_reader_survives_noise(void **state) {
         }
         uint8_t kind = 0;
         struct slice payload = SLICE_EMPTY;
-        (void)!open_any(bytes_slice(input), &kind, &payload);
+        assert_int_equal(open_any(bytes_slice(input), &kind, &payload), STATUS_CORRUPT);
         bytes_unref(input);
     }
 }

@@ -637,24 +637,74 @@ static void test_replica_absence_from_the_list_releases_the_followers(void **sta
     assert_true(leader_of(world) != 0);
 }
 
-static void test_replica_garbage_from_a_peer_is_refused(void **state) {
-    struct world *world = *state;
-    run(world, 300);
+// Node 1 gets a message from node 2.
+static enum status receive(struct world *world, enum peer_message_type type, struct slice message) {
+    struct bytes *body = bytes_copy(message);
+    const enum status st = replica_table_on_message(world->nodes[0].table, (struct node_id){2},
+                                                    type, body, bytes_slice(body));
+    turn(&world->nodes[0]);
+    bytes_unref(body);
+    return st;
+}
+
+// Returns how many of 1000 random messages decode. Their bytes are too small to name SHARD.
+static uint32_t receive_noise(struct world *world, enum peer_message_type type) {
     struct prng prng;
     prng_init(&prng, 7);
-    for (uint32_t i = 0; i < 20000; i++) {
-        struct bytes *body = bytes_create(prng_below(&prng, 80));
-        for (uint32_t k = 0; k < body->size; k++) {
-            body->data[k] = (uint8_t)prng_below(&prng, 5);
+    uint32_t accepted = 0;
+    for (uint32_t i = 0; i < 1000; i++) {
+        uint8_t noise[80];
+        for (size_t k = 0; k < sizeof(noise); k++) {
+            noise[k] = (uint8_t)prng_below(&prng, 5);
         }
-        enum peer_message_type type =
-            (enum peer_message_type)prng_below(&prng, PEER_MESSAGE_TYPE_COUNT);
-        if (type != PEER_SUPPORT_REQUEST && type != PEER_SUPPORT_REPLY && type != PEER_LEADS) {
-            (void)!replica_table_on_message(world->nodes[0].table, (struct node_id){2}, type, body,
-                                            bytes_slice(body));
-            turn(&world->nodes[0]);
+        const enum status st =
+            receive(world, type, slice_make(noise, prng_below(&prng, sizeof(noise))));
+        assert_true(st == STATUS_OK || st == STATUS_CORRUPT);
+        accepted += st == STATUS_OK;
+    }
+    return accepted;
+}
+
+// Goal: truncated messages and noise are refused, and the leader carries on unchanged.
+static void test_replica_garbage_from_a_peer_is_refused(void **state) {
+    struct world *world = *state;
+    run(world, 500);
+    struct put put;
+    assert_int_equal(put_start(world, 1, &put), STATUS_OK);
+    struct replica_frontiers before;
+    struct replica_frontiers after;
+    replica_frontiers(replica_of(world, 1), &before);
+    const struct letter append = world->queue[(world->tail - 1) % QUEUE_MAX];
+    assert_int_equal(append.type, PEER_RAFT);
+    for (uint32_t size = 0; size < append.body->size; size++) {
+        assert_int_equal(receive(world, PEER_RAFT, slice_make(append.body->data, size)),
+                         STATUS_CORRUPT);
+    }
+    for (enum peer_message_type type = 0; type < PEER_MESSAGE_TYPE_COUNT; type++) {
+        assert_int_equal(receive(world, type, SLICE_LITERAL("\xff")), STATUS_CORRUPT);
+        // Noise that decodes as one of these would rightly change the lease.
+        if (type == PEER_SUPPORT_REQUEST || type == PEER_SUPPORT_REPLY || type == PEER_LEADS) {
+            continue;
         }
-        bytes_unref(body);
+        const bool handled = type == PEER_RAFT || type == PEER_FRONTIER || type == PEER_SNAPSHOT ||
+                             type == PEER_SNAPSHOT_REPLY || type == PEER_DIGEST ||
+                             type == PEER_DEBT;
+        // Only frames have a checksum, so some noise is a valid message about another shard.
+        assert_in_range(receive_noise(world, type), 0, handled ? 250 : 0);
+    }
+    replica_frontiers(replica_of(world, 1), &after);
+    assert_int_equal(replica_table_count(world->nodes[0].table), 1);
+    assert_int_equal(after.role, RAFT_LEADER);
+    assert_int_equal(after.term, before.term);
+    assert_int_equal(after.last, before.last);
+    assert_int_equal(after.commit, before.commit);
+    assert_int_equal(after.closed.v, before.closed.v);
+    assert_false(put.done);
+    run(world, 100);
+    assert_true(put.done);
+    assert_int_equal(put.result.status, STATUS_OK);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(world->nodes[i].applied, put.result.index);
     }
 }
 

@@ -307,15 +307,19 @@ static void test_shard_map_survives_noisy_deltas(void **state) {
     }
     delta(map, 0, &buf);
     struct shard_map *other = shard_map_create();
+    unsigned refused = 0;
     for (unsigned round = 0; round < 3000; round++) {
         struct bytes *noisy = bytes_copy(buf_slice(&buf));
         for (uint64_t i = 1 + prng_below(&prng, 4); i > 0; i--) {
             noisy->data[prng_below(&prng, noisy->size)] = (uint8_t)prng_next(&prng);
         }
-        (void)!apply(other, bytes_slice(noisy));
+        const enum status st = apply(other, bytes_slice(noisy));
+        assert_true(st == STATUS_OK || st == STATUS_CORRUPT);
+        refused += st == STATUS_CORRUPT;
         assert_true(shard_map_check(other));
         bytes_unref(noisy);
     }
+    assert_in_range(refused, 100, 2900);  // both outcomes are exercised
     shard_map_destroy(other);
     buf_deinit(&buf);
 }

@@ -159,6 +159,7 @@ static void test_transport_decoders_survive_noise(void **state) {
     struct prng prng;
     prng_init(&prng, 20261120);
     uint8_t noise[96];
+    unsigned payloads = 0;
     for (int round = 0; round < 50000; round++) {
         for (size_t i = 0; i < sizeof(noise); i++) {
             noise[i] = (uint8_t)prng_next(&prng);
@@ -168,9 +169,13 @@ static void test_transport_decoders_survive_noise(void **state) {
         enum transport_refusal refusal;
         struct slice text;
         assert_int_not_equal(transport_hello_get(input, &hello), STATUS_OK);
-        (void)!transport_refusal_get(input, &refusal, &text);
-        (void)!transport_payload_check(input);
+        // A refusal is a reason other than 0, a length, and exactly that much text.
+        const bool valid = input.size >= 2 && noise[0] != 0 && noise[1] == input.size - 2;
+        assert_int_equal(transport_refusal_get(input, &refusal, &text),
+                         valid ? STATUS_OK : STATUS_CORRUPT);
+        payloads += transport_payload_check(input) != STATUS_CORRUPT;
     }
+    assert_in_range(payloads, 0, 500);
 }
 
 struct judge_case {

@@ -409,6 +409,16 @@ static void test_command_snapshot_has_one_encoding(void **state) {
     assert_int_equal(verify_read(buf_slice(&buf)), STATUS_CORRUPT);
 }
 
+static bool decodes(enum status st) {
+    if (st != STATUS_OK) { assert_int_equal(st, STATUS_CORRUPT); }
+    return st == STATUS_OK;
+}
+
+static void assert_inside(struct slice part, struct slice whole) {
+    if (part.size == 0) { return; }
+    assert_true(part.data >= whole.data && part.data + part.size <= whole.data + whole.size);
+}
+
 static void decode_all(struct slice bytes) {
     struct command_request request;
     struct command_response response;
@@ -419,21 +429,37 @@ static void decode_all(struct slice bytes) {
     struct slice low;
     struct slice high;
     bool more = false;
-    (void)!command_request_decode(bytes, &request);
-    (void)!command_response_decode(bytes, &response);
-    (void)!command_scan_decode(bytes, &scan);
-    (void)!command_commit_verify(bytes);
-    (void)!command_commit_span(bytes, &low, &high);
-    (void)!verify_read(bytes);
+    if (decodes(command_request_decode(bytes, &request))) { assert_inside(request.payload, bytes); }
+    if (decodes(command_response_decode(bytes, &response))) {
+        assert_true(response.status < STATUS_COUNT);
+        assert_inside(response.payload, bytes);
+        assert_inside(response.detail, bytes);
+    }
+    if (decodes(command_scan_decode(bytes, &scan))) {
+        assert_int_equal(command_scan_check(&scan, NULL), STATUS_OK);
+    }
+    assert_false(decodes(command_commit_verify(bytes)));
+    assert_false(decodes(command_commit_span(bytes, &low, &high)));
+    assert_false(decodes(verify_read(bytes)));
     struct codec_reader r;
     codec_reader_init(&r, bytes);
-    (void)!command_certificate_decode(&r, &certificate);
+    if (decodes(command_certificate_decode(&r, &certificate))) {
+        assert_true(certificate.method < COMMAND_METHOD_COUNT);
+    }
     codec_reader_init(&r, bytes);
-    (void)!command_outcome_decode(&r, &outcome);
+    if (decodes(command_outcome_decode(&r, &outcome))) {
+        assert_true(outcome.status < STATUS_COUNT);
+    }
     codec_reader_init(&r, bytes);
-    (void)!command_read_row_decode(&r, &row);
+    if (decodes(command_read_row_decode(&r, &row))) { assert_inside(row.value, bytes); }
     codec_reader_init(&r, bytes);
-    (void)!command_scan_row_decode(&r, &row, &more, &low);
+    const enum status st = command_scan_row_decode(&r, &row, &more, &low);
+    if (st == STATUS_NOT_FOUND) {
+        assert_inside(low, bytes);
+    } else if (decodes(st)) {
+        assert_inside(row.key, bytes);
+        assert_inside(row.value, bytes);
+    }
 }
 
 // Under the sanitizers: no decoder leaves its input, whatever it holds. The bytes are in a heap

@@ -185,16 +185,27 @@ static void test_command_txn_mutated_bytes_never_crash(void **state) {
     buf_init(&resolve, 4096);
     encode_prepare(&prepare, id_one);
     encode_resolve(&resolve);
+    uint32_t refused[2] = {0};
     for (uint32_t i = 0; i < 20000; i++) {
         struct buf *buf = i % 2 == 0 ? &prepare : &resolve;
         const size_t at = prng_below(&prng, buf->size);
         const uint8_t before = buf->data[at];
         buf->data[at] = (uint8_t)prng_next(&prng);
         struct command_prepare_view view;
-        (void)!command_prepare_decode(buf_slice(buf), &view);
-        (void)!walk(buf_slice(buf));
+        const enum status as[] = {command_prepare_decode(buf_slice(buf), &view),
+                                  walk(buf_slice(buf))};
+        assert_int_equal(as[1 - i % 2], STATUS_CORRUPT);  // neither passes for the other
+        assert_true(as[i % 2] == STATUS_OK ||
+                    (as[i % 2] == STATUS_CORRUPT && buf->data[at] != before));
+        refused[i % 2] += as[i % 2] != STATUS_OK;
+        if (as[0] == STATUS_OK) {
+            assert_true(view.self < view.participant_count);
+            assert_int_equal(command_commit_verify(view.part), STATUS_OK);
+        }
         buf->data[at] = before;
     }
+    assert_in_range(refused[0], 100, 9900);
+    assert_in_range(refused[1], 100, 9900);
     buf_deinit(&prepare);
     buf_deinit(&resolve);
 }
