@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
+exports_files(
+    ["mutant.h"],
+    visibility = ["//tests/mutants:__pkg__"],
+)
+
 lightcone_cc_library(
     name = "base",
     srcs = [

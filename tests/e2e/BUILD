@@ -76,3 +76,8 @@ SLOW = {
     slow = SLOW.get(name, []),
     tags = TAGS.get(name, []),
 ) for name in [file[:-len(".py")] for file in glob(["*_test.py"])]]
+
+exports_files(
+    ["backup_test.py"],
+    visibility = ["//tests/mutants:__pkg__"],
+)

@@ -304,6 +304,7 @@ lightcone_cc_test(
     name = "fleet_test",
     size = "medium",
     srcs = ["fleet_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
         "//api/node:node_core",

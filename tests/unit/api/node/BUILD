@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
 lightcone_cc_test(
     name = "config_test",
     srcs = ["config_test.c"],
@@ -77,4 +79,15 @@ lightcone_cc_test(
     name = "node_address_test",
     srcs = ["node_address_test.c"],
     deps = ["//api/node:node_address"],
+)
+
+lightcone_cc_test(
+    name = "node_split_test",
+    srcs = ["node_split_test.c"],
+    deps = [
+        "//api/node:node_core",
+        "//dataplane/base",
+        "//tests/sim:fleet",
+        "//tests/sim/disk",
+    ],
 )

@@ -1,5 +1,7 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
 lightcone_cc_test(
     name = "replica_test",
     size = "small",

@@ -417,6 +417,39 @@ static void test_removals_pass_on_a_full_disk(void **state) {
     assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
 }
 
+// A transaction is acknowledged once it is prepared everywhere, so a page must not miss its emit.
+static void test_a_page_of_effects_waits_for_a_prepared_emit(void **state) {
+    (void)state;
+    struct world_node *node = world_node(world, GATEWAY);
+    struct world_call call;
+    struct world_call page;
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, 64);
+    codec_writer_init(&w, &value);
+    command_emit_encode(&w, &(struct command_emit){0, 1, .payload = SLICE_LITERAL("p")});
+    const struct world_part part = {
+        ++commits,    1, hlc_from_wall(env_wall_us(&node->env)), KEY("a"), buf_slice(&value),
+        .emits = true};
+    world_prepare(node, &call, &part, 1000);
+    world_run(world, 20);
+    const struct command_txn_answer prepared = world_answer(&call);
+    assert_int_equal(prepared.state, COMMAND_TXN_PREPARED);
+    assert_int_equal(finish(&call), STATUS_OK);
+    world_outbox(node, &page, &(struct command_outbox){1, {.key = KEY("")}, KEY("m"), 5, false});
+    world_run(world, 20);
+    world_resolve(node, &call, &part, COMMAND_DECIDE_COMMIT, prepared.timestamp);
+    assert_int_equal(finish(&call), STATUS_OK);
+    world_run(world, 20);
+    struct codec_reader r;
+    struct command_outbox_row row;
+    codec_reader_init(&r, buf_slice(&page.result));
+    assert_true(command_outbox_next(&r, &row));
+    assert_true(slice_equal(row.emit.payload, SLICE_LITERAL("p")));
+    assert_int_equal(finish(&page), STATUS_OK);
+    buf_deinit(&value);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -454,6 +487,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_removals_pass_on_a_full_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_page_of_effects_waits_for_a_prepared_emit, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
 # Defines router_start and router_cancel in place of the router's.
 lightcone_cc_library(
     name = "gateway_world",

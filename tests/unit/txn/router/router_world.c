@@ -521,11 +521,20 @@ void world_scan(struct world_node *node, struct world_call *call, const struct c
     start(node, call);
 }
 
+void world_outbox(struct world_node *node, struct world_call *call,
+                  const struct command_outbox *request) {
+    struct codec_writer w = prepare(node, call, COMMAND_OUTBOX, DEADLINE_MS);
+    command_outbox_encode(&w, request);
+    call->call.key = request->from.key;
+    start(node, call);
+}
+
 void world_prepare(struct world_node *node, struct world_call *call, const struct world_part *part,
                    uint64_t ms) {
     struct codec_writer w =
         prepare(node, call, part->alone ? COMMAND_PREPARE_ALONE : COMMAND_PREPARE, ms);
-    const struct command_mutation put = {COMMAND_PUT, part->key, .value = part->value};
+    const struct command_mutation put = {part->emits ? COMMAND_EMIT : COMMAND_PUT, part->key,
+                                         .value = part->value};
     const struct command_span read = {.start = part->key};
     const struct command_commit commit = {.txn = world_txn_id(part->id),
                                           .snapshot = part->snapshot,

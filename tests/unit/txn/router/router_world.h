@@ -130,6 +130,8 @@ void world_read_within(struct world_node *node, struct world_call *call, struct 
 void world_versions(struct world_node *node, struct world_call *call, struct slice key,
                     uint32_t limit);
 void world_scan(struct world_node *node, struct world_call *call, const struct command_scan *scan);
+void world_outbox(struct world_node *node, struct world_call *call,
+                  const struct command_outbox *request);
 // One part of a transaction over two shards: the put of one key.
 struct world_part {
     uint64_t id;
@@ -138,6 +140,7 @@ struct world_part {
     struct slice key;
     struct slice value;
     bool reads;  // the key is read and locked, not written
+    bool emits;  // the value is an encoded emit, not that of a put
     bool home;   // this part is
     bool alone;  // the attempt is nowhere else yet
     struct hlc_ts snapshot;
