@@ -25,6 +25,12 @@ struct files {
 static const struct files NODE_FILES = {"node.crt", "node.key"};
 static const struct files USER_FILES = {"client.crt", "client.key"};
 
+// By default OpenSSL frees its locks at exit, while gRPC's threads may still be in a handshake.
+// Only the first call into OpenSSL can turn that off, so this runs before main.
+__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+}
+
 const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]) {
     const time_t moment = (time_t)seconds;
     struct tm parts;
