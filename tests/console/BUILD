@@ -15,5 +15,6 @@ cluster_test(
         "browser.py",
         "console.py",
     ],
+    shard_count = 2,
     tags = ["full"],
 )

@@ -44,6 +44,7 @@ cluster_test(
 cluster_test(
     name = "secure_test",
     data = [":fixtures"],
+    shard_count = 2,
     tags = ["full"],
 )
 

@@ -76,7 +76,10 @@ cluster_test(
 # The two files share one installation.
 cluster_test(
     name = "root_test",
-    args = ["tests/package/secure_test.py"],
+    args = [
+        "tests/package/secure_test.py",
+        "-Upgrade",
+    ],
     data = [
         "secure_test.py",
         ":fixtures",
@@ -84,6 +87,21 @@ cluster_test(
         "//:docs/TLS.md",
         "//dataplane/base:release_header",
         "//tests/alerts:fixtures",
+    ],
+    tags = [
+        "external",
+        "full",
+    ],
+)
+
+cluster_test(
+    name = "root_upgrade_test",
+    src = "root_test.py",
+    args = ["Upgrade"],
+    data = [
+        ":fixtures",
+        "//:docs/INSTALL.md",
+        "//dataplane/base:release_header",
         "//tests/upgrade:former_files",
     ],
     tags = [

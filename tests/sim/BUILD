@@ -263,6 +263,7 @@ lightcone_cc_test(
         srcs = ["seeds_test.c"],
         args = [args],
         data = ["regressions.txt"],
+        env = {"LIGHTCONE_SEEDS": "$(seeds)"} if name == "fresh_seeds_test" else {},
         shard_count = shard_count,
         tags = ["sim"] + tags,
         deps = [
