@@ -56,8 +56,8 @@ static void note_whole(void *ctx, struct replica *replica) {
     struct sim_shard_record *record = record_of(self, replica_shard(replica));
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    // A replica that was just added holds nothing, and a snapshot may be what opens it again.
-    const bool blank = f.incarnation > 1 && f.last == 0;
+    // A replica that was just added has nothing on disk, and a snapshot may be what opens it again.
+    const bool blank = f.incarnation > 1 && f.durable == 0 && f.applied == 0;
     record->whole[self->node->position] = (f.health == RAFT_WHOLE && !blank) || f.snapshot_staged;
 }
 
@@ -704,6 +704,7 @@ struct sim_node *sim_checks_holder(struct sim_checks *self, struct shard_id shar
     struct sim_node *holder = NULL;
     for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
         self->node = &self->world->nodes[i];
+        if (!self->node->up) { continue; }  // the steward has wiped it
         struct replica *replica = replica_table_find(node_core_table(self->node->core), shard);
         if (replica == NULL) { continue; }
         struct replica_frontiers f;
