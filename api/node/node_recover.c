@@ -157,6 +157,20 @@ static bool has_majority(const struct node_recover_call *self,
     return margins[0] > 0 && margins[1] > 0;
 }
 
+// Answers are given at different times. A voter that answered as an earlier incarnation has changed
+// since: it may have carried out an earlier recovery, and lead the shard by now.
+static bool has_stale_answer(const struct node_recover_call *self,
+                             const struct raft_membership *members) {
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *member = &members->members[i];
+        const struct node_remains *remains = remains_of(self, member->node);
+        if (remains == NULL || remains->incarnation == 0) { continue; }
+        const bool votes = member->role == RAFT_VOTER || member->outgoing;
+        if (votes && remains->incarnation < member->incarnation) { return true; }
+    }
+    return false;
+}
+
 static enum status check_survivor(const struct node_recover_call *self,
                                   const struct shard_descriptor *shard,
                                   const struct node_remains *best, struct err *err) {
@@ -166,6 +180,9 @@ static enum status check_survivor(const struct node_recover_call *self,
     if (has_majority(self, &best->members)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "it needs no recovery: a majority of its voters lives");
+    }
+    if (has_stale_answer(self, &best->members)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "its members have just changed: try again");
     }
     if (best->epoch == shard->epoch) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
