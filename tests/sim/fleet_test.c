@@ -10,6 +10,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_recover.h"
 #include "tests/sim/disk/sim_engine.h"
 
 #include <setjmp.h>
@@ -89,11 +90,15 @@ static void planned(struct node_recover_call *call, enum status status, const ch
 }
 
 // Plans on node 1. The second gone node may be 0.
-static enum status make_plan(uint32_t first, uint32_t second) {
+static void begin_plan(uint32_t first, uint32_t second) {
     plan.call = (struct node_recover_call){
         {{SHARD}, .gone = {second != 0 ? 2 : 1, {{first}, {second}}}}, .done = planned};
     plan.ended = false;
     node_core_plan_recovery(fleet->nodes[1].core, &plan.call);
+}
+
+static enum status make_plan(uint32_t first, uint32_t second) {
+    begin_plan(first, second);
     while (!plan.ended) {
         fleet_run(fleet, FLEET_STEP_MS);
     }
@@ -228,6 +233,39 @@ static void test_recovery_follows_the_later_order(void **state) {
     plan.call.order.recovery.epoch += SHARD_RECOVERY_LEAP;
     confirm();
     fleet->nodes[4].side = 0;
+    expect_whole_again(1);
+}
+
+static bool a_learner_has_the_new_log(void) {
+    for (uint32_t id = 1; id <= 3; id++) {
+        const struct replica *replica = fleet_replica(fleet, id, SHARD);
+        if (replica != NULL && replica_last_term(replica) > plan.call.order.recovery.last_term) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Goal: the survivor answers a second plan just before it carries out the first. Its new learner
+// then seems to lack a majority, and must not be recovered too (RECOVER_STALE_ANSWER).
+static void test_recovery_refuses_an_outdated_answer(void **state) {
+    (void)state;
+    fleet_stop(fleet, 5);
+    fleet_stop(fleet, 6);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(make_plan(5, 6), STATUS_OK);
+    const struct node_remains outdated = plan.call.remains[plan.call.count - 1];
+    assert_int_equal(outdated.node.v, 4);
+    confirm();
+    for (uint32_t ms = 0; !a_learner_has_the_new_log(); ms += FLEET_STEP_MS) {
+        assert_true(ms < 10 * SECOND);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    begin_plan(5, 6);
+    plan.call.remains[plan.call.count++] = outdated;
+    fleet_run(fleet, 3 * SECOND);
+    assert_int_equal(plan.status, STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(plan.text, "just changed"));
     expect_whole_again(1);
 }
 
@@ -378,6 +416,7 @@ int main(void) {
         FLEET_TEST(test_recovery_passes_members_that_the_survivor_has_missed),
         FLEET_TEST(test_recovery_goes_on_after_crashes),
         FLEET_TEST(test_recovery_follows_the_later_order),
+        FLEET_TEST(test_recovery_refuses_an_outdated_answer),
         FLEET_TEST(test_deleted_keyspace_is_kept_for_its_time),
         FLEET_TEST(test_erasure_reaches_every_node),
         FLEET_TEST(test_moved_replica_leaves_nothing),
