@@ -54,6 +54,8 @@ def load(file: pathlib.Path, names: list[str]) -> unittest.TestSuite:
 
 
 def main() -> int:
+    if any(word.startswith("-") and not word[1:2].isupper() for word in sys.argv[1:]):
+        sys.exit(__doc__)
     files = [word for word in sys.argv[1:] if word.endswith(".py")]
     names = [word for word in sys.argv[1:] if word not in files and not word.startswith("-")]
     excluded = [f".{word[1:]}." for word in sys.argv[1:] if word.startswith("-")]

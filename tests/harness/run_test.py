@@ -54,6 +54,10 @@ class ProcessesTest(unittest.TestCase):
         os.kill(self.test, signal.SIGKILL)
         self.assert_ends_with(128 + signal.SIGKILL)
 
+    def test_the_supervisor_is_killed(self):
+        os.kill(os.getsid(self.test), signal.SIGKILL)
+        self.assert_ends_with(128 + signal.SIGKILL)
+
     def test_the_launcher_is_terminated(self):
         self.launcher.terminate()
         self.assert_ends_with(128 + signal.SIGTERM)

@@ -22,18 +22,25 @@ def exit_code(status: int) -> int:
     return code if code >= 0 else 128 - code
 
 
+def become_subreaper() -> None:
+    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
+        raise OSError(ctypes.get_errno(), "cannot become a subreaper")
+
+
 def detach() -> int:
     """Forks, and returns only in the child, with a descriptor that becomes readable when the parent is signalled or dies."""
     lifeline, held = os.pipe()
+    become_subreaper()
     child = os.fork()
     if child:
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, lambda *_: os.write(held, b"x"))
-        sys.exit(exit_code(os.waitpid(child, 0)[1]))
+        status = os.waitpid(child, 0)[1]
+        kill_descendants()  # in case the supervisor itself was killed
+        sys.exit(exit_code(status))
     os.close(held)
     os.setsid()
-    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
-        raise OSError(ctypes.get_errno(), "cannot become a subreaper")
+    become_subreaper()
     return lifeline
 
 

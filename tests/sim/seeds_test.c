@@ -23,7 +23,8 @@ static void run(enum sim_plan_id id, uint64_t seed, bool twice, struct sim_total
     if (report.passed) { return; }
     sim_plan_print(&plan);
     (void)printf("FAILED: %s\nseed=%" PRIu64
-                 "\nreplay: bazel run //tests/sim:sim -- --plan %s --seed %" PRIu64 " --trace\n",
+                 "\nreplay: bazel run --config=mutants //tests/sim:sim -- --plan %s --seed %" PRIu64
+                 " --trace\n",
                  report.result.failure, seed, sim_plan_name(id), seed);
 }
 

@@ -110,8 +110,10 @@ static void print_faults(uint64_t mask) {
 }
 
 static void print_replay(const struct options *options, const struct sim_plan *plan) {
-    (void)printf("seed=%" PRIu64 "\nreplay: bazel run //tests/sim:sim -- --plan %s --seed %" PRIu64,
-                 plan->seed, sim_plan_name(plan->id), plan->seed);
+    (void)printf(
+        "seed=%" PRIu64
+        "\nreplay: bazel run --config=mutants //tests/sim:sim -- --plan %s --seed %" PRIu64,
+        plan->seed, sim_plan_name(plan->id), plan->seed);
     if (options->mutant != NULL) { (void)printf(" --mutant %s", options->mutant); }
     if (options->fault_mask != SIM_FAULTS_ALL) { print_faults(plan->faults); }
     if (options->clients > 0) { (void)printf(" --clients %d", options->clients); }
