@@ -6,15 +6,11 @@
 #include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
-enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX };
+enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000 };
 #define STALLED_NS UINT64_C(3000000000)
 
-static struct hlc_ts clock_of(const struct watch *self) {
-    return hlc_peek(self->table->hlc, env_wall_us(self->table->env));
-}
-
 static void choose_origin(struct watch *self) {
-    struct hlc_ts origin = clock_of(self);
+    struct hlc_ts origin = self->clock;
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         origin = hlc_larger(origin, feed->after);
     }
@@ -36,13 +32,41 @@ static void open_when_closed(struct watch *self) {
     self->config.wake(self->config.ctx);
 }
 
+static void destroy_feeds(struct watch *self) {
+    for (struct watch_feed *next, *feed = self->feeds; feed != NULL; feed = next) {
+        next = feed->next;
+        watch__feed_destroy(feed);
+    }
+}
+
+// No shard closes a time from a clock that was far ahead. When the clock steps back, the watch stops
+// waiting for that time, and chooses a new origin unless it has announced one.
+static void follow_clock(struct watch *self) {
+    const struct hlc_ts before = self->clock;
+    self->clock = hlc_peek(self->table->hlc, env_wall_us(self->table->env));
+    if (!hlc_before(hlc_add_us(self->clock, STEP_BACK_US), before)) { return; }
+    self->need = hlc_larger(self->latest, self->clock);
+    if (self->phase != WATCH_CLOSING) { return; }
+    const struct watch_feed *last = self->feeds;
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    struct watch_feed *fresh =
+        watch__feed_create(self, bytes_slice(self->feeds->start), bytes_slice(last->end),
+                           (struct command_place){.ts = HLC_MAX});
+    destroy_feeds(self);
+    self->feeds = fresh;
+    self->phase = WATCH_NOTING;
+}
+
 static void on_timer(void *ctx) {
     struct watch *self = ctx;
     const uint64_t now_ns = env_now(self->table->env);
+    follow_clock(self);
     if (self->phase == WATCH_NOTING) { choose_origin(self); }
     if (self->phase == WATCH_CLOSING) { open_when_closed(self); }
     if (now_ns >= self->tick_ns) {
-        self->need = hlc_larger(self->need, clock_of(self));
+        self->need = hlc_larger(self->need, self->clock);
         self->tick_ns = now_ns + self->config.interval_ns;
     }
     timer_by(self->table->timers, &self->timer, self->tick_ns);
@@ -98,10 +122,7 @@ struct watch *watch_open(struct watches *table, const struct watch_config *confi
 }
 
 void watch_close(struct watch *self) {
-    for (struct watch_feed *next, *feed = self->feeds; feed != NULL; feed = next) {
-        next = feed->next;
-        watch__feed_destroy(feed);
-    }
+    destroy_feeds(self);
     timer_stop(self->table->timers, &self->timer);
     heap_deinit(&self->order);
     buf_deinit(&self->message);

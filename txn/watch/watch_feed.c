@@ -77,6 +77,7 @@ enum status watches_on_page(struct watches *table, struct slice body) {
     }
     set_page(feed, page.rows);
     watch__feed_move(feed, page.next);
+    watch->latest = hlc_larger(watch->latest, page.latest);
     watch->need = hlc_larger(watch->need, page.latest);
     watch->config.wake(watch->config.ctx);
     return STATUS_OK;

@@ -45,8 +45,10 @@ struct watch {
     // WATCH_NOTING: the replicas begin their notes; WATCH_CLOSING: they close the origin.
     enum { WATCH_NOTING, WATCH_CLOSING, WATCH_OPEN } phase;
     struct hlc_ts origin;
-    struct hlc_ts need;  // all shards are to close this
-    uint64_t tick_ns;    // when that is raised to the present
+    struct hlc_ts need;    // all shards are to close this
+    struct hlc_ts latest;  // the part of `need` that comes from pages
+    struct hlc_ts clock;   // this node's, at the last timer
+    uint64_t tick_ns;      // when that is raised to the present
     struct timer timer;
     struct buf message;
 };

@@ -188,6 +188,34 @@ static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is
     assert_string_equal(within(100), "1");
 }
 
+// Opens a watch on a node whose clock is three hours ahead, and then corrects that clock.
+static void expect_recovery_from_a_wrong_clock(uint64_t after) {
+    world_node(world, 4)->wall_offset_us = INT64_C(10800000000);
+    watch = watch_open(
+        &world_node(world, 4)->watches,
+        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL});
+    assert_string_equal(within(100), "");
+    world_node(world, 4)->wall_offset_us = 0;
+    assert_string_equal(within(5000), "");
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(2000), "1");
+    // The idle shard is no longer asked to close the wrong time.
+    struct replica *replica = replica_table_find(world_node(world, 1)->table, WORLD_LEFT);
+    const uint64_t mark = replica_mark(replica);
+    assert_string_equal(within(5000), "");
+    assert_int_equal(replica_mark(replica), mark);
+}
+
+static void test_a_watch_from_now_opens_once_its_clock_is_corrected(void **state) {
+    (void)state;
+    expect_recovery_from_a_wrong_clock(0);
+}
+
+static void test_a_resumed_watch_goes_idle_once_its_clock_is_corrected(void **state) {
+    (void)state;
+    expect_recovery_from_a_wrong_clock(put(KEY("c"), "0"));
+}
+
 static void test_a_lost_page_is_asked_for_again_and_counts_once(void **state) {
     (void)state;
     open_at(4, 0);
@@ -259,6 +287,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is_behind, setup,
             teardown),
+        cmocka_unit_test_setup_teardown(test_a_watch_from_now_opens_once_its_clock_is_corrected,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_resumed_watch_goes_idle_once_its_clock_is_corrected,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_lost_page_is_asked_for_again_and_counts_once, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_replica_without_a_leader_is_left_for_another, setup,
