@@ -181,7 +181,7 @@ static enum status check_survivor(const struct node_recover_call *self,
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "it needs no recovery: a majority of its voters lives");
     }
-    if (has_stale_answer(self, &best->members)) {
+    if (has_stale_answer(self, &best->members) && !MUTANT(RECOVER_STALE_ANSWER)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "its members have just changed: try again");
     }
     if (best->epoch == shard->epoch) { return STATUS_OK; }

@@ -190,6 +190,10 @@
     X(PACE_OWN_ALONE, 10, "a node that takes leaderships over keeps the pace that it had")     \
     X(BURDENED_TAKES, 10, "a slow disk hands its leaderships to a node that is burdened too")  \
     X(DIGEST_OUTRUN, 10, "a digest keeps its view of the store however much is written")       \
+    X(WITHDRAWS_FOR_EVER, 64, "a campaign always yields to a better rival")                    \
+    X(RECOVER_STALE_ANSWER, 52, "a recovery is planned on an outdated answer")                 \
+    X(WATCH_KEEPS_CLOCK, 29, "a watch ignores that its clock was corrected")                   \
+    X(DEFAULT_TTL_HASHED, 18, "a default TTL makes a retry look like another commit")          \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

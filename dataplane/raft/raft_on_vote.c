@@ -82,7 +82,9 @@ static bool raft_gives_way(struct raft_core *core, const struct raft_message *m)
     if (rival->vote == RAFT_VOTE_NO || !raft_stands_better(core, m)) {
         // A rival that hears nobody asks for ever and never wins. It still gets the pre-vote, but
         // must not end every campaign here.
-        if (core->duel.withdrawals == WITHDRAWALS_MAX) { return true; }
+        if (core->duel.withdrawals == WITHDRAWALS_MAX && !MUTANT(WITHDRAWS_FOR_EVER)) {
+            return true;
+        }
         core->duel.withdrawals++;
         MARK("raft.duel.gives_way");
         raft__become_follower(core, core->term, (struct node_id){0});

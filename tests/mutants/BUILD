@@ -62,6 +62,7 @@ TABLE = [
     "//tests/unit/txn/apply:apply_snapshot_test",
     "//tests/unit/txn/apply:apply_test",
     "//tests/unit/txn/apply:apply_txn_test",
+    "//tests/unit/txn/command:command_expiry_test",
     "//tests/unit/txn/coordinator:coordinator_test",
     "//tests/unit/txn/dispatch:dispatch_test",
     "//tests/unit/txn/gateway:gateway_expiry_test",

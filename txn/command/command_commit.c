@@ -13,6 +13,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
@@ -459,7 +460,9 @@ uint64_t command_commit_plain_hash(struct slice commit) {
     size_t start = 0;  // of what is not copied yet
     enum status st = STATUS_OK;
     while (st == STATUS_OK && command_commit_each(&reader, &put)) {
-        if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT) { continue; }
+        if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT || MUTANT(DEFAULT_TTL_HASHED)) {
+            continue;
+        }
         const size_t end = bytes.size - codec_remaining(&reader.reader);
         st = buf_append(&plain,
                         slice_make(bytes.data + start, end - expiry_size(put.expiry) - start));

@@ -39,12 +39,14 @@ static void destroy_feeds(struct watch *self) {
     }
 }
 
-// No shard closes a time from a clock that was far ahead. When the clock steps back, the watch stops
+// No shard closes a time from a clock far ahead. When the clock steps back, the watch stops
 // waiting for that time, and chooses a new origin unless it has announced one.
 static void follow_clock(struct watch *self) {
     const struct hlc_ts before = self->clock;
     self->clock = hlc_peek(self->table->hlc, env_wall_us(self->table->env));
-    if (!hlc_before(hlc_add_us(self->clock, STEP_BACK_US), before)) { return; }
+    if (!hlc_before(hlc_add_us(self->clock, STEP_BACK_US), before) || MUTANT(WATCH_KEEPS_CLOCK)) {
+        return;
+    }
     self->need = hlc_larger(self->latest, self->clock);
     if (self->phase != WATCH_CLOSING) { return; }
     const struct watch_feed *last = self->feeds;
