@@ -118,6 +118,8 @@ class Node:
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
+        # On a busy machine the node serves on until the thread that takes the signal is scheduled.
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
