@@ -84,7 +84,8 @@ static bool is_explained(const struct expiry_history *self, const struct expiry_
 
 static void date_unknown(struct expiry_history *self, const struct expiry_row *version) {
     if (version->value == 0 || is_explained(self, version)) { return; }
-    for (struct expiry_call *call = self->calls; call < self->calls + self->call_count; call++) {
+    for (size_t n = 0; n < self->call_count; n++) {
+        struct expiry_call *call = &self->calls[n];
         if (call->told == EXPIRY_UNKNOWN && call->at == 0 && asks_for(call, version)) {
             call->at = version->ts;
             return;
@@ -162,8 +163,8 @@ static void judge_failed(struct expiry_history *self, const struct expiry_call *
 
 static void judge_lock(struct expiry_history *self, const struct expiry_call *call) {
     bool former = false;
-    for (const struct expiry_call *take = self->calls; take < self->calls + self->call_count;
-         take++) {
+    for (size_t n = 0; n < self->call_count; n++) {
+        const struct expiry_call *take = &self->calls[n];
         if (!take->takes || !is_applied(take) || take == call) { continue; }
         former = former || (call->token != 0 && call->token < take->at && take->at <= call->at);
         if (call->takes && is_applied(call) && take->told == EXPIRY_SERVED &&
@@ -235,8 +236,8 @@ bool expiry_judge(struct expiry_history *self) {
     self->failure[0] = 0;
     self->ended_rows = self->fenced = 0;
     judge_versions(self);
-    for (const struct expiry_call *call = self->calls; call < self->calls + self->call_count;
-         call++) {
+    for (size_t n = 0; n < self->call_count; n++) {
+        const struct expiry_call *call = &self->calls[n];
         if (call->takes || call->token != 0) { judge_lock(self, call); }
         if (is_applied(call)) { judge_applied(self, call); }
         if (call->told == EXPIRY_CONDITION_FAILED && call->at != 0) { judge_failed(self, call); }
