@@ -26,6 +26,8 @@ void sim_txn__draw_token(struct sim_txn_client *self) {
     if (prng_chance(&self->tokens, 1, 2)) { ahead_us = SECOND_US - ahead_us / 8; }
     // A clock that starts after a crash, or follows one that did, is ahead as well.
     if (self->wild) { ahead_us = prng_between(&self->tokens, 10 * SECOND_US, 90000 * SECOND_US); }
+    // An HLC may hold the time of a clock that was hours ahead, and any clock may jump there next.
+    if (self->wild) { ahead_us += 2 * world->plan.clock_error_us_max; }
     self->snapshot = (struct command_snapshot){
         .consistency = prng_chance(&self->tokens, 1, 4) ? COMMAND_SESSION : COMMAND_STRONG,
         .at_least = hlc_from_wall(furthest_wall_us(world) + ahead_us)};
