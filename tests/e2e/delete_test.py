@@ -13,6 +13,21 @@ from load import Load
 from stubs import pb, rpc
 
 
+class SmallShardsTest(unittest.TestCase):
+    def test_an_idle_node_frees_the_space_of_many_small_shards(self):
+        cluster = self.enterContext(Cluster(1)).found().create("t", shards=8, replicas=1)
+        (node,) = cluster.nodes
+        for first in range(0, 256, 8):
+            put(node, "t", bytes([first, 1]), random.randbytes(1 << 18))
+        self.assertEqual(node.stop(), 0)
+        node.start()
+        cluster.wait_until_whole()
+        wait(lambda: table_megabytes(node) >= 7, 90, "files with the rows")
+        cli("cluster", "settings", "keyspaces.keep_ms=1500", address=node.rpc)
+        cli("keyspace", "delete", "t", address=node.rpc)
+        wait(lambda: table_megabytes(node) == 0, 90, "the space of the keyspace")
+
+
 class DeleteTest(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(3).__enter__()

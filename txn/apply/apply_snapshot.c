@@ -84,9 +84,26 @@ void apply__erase(struct apply *self, struct slice start, struct slice end) {
     engine_clear(self->engine, self->batch, ENGINE_EFFECT, from, to);
 }
 
+// Small shards are cleared key by key, which frees nothing until a compaction comes by, and an idle
+// store has none. The engine compacts a range deletion soon.
+static void reclaim(struct apply *self, enum engine_family family, struct slice start,
+                    struct slice end) {
+    enum { SIZE_MIN = 1 << 20 };
+    uint8_t low[MVCC_KEY_SIZE_MAX];
+    uint8_t high[MVCC_KEY_SIZE_MAX];
+    const struct slice from = slice_make(low, bound(start, low));
+    const struct slice to = slice_make(high, bound(end, high));
+    if (engine_approximate_size(self->engine, family, from, to) >= SIZE_MIN) {
+        engine_remove_range(self->batch, family, from, to);
+    }
+}
+
 void apply_erase(struct apply *self, struct slice start, struct slice end) {
+    ASSERT(end.size > 0);
     apply__write(self);
     apply__erase(self, start, end);
+    reclaim(self, ENGINE_VERSION, start, end);
+    reclaim(self, ENGINE_EFFECT, start, end);
     if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
 }
 
