@@ -43,7 +43,7 @@ struct world {
     uint32_t cancelled;
     uint32_t released;
     uint32_t writes_done;
-    uint32_t pages_left;
+    _Atomic uint32_t pages_left;
     atomic_uint_fast64_t deadline_ns;
 };
 
