@@ -12,8 +12,9 @@
 // A snapshot is the stored records as they are. They are decoded into a catalogue of their own
 // while they come, and only when that is whole and has the digest that the sender stored does it
 // take the place of the node's copy, in one step. Until then the copy serves, and follows by
-// deltas: the node needs the shard map, and the addresses of those who send the snapshot. It may
-// step back to an older version at that moment; the log, which comes next, makes up for it.
+// deltas: the node needs the shard map, and the addresses of those who send the snapshot. If the
+// deltas took it past the snapshot, the log is applied to the snapshot's catalogue until that has
+// caught up, so that the node never forgets a keyspace or honours a revoked grant again.
 //
 // A machine that has stored nothing may begin at the log's first entry only on the state before
 // it, that of a catalogue just bootstrapped. A node that joins the group later has a copy with the
@@ -24,6 +25,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "storage/snapshot/snapshot.h"
 
 enum {
@@ -53,6 +55,8 @@ struct catalog_load {
 
 struct catalog_machine {
     struct catalog_machine_config config;
+    // What the log is applied to: config.catalog, or an owned one while that is ahead of the log.
+    struct catalog *state;
     struct state_machine port;
     struct engine_batch *batch;
     uint64_t applied;         // in memory
@@ -94,12 +98,9 @@ static struct slice meta_key(uint8_t out[KEY_SIZE_MAX], uint8_t second) {
 // Seals what was put into payload and adds it to the batch.
 static void machine_put(struct catalog_machine *self, const struct codec_writer *w, uint8_t kind,
                         uint64_t id) {
-    const bool versioned =
-        kind == KEY_META && self->config.catalog->cluster_version > CLUSTER_VERSION_1;
+    const bool versioned = kind == KEY_META && self->state->cluster_version > CLUSTER_VERSION_1;
     uint8_t format = versioned ? FORMAT_VERSION_META : FORMAT_VERSION;
-    if (versioned && self->config.catalog->settings.version > 0) {
-        format = FORMAT_VERSION_SETTINGS;
-    }
+    if (versioned && self->state->settings.version > 0) { format = FORMAT_VERSION_SETTINGS; }
     ASSERT(w->status == STATUS_OK);
     uint8_t key[KEY_SIZE_MAX];
     size_t id_size = kind == KEY_META ? 0 : kind == KEY_SHARD ? sizeof(uint64_t) : sizeof(uint32_t);
@@ -135,7 +136,7 @@ static bool is_held(const struct catalog *catalog, struct slice key) {
 }
 
 static void machine_put_removals(struct catalog_machine *self) {
-    const struct catalog *catalog = self->config.catalog;
+    const struct catalog *catalog = self->state;
     const uint8_t first = KEY_NODE;
     struct engine_cursor *cursor = engine_cursor_create(self->config.engine, ENGINE_LOCAL);
     engine_cursor_seek(cursor, slice_make(&first, 1));
@@ -153,7 +154,7 @@ static void machine_put_removals(struct catalog_machine *self) {
 }
 
 static void machine_put_objects(struct catalog_machine *self) {
-    const struct catalog *catalog = self->config.catalog;
+    const struct catalog *catalog = self->state;
     if (catalog->removals.version > self->version_stored) { machine_put_removals(self); }
     if (catalog->access.version > self->version_stored) {
         struct codec_writer w = machine_writer(self);
@@ -184,7 +185,7 @@ static void machine_put_objects(struct catalog_machine *self) {
 }
 
 static void machine_put_meta(struct catalog_machine *self) {
-    const struct catalog *catalog = self->config.catalog;
+    const struct catalog *catalog = self->state;
     struct codec_writer w = machine_writer(self);
     codec_put_u64(&w, self->applied);
     codec_put_u64(&w, catalog->version);
@@ -199,6 +200,11 @@ static void machine_put_meta(struct catalog_machine *self) {
     machine_put(self, &w, KEY_META, 0);
 }
 
+static void machine_free_own_state(struct catalog_machine *self) {
+    if (self->state != self->config.catalog) { catalog_destroy(self->state); }
+    self->state = self->config.catalog;
+}
+
 // All records out of the store; the value stays as the node's copy, which follows by deltas.
 static void machine_drop(struct catalog_machine *self) {
     uint8_t start = KEY_META;
@@ -209,6 +215,7 @@ static void machine_drop(struct catalog_machine *self) {
     self->applied = 0;
     self->applied_stored = 0;
     self->version_stored = 0;
+    machine_free_own_state(self);
     self->config.catalog->machine_fed = false;
 }
 
@@ -330,7 +337,7 @@ static enum status machine_load_hollow(struct catalog_machine *self, struct err 
 }
 
 static enum status machine_load(struct catalog_machine *self, struct err *err) {
-    struct catalog_load load = {.catalog = self->config.catalog};
+    struct catalog_load load = {.catalog = self->state};
     enum status st = machine_load_hollow(self, err);
     if (st != STATUS_OK || self->hollow) { return st; }
     struct engine_cursor *cursor = engine_cursor_create(self->config.engine, ENGINE_LOCAL);
@@ -362,6 +369,40 @@ static uint64_t machine_applied(void *ctx, struct shard_id shard) {
     return self->applied_stored;
 }
 
+// The node's copy becomes like what came in. Its address stays: others hold it.
+static void machine_replace(struct catalog *to, struct catalog *from) {
+    const uint64_t digest = catalog_digest(from);
+    enum status st = STATUS_OK;
+    catalog__reset(to);
+    to->version = from->version;
+    to->cluster_version = from->cluster_version;
+    to->settings = from->settings;
+    to->next_node = from->next_node;
+    to->next_keyspace = from->next_keyspace;
+    to->next_shard = from->next_shard;
+    for (uint32_t i = 0; i < from->node_count && st == STATUS_OK; i++) {
+        st = catalog__put_node(to, &from->nodes[i]);
+    }
+    for (uint32_t i = 0; i < from->keyspace_count && st == STATUS_OK; i++) {
+        st = catalog__put_keyspace(to, &from->keyspaces[i]);
+    }
+    for (uint32_t i = 0; i < from->shard_count && st == STATUS_OK; i++) {
+        st = catalog__put_shard(to, &from->shards[i]);
+    }
+    ASSERT(st == STATUS_OK);  // it fitted once
+    catalog__take_removals(to, &from->removals);
+    catalog__take_access(to, &from->access);
+    ASSERT(catalog_digest(to) == digest);
+}
+
+static void machine_publish_if_caught_up(struct catalog_machine *self) {
+    struct catalog *served = self->config.catalog;
+    if (self->state == served) { return; }
+    if (self->state->version < served->version && !MUTANT(CATALOG_STEPS_BACK)) { return; }
+    machine_replace(served, self->state);
+    machine_free_own_state(self);
+}
+
 static void machine_apply(void *ctx, struct shard_id shard, const struct log_entry *entry,
                           struct apply_result *out) {
     struct catalog_machine *self = ctx;
@@ -370,8 +411,9 @@ static void machine_apply(void *ctx, struct shard_id shard, const struct log_ent
     ASSERT(entry->index > self->applied);
     *out = (struct apply_result){STATUS_OK, SLICE_EMPTY};
     if (entry->kind == LOG_ENTRY_COMMAND) {
-        out->status = catalog_apply(self->config.catalog, entry->payload, &self->result);
+        out->status = catalog_apply(self->state, entry->payload, &self->result);
         out->payload = buf_slice(&self->result);
+        machine_publish_if_caught_up(self);
     }
     self->applied = entry->index;
 }
@@ -386,11 +428,11 @@ static void machine_tell(struct catalog_machine *self) {
 static void machine_end(void *ctx) {
     struct catalog_machine *self = ctx;
     if (self->applied == self->applied_stored) { return; }
-    uint64_t version = self->config.catalog->version;
+    uint64_t version = self->state->version;
     engine_batch_clear(self->batch);
     if (version != self->version_stored) {
         machine_put_objects(self);
-        self->digest = catalog_digest(self->config.catalog);
+        self->digest = catalog_digest(self->state);
     }
     machine_put_meta(self);
     machine_write(self);
@@ -479,32 +521,6 @@ static enum status machine_ingest(void *ctx, struct shard_id shard, struct slice
     return self->incoming_whole ? STATUS_OK : STATUS_CORRUPT;
 }
 
-// The node's copy becomes like what came in. Its address stays: others hold it.
-static void machine_replace(struct catalog *to, struct catalog *from) {
-    const uint64_t digest = catalog_digest(from);
-    enum status st = STATUS_OK;
-    catalog__reset(to);
-    to->version = from->version;
-    to->cluster_version = from->cluster_version;
-    to->settings = from->settings;
-    to->next_node = from->next_node;
-    to->next_keyspace = from->next_keyspace;
-    to->next_shard = from->next_shard;
-    for (uint32_t i = 0; i < from->node_count && st == STATUS_OK; i++) {
-        st = catalog__put_node(to, &from->nodes[i]);
-    }
-    for (uint32_t i = 0; i < from->keyspace_count && st == STATUS_OK; i++) {
-        st = catalog__put_keyspace(to, &from->keyspaces[i]);
-    }
-    for (uint32_t i = 0; i < from->shard_count && st == STATUS_OK; i++) {
-        st = catalog__put_shard(to, &from->shards[i]);
-    }
-    ASSERT(st == STATUS_OK);  // it fitted once
-    catalog__take_removals(to, &from->removals);
-    catalog__take_access(to, &from->access);
-    ASSERT(catalog_digest(to) == digest);
-}
-
 static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,
                                struct slice base) {
     struct catalog_machine *self = ctx;
@@ -515,11 +531,13 @@ static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,
         MARK("catalog.snapshot_incomplete");
         return;
     }
-    machine_replace(self->config.catalog, self->incoming.catalog);
+    self->state = self->incoming.catalog;
+    self->incoming.catalog = NULL;
+    machine_publish_if_caught_up(self);
     self->digest = self->incoming.digest;
     self->applied = index;
     self->applied_stored = index;
-    self->version_stored = self->config.catalog->version;
+    self->version_stored = self->state->version;
     engine_batch_clear(self->batch);
     machine_put_meta(self);
     engine_put(self->batch, ENGINE_LOCAL, meta_key(key, META_BASE), base);
@@ -560,7 +578,7 @@ static struct state_digest *machine_digest_open(void *ctx, struct shard_id shard
     ASSERT(shard_id_equal(shard, SHARD_CATALOG));
     if (self->hollow) { return NULL; }
     struct state_digest *state = mem_alloc(sizeof(*state));
-    state->digest = catalog_digest(self->config.catalog);
+    state->digest = catalog_digest(self->state);
     return state;
 }
 
@@ -600,6 +618,7 @@ enum status catalog_machine_create(const struct catalog_machine_config *config,
     ASSERT(config->engine != NULL);
     struct catalog_machine *self = mem_alloc(sizeof(*self));
     self->config = *config;
+    self->state = config->catalog;
     self->port = machine_port;
     self->port.ctx = self;
     self->batch = engine_batch_create(config->engine);
@@ -621,6 +640,7 @@ enum status catalog_machine_create(const struct catalog_machine_config *config,
 void catalog_machine_destroy(struct catalog_machine *self) {
     if (self == NULL) { return; }
     ingest_free(self);
+    machine_free_own_state(self);
     engine_batch_destroy(self->batch);
     buf_deinit(&self->result);
     buf_deinit(&self->payload);

@@ -194,6 +194,8 @@
     X(RECOVER_STALE_ANSWER, 52, "a recovery is planned on an outdated answer")                 \
     X(WATCH_KEEPS_CLOCK, 29, "a watch ignores that its clock was corrected")                   \
     X(DEFAULT_TTL_HASHED, 18, "a default TTL makes a retry look like another commit")          \
+    X(CATALOG_STEPS_BACK, 12, "a snapshot replaces a newer copy of the catalogue")             \
+    X(ALIVE_BY_LEASE, 64, "a peer counts as down in every gap of its support")                 \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

@@ -300,11 +300,7 @@ const struct raft_membership *replica_members_committed(const struct replica *se
 
 static void look_at(void *ctx, struct node_id node, struct replica_members_node *out) {
     const struct replica *self = ctx;
-    const struct support *support = self->table->config.support;
-    const struct support_peer *peer = support_find(support, node);
-    uint64_t now = replica__now(self);
-    out->alive = peer != NULL && peer->held_epoch != 0 &&
-                 support_held_until(support, node, peer->held_epoch) > now;
+    out->alive = support_is_answering(self->table->config.support, node, replica__now(self));
     uint64_t match = raft_match_index(self->raft, node);
     out->lag = match == 0 ? UINT64_MAX : raft_last_index(self->raft) - match;
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);

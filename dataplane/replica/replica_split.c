@@ -31,13 +31,6 @@ struct replica_halves {
 
 // --- Proposing ---
 
-static bool is_alive(const struct replica *self, struct node_id node) {
-    const struct support *support = self->table->config.support;
-    const struct support_peer *peer = support_find(support, node);
-    return peer != NULL && peer->held_epoch != 0 &&
-           support_held_until(support, node, peer->held_epoch) > replica__now(self);
-}
-
 enum status replica_may_split(const struct replica *self, struct err *err) {
     const struct raft_membership *members = raft_members(self->raft);
     if (raft_membership_is_joint(members) ||
@@ -49,7 +42,8 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
     }
     for (uint32_t i = 0; i < members->count; i++) {
         const struct node_id node = members->members[i].node;
-        if (members->members[i].role == RAFT_VOTER && is_alive(self, node) &&
+        if (members->members[i].role == RAFT_VOTER &&
+            support_is_answering(self->table->config.support, node, replica__now(self)) &&
             !node_id_equal(node, self->table->config.self) &&
             !raft_is_ready(self->raft, node, LAG_MAX)) {
             return err_set(err, STATUS_ABORTED_RETRY, "node %u is still catching up", node.v);

@@ -341,6 +341,13 @@ uint64_t support_held_until(const struct support *self, struct node_id peer, uin
     return support_add(found->held_sent_ns, hold_ns);
 }
 
+bool support_is_answering(const struct support *self, struct node_id peer, uint64_t now_ns) {
+    const struct support_peer *found = support_find(self, peer);
+    if (found == NULL || found->held_epoch == 0) { return false; }
+    const uint64_t travel_ns = MUTANT(ALIVE_BY_LEASE) ? 0 : distance_steady_ns(&found->distance);
+    return now_ns < support_add(support_held_until(self, peer, found->held_epoch), travel_ns);
+}
+
 uint64_t support_quiet_until_ns(const struct support *self) {
     return support_add(self->config.now_ns, self->quiet_ns);
 }

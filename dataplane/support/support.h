@@ -155,6 +155,9 @@ uint64_t support_granted(const struct support *self, struct node_id peer, uint64
 // Monotonic instant until which this node may count on support of that epoch by the peer: sent +
 // 0.8 * duration; 0 = none held.
 uint64_t support_held_until(const struct support *self, struct node_id peer, uint64_t epoch);
+// Whether the peer answers requests for support. Unlike held support, this has no gaps where the
+// round trip is long. No lease may rest on it.
+bool support_is_answering(const struct support *self, struct node_id peer, uint64_t now_ns);
 // True while promises of an earlier boot, or from before the machine was suspended, may still bind
 // this node: it must grant no vote. Never in boot 1 otherwise.
 bool support_boot_quiet(const struct support *self, uint64_t now_ns);

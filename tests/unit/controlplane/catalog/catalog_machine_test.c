@@ -486,6 +486,9 @@ static void test_catalog_machine_snapshot_round_trip(void **state) {
     catalog_encode_delta(other, 0, &w);
     for (uint32_t size_max = 1; size_max < 100000; size_max = size_max * 9 + 400) {
         stream_make(&stream, size_max);
+        // The previous round left the copy ahead of the snapshot.
+        f->port->remove(f->port->ctx, SHARD_CATALOG);
+        restart(f);
         f->changed = 0;
         take_all(f, &stream);
         assert_int_equal(f->changed, 1);
@@ -506,6 +509,42 @@ static void test_catalog_machine_snapshot_round_trip(void **state) {
     }
     buf_deinit(&delta);
     catalog_destroy(other);
+}
+
+// Goal: a copy that is ahead of the snapshot serves until the log has caught up. Meanwhile the
+// store and the digest hold the log's state.
+static void test_catalog_machine_snapshot_never_takes_the_copy_back(void **state) {
+    enum { AHEAD = SOURCE_LAST + 6 };
+    struct fixture *f = *state;
+    struct stream stream;
+    uint64_t digests[AHEAD + 1];
+    uint64_t digest = 0;
+    stream_make(&stream, 1 << 20);
+    for (uint64_t index = 1; index <= AHEAD; index++) {
+        (void)apply_nth(f, index);
+        digests[index] = catalog_digest(f->catalog);
+    }
+    f->port->end(f->port->ctx);
+    take_all(f, &stream);
+    take_all(f, &stream);
+    for (uint64_t index = SOURCE_LAST + 1; index <= AHEAD; index++) {
+        assert_int_equal(catalog_digest(f->catalog), digests[AHEAD]);
+        (void)apply_nth(f, index);
+        f->port->end(f->port->ctx);
+        assert_int_equal(port_digest(f->port, &digest), STATUS_OK);
+        assert_int_equal(digest, digests[index]);
+    }
+    (void)apply_nth(f, AHEAD + 1);
+    (void)apply_nth(f, AHEAD + 2);
+    f->port->end(f->port->ctx);
+    assert_int_not_equal(catalog_digest(f->catalog), digests[AHEAD]);
+
+    take_all(f, &stream);
+    (void)apply_nth(f, SOURCE_LAST + 1);
+    f->port->end(f->port->ctx);
+    restart(f);
+    assert_int_equal(catalog_digest(f->catalog), digests[SOURCE_LAST + 1]);
+    stream_free(&stream);
 }
 
 // Goal: the index is the receiver's to say, and it is what a restart finds.
@@ -737,6 +776,7 @@ int main(void) {
 #define MACHINE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         MACHINE_TEST(test_catalog_machine_results),
+        MACHINE_TEST(test_catalog_machine_snapshot_never_takes_the_copy_back),
         MACHINE_TEST(test_catalog_machine_end_writes_one_batch),
         MACHINE_TEST(test_catalog_machine_restart_loads_the_same),
         MACHINE_TEST(test_catalog_machine_keeps_the_cluster_version),

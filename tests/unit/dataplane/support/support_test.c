@@ -51,6 +51,24 @@ static uint64_t exchange(struct support *a, struct support *b, uint64_t now_ns) 
     return reply.epoch;
 }
 
+// With a round trip of 750 ms, each grant is held for only 50 of the 100 ms until the next one.
+static void test_support_peer_is_answering_in_the_gaps_of_its_support(void **state) {
+    (void)state;
+    struct support a;
+    struct support b;
+    boot(&a, A, 1, 0);
+    boot(&b, B, 1, 0);
+    assert_false(support_is_answering(&a, B, 0));
+    for (uint64_t sent = 0; sent < 5000 * MS; sent += 100 * MS) {
+        const struct support_request request = request_at(&a, sent);
+        const struct support_reply reply = answer(&b, A, &request, sent + 375 * MS);
+        support_on_reply(&a, B, &reply, sent + 750 * MS, (sent + 750 * MS) / 1000);
+        assert_true(support_held_until(&a, B, reply.epoch) < sent + 849 * MS);
+        assert_true(support_is_answering(&a, B, sent + 849 * MS));
+    }
+    assert_false(support_is_answering(&a, B, 6500 * MS));
+}
+
 static uint32_t measured_count;
 static struct support_exchange measured_last;
 
@@ -492,6 +510,7 @@ int main(void) {
         cmocka_unit_test_setup(test_support_measures_offset_and_round_trip, reset_marks),
         cmocka_unit_test_setup(test_support_table_is_bounded_and_idempotent, reset_marks),
         cmocka_unit_test_setup(test_support_epochs_end_before_they_repeat, reset_marks),
+        cmocka_unit_test(test_support_peer_is_answering_in_the_gaps_of_its_support),
         cmocka_unit_test(test_support_wire_round_trip_and_garbage),
         cmocka_unit_test(test_support_holder_never_outlives_granter_under_drift),
     };
