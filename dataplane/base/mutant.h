@@ -196,6 +196,7 @@
     X(DEFAULT_TTL_HASHED, 18, "a default TTL makes a retry look like another commit")          \
     X(CATALOG_STEPS_BACK, 12, "a snapshot replaces a newer copy of the catalogue")             \
     X(ALIVE_BY_LEASE, 64, "a peer counts as down in every gap of its support")                 \
+    X(TRANSFER_TO_DEAF, 64, "a voter that cannot receive counts as ready to lead")             \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

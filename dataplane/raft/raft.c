@@ -370,7 +370,11 @@ bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t l
     if (peer == NULL || !peer->voter || peer->wants || peer->state != RAFT_REPLICATE) {
         return false;
     }
-    return raft__is_present(core, peer, core->now_ns) && peer->match + lag >= core->log.last;
+    if (!raft__is_present(core, peer, core->now_ns)) { return false; }
+    // A node that can send but not receive is present too, and a transfer to it only stops writes.
+    const bool answers = support_is_answering(core->config.support, node, core->now_ns) ||
+                         core->now_ns < raft__add(peer->heard_ns, raft__window_ns(core));
+    return (answers || MUTANT(TRANSFER_TO_DEAF)) && peer->match + lag >= core->log.last;
 }
 
 void raft_trimmed(struct raft_core *core, uint64_t index, uint64_t term) {

@@ -316,7 +316,7 @@ const struct raft_membership *raft_members_committed(const struct raft_core *cor
 //
 // Leader of a committed joint membership: fills the one to propose next and returns true.
 bool raft_wants_leave(const struct raft_core *core, struct raft_membership *out);
-// Ready to lead: a voter of the newer configuration, present, whole, replicating, at most lag
+// Ready to lead: a voter of the newer configuration, answering, whole, replicating, at most lag
 // entries behind (leader only).
 bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag);
 // Has applied, in this boot, everything that was committed when a leader of the present term last

@@ -486,8 +486,7 @@ static void test_catalog_machine_snapshot_round_trip(void **state) {
     catalog_encode_delta(other, 0, &w);
     for (uint32_t size_max = 1; size_max < 100000; size_max = size_max * 9 + 400) {
         stream_make(&stream, size_max);
-        // The previous round left the copy ahead of the snapshot.
-        f->port->remove(f->port->ctx, SHARD_CATALOG);
+        f->port->remove(f->port->ctx, SHARD_CATALOG);  // the last round got ahead of the snapshot
         restart(f);
         f->changed = 0;
         take_all(f, &stream);
@@ -511,8 +510,7 @@ static void test_catalog_machine_snapshot_round_trip(void **state) {
     catalog_destroy(other);
 }
 
-// Goal: a copy that is ahead of the snapshot serves until the log has caught up. Meanwhile the
-// store and the digest hold the log's state.
+// Goal: a copy that is ahead serves until the log catches up. Store and digest follow the log.
 static void test_catalog_machine_snapshot_never_takes_the_copy_back(void **state) {
     enum { AHEAD = SOURCE_LAST + 6 };
     struct fixture *f = *state;

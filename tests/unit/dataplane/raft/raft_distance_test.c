@@ -153,6 +153,24 @@ static void test_raft_far_voters_elect_despite_a_deaf_rival(void **state) {
     }
 }
 
+static void test_raft_voter_that_cannot_receive_is_not_ready_to_lead(void **state) {
+    (void)state;
+    for (size_t i = 0; i < WAY_COUNT; i++) {
+        struct world *w = make_world(3, 5);
+        set_ways(w, WAYS[i]);
+        struct world_node *leader = settled_leader(w);
+        const struct node_id deaf = {leader->number % 3 + 1};
+        const struct node_id other = {deaf.v % 3 + 1};
+        w->cut[leader->number][deaf.v] = w->cut[other.v][deaf.v] = true;
+        world_live(w, 5000);
+        struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .u.target = deaf};
+        assert_int_equal(world_step(leader, &event), STATUS_FAILED_PRECONDITION);
+        event.u.target = other;
+        assert_int_equal(world_step(leader, &event), STATUS_OK);
+        world_destroy(w);
+    }
+}
+
 // Entries under way are no lost entries: each crosses each link once, though answers take longer
 // than the leader's patience in one rack.
 static void test_raft_far_followers_get_each_entry_once(void **state) {
@@ -217,6 +235,7 @@ int main(void) {
         cmocka_unit_test(test_raft_far_voters_elect_soon_after_the_quiet_time),
         cmocka_unit_test(test_raft_five_regions_elect_though_links_work_one_way),
         cmocka_unit_test(test_raft_far_voters_elect_despite_a_deaf_rival),
+        cmocka_unit_test(test_raft_voter_that_cannot_receive_is_not_ready_to_lead),
         cmocka_unit_test(test_raft_far_followers_get_each_entry_once),
         cmocka_unit_test(test_raft_far_followers_get_what_was_lost_again),
         cmocka_unit_test(test_raft_silent_follower_is_asked_as_often_wherever_it_is),
