@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_split.h"
 
@@ -22,6 +23,11 @@ enum {
     PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX,
     REPORT_AGAIN_MS = 200,
     CALL_MS = 3000,
+    // A part stays prepared while the slowest other part is sent, replicated and acknowledged, and
+    // the decision is sent and replicated: 3.5 round trips, some of them between two other nodes.
+    PAUSE_ROUND_TRIPS = 5,
+    CALL_ROUND_TRIPS = 3,  // two for the id, one for the SPLIT
+    BACKOFF_PAUSES = 4,    // a stuck transaction must not keep its shard paused most of the time
     LOOK_MS = 1000,   // and up to as much again: two shards that wait for each other must not meet
     LOOKS_MAX = 256,  // at shards that are not in use, each time
 };
@@ -34,6 +40,7 @@ struct node_splits {
     struct job *search;     // for its middle; may be NULL
     struct bytes *halved;   // the key; NULL = no call is under way
     uint32_t round;
+    uint64_t backoff_until_ns;
     uint32_t position;  // in the table: the next look begins there
     struct timer report_timer;
     struct router_call report;
@@ -103,11 +110,26 @@ void node_core_split(struct node_core *self, struct node_split_call *call) {
     router_start(self->router, &call->call);
 }
 
+// Any node may coordinate a transaction, so all peers count, not only the shard's members.
+static uint64_t round_trip_ns(const struct node_core *self) {
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        const uint64_t ns = distance_steady_ns(&self->support.peers[i].distance);
+        if (ns > longest_ns) { longest_ns = ns; }
+    }
+    return longest_ns;
+}
+
+static uint64_t pause_ns(const struct node_core *self) {
+    return catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
+           (MUTANT(SPLIT_PAUSE_FIXED) ? 0 : PAUSE_ROUND_TRIPS * round_trip_ns(self));
+}
+
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
                                  uint64_t *out_pause_ns, struct err *err) {
     const struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
-    *out_pause_ns = catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS;
+    *out_pause_ns = pause_ns(self);
     if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
     if (at->target_count == 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION, "its members are changing: wait, or cancel");
@@ -133,6 +155,7 @@ static void on_halved(struct node_split_call *call, enum status st,
     if (st == STATUS_OK) {
         timer_by(&self->core->timers, &self->look_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     } else {
+        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * pause_ns(self->core);
         char why[ERR_MESSAGE_SIZE];
         (void)snprintf(why, sizeof(why), "%.*s", (int)text.size, (const char *)text.data);
         LOG_WARN("node.split.put_off", LOG_U64("shard", self->shard.v), LOG_STATUS("status", st),
@@ -154,9 +177,11 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
 }
 
 static void halve(struct node_splits *self, struct bytes *key) {
+    const uint64_t timeout_ns =
+        CALL_MS * MS + pause_ns(self->core) + CALL_ROUND_TRIPS * round_trip_ns(self->core);
     self->halved = key;
     self->halving = (struct node_split_call){
-        bytes_slice(key), .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_halved};
+        bytes_slice(key), .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
     node_core_split(self->core, &self->halving);
 }
 
@@ -180,7 +205,7 @@ static void on_look(void *ctx) {
     const uint32_t stride = count / LOOKS_MAX + 1;
     look_later(self);
     self->round++;
-    if (self->halved != NULL || self->search != NULL ||
+    if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
         return;

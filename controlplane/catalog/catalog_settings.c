@@ -17,7 +17,7 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
     [CATALOG_KEY_RANGES_SIZE_MAX_MB] = {"ranges.size_max_mb", false, 512, 1, 1 << 20,
                                         "size at which a shard splits"},
     [CATALOG_KEY_RANGES_PAUSE_MAX_MS] = {"ranges.pause_max_ms", false, 100, 1, 60000,
-                                         "how long a split may hold requests back"},
+                                         "longest pause for a split, plus 5 round trips"},
     [CATALOG_KEY_REPAIR] = {"repair", true, 1, 0, 1, "replicas are replaced, and follow policies"},
     [CATALOG_KEY_BALANCE] = {"balance", true, 1, 0, 1, "replicas are spread by size and number"},
     [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1, "leaders are spread by region and number"},

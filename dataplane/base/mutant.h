@@ -144,6 +144,7 @@
     X(POSITION_FIRST, 46, "a receiver keeps the position before it has done the work")         \
     X(IDS_FORGOTTEN, 45, "a receiver forgets an id while a copy is on its way")                \
     X(SPLIT_PREPARED, 51, "a SPLIT counts while a transaction is prepared")                    \
+    X(SPLIT_PAUSE_FIXED, 51, "the pause before a split ignores round trips")                   \
     X(RECORDS_LEFT, 51, "the right half knows no outcome from before its SPLIT")               \
     X(HOME_BY_SMALLEST, 51, "the home of a transaction is named by its smallest key")          \
     X(BATCH_KEY, 51, "a batch of resolutions follows its first anchor over a split")           \
@@ -197,6 +198,9 @@
     X(CATALOG_STEPS_BACK, 12, "a snapshot replaces a newer copy of the catalogue")             \
     X(ALIVE_BY_LEASE, 64, "a peer counts as down in every gap of its support")                 \
     X(TRANSFER_TO_DEAF, 64, "a voter that cannot receive counts as ready to lead")             \
+    X(IN_FLIGHT_IS_LAG, 64, "entries in flight to a distant peer count as its lag")            \
+    X(CLAIM_WAIT_FIXED, 64, "the wait of a prepare for a claim ignores round trips")           \
+    X(TAKE_TIMEOUT_FIXED, 64, "the timeout of a subscription ignores round trips")             \
     X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
 
 enum mutant {

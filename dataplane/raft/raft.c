@@ -363,6 +363,20 @@ uint64_t raft_trim_limit(const struct raft_core *core, uint64_t now_ns, uint64_t
     return limit;
 }
 
+uint64_t raft_lag(const struct raft_core *core, struct node_id node) {
+    // A peer that keeps up with 100 000 entries per second has this many in flight.
+    enum { STEP_NS = 10000000, ENTRIES_PER_STEP = 1000 };
+    const uint64_t missing = core->log.last - raft_match_index(core, node);
+    const struct raft_progress *peer = raft_find_peer(core, node);
+    const struct support_peer *link = support_find(core->config.support, node);
+    if (peer == NULL || link == NULL || peer->state != RAFT_REPLICATE || MUTANT(IN_FLIGHT_IS_LAG)) {
+        return missing;
+    }
+    const uint64_t in_flight = raft__min(missing, peer->next - 1 - peer->match);
+    return missing -
+           raft__min(in_flight, distance_steady_ns(&link->distance) / STEP_NS * ENTRIES_PER_STEP);
+}
+
 bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag) {
     if (core->role != RAFT_LEADER) { return false; }
     if (node_id_equal(node, core->config.self)) { return core->voter; }
@@ -374,7 +388,8 @@ bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t l
     // A node that can send but not receive is present too, and a transfer to it only stops writes.
     const bool answers = support_is_answering(core->config.support, node, core->now_ns) ||
                          core->now_ns < raft__add(peer->heard_ns, raft__window_ns(core));
-    return (answers || MUTANT(TRANSFER_TO_DEAF)) && peer->match + lag >= core->log.last;
+    const bool keeps_up = peer->match >= core->log.last || (lag > 0 && raft_lag(core, node) <= lag);
+    return (answers || MUTANT(TRANSFER_TO_DEAF)) && keeps_up;
 }
 
 void raft_trimmed(struct raft_core *core, uint64_t index, uint64_t term) {

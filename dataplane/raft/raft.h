@@ -316,8 +316,11 @@ const struct raft_membership *raft_members_committed(const struct raft_core *cor
 //
 // Leader of a committed joint membership: fills the one to propose next and returns true.
 bool raft_wants_leave(const struct raft_core *core, struct raft_membership *out);
+// Returns the entries that a peer has not acknowledged, less those in flight that its round trip
+// explains (leader only).
+uint64_t raft_lag(const struct raft_core *core, struct node_id node);
 // Ready to lead: a voter of the newer configuration, answering, whole, replicating, at most lag
-// entries behind (leader only).
+// entries behind by raft_lag; with lag 0, it has acknowledged every entry (leader only).
 bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag);
 // Has applied, in this boot, everything that was committed when a leader of the present term last
 // spoke to it, or when it became leader itself. Only a commit of the leader's own term counts: what

@@ -302,7 +302,7 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     const struct replica *self = ctx;
     out->alive = support_is_answering(self->table->config.support, node, replica__now(self));
     uint64_t match = raft_match_index(self->raft, node);
-    out->lag = match == 0 ? UINT64_MAX : raft_last_index(self->raft) - match;
+    out->lag = match == 0 ? UINT64_MAX : raft_lag(self->raft, node);
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
 }

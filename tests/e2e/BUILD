@@ -56,6 +56,7 @@ SLOW = {
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
+    "regions_test": ["FeaturesTest"],
     "send_test": [
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
@@ -78,6 +79,9 @@ SLOW = {
 ) for name in [file[:-len(".py")] for file in glob(["*_test.py"])]]
 
 exports_files(
-    ["backup_test.py"],
+    [
+        "backup_test.py",
+        "regions_test.py",
+    ],
     visibility = ["//tests/mutants:__pkg__"],
 )

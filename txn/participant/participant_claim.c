@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_claim.h"
 #include "txn/participant/participant_internal.h"
 
@@ -110,12 +111,18 @@ static const struct participant_claim *foreign_claim(struct participant_exec *se
     return NULL;
 }
 
+// The holder needs two round trips to learn that it has the key, read it and send its commit.
+static uint64_t prepare_wait_ns(const struct participant_exec *self) {
+    if (MUTANT(CLAIM_WAIT_FIXED)) { return PREPARE_WAIT_NS; }
+    return PREPARE_WAIT_NS + 2 * participant__farthest_ns(self->participant, self->shard);
+}
+
 // Counts from the claim, since the request may have come again and again. A hint never costs a
 // request its deadline.
 static uint64_t wait_until(const struct participant_exec *self,
                            const struct participant_claim *claim) {
     const uint64_t reserve = self->deadline_ns > RESERVE_NS ? self->deadline_ns - RESERVE_NS : 0;
-    const uint64_t most = self->kind == COMMAND_PREPARE ? self->arrived_ns + PREPARE_WAIT_NS
+    const uint64_t most = self->kind == COMMAND_PREPARE ? self->arrived_ns + prepare_wait_ns(self)
                                                         : claim->since_ns + COMMIT_WAIT_NS;
     return most < reserve ? most : reserve;
 }

@@ -214,9 +214,10 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     if (!is_prepared(self)) { return propose(self, replica, pause, out); }
     if (now_ns < pause->until_ns) { return wait_a_moment(self, "a transaction is prepared", out); }
     MARK("participant.split_given_up");
-    (void)err_set(&err, STATUS_ABORTED_RETRY,
-                  "a transaction was prepared for over %llu ms (ranges.pause_max_ms)",
-                  (unsigned long long)((pause->until_ns - pause->since_ns) / 1000000));
+    (void)err_set(
+        &err, STATUS_ABORTED_RETRY,
+        "a transaction was prepared for over %llu ms (ranges.pause_max_ms plus round trips)",
+        (unsigned long long)((pause->until_ns - pause->since_ns) / 1000000));
     participant__end_pause(participant, self->shard);
     return refuse(self, &err, out);
 }

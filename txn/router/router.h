@@ -102,6 +102,8 @@ void router_cancel(struct router *self, struct router_call *call);
 // Takes a PEER_RESPONSE. STATUS_CORRUPT for what does not decode.
 NODISCARD enum status router_on_response(struct router *self, struct node_id from,
                                          struct slice body);
+// Returns the round trip to a node, as `distance` of the configuration estimates it.
+uint64_t router_distance_ns(const struct router *self, struct node_id node);
 // When router_on_time is wanted next; UINT64_MAX = never.
 uint64_t router_deadline_ns(const struct router *self);
 void router_on_time(struct router *self);

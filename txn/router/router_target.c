@@ -12,7 +12,7 @@
 // Nodes are equally near when they are this close together: reads spread over them.
 #define NEAR_NS UINT64_C(10000000)
 
-static uint64_t peer_distance_ns(const struct router *self, struct node_id node) {
+uint64_t router_distance_ns(const struct router *self, struct node_id node) {
     if (self->config.distance == NULL || node_id_equal(node, self->config.self)) { return 0; }
     return self->config.distance(self->config.ctx, node);
 }
@@ -21,7 +21,7 @@ static uint64_t farthest_of(const struct router *self, const struct node_id *nod
                             uint32_t count) {
     uint64_t farthest_ns = 0;
     for (uint32_t i = 0; i < count; i++) {
-        const uint64_t ns = peer_distance_ns(self, nodes[i]);
+        const uint64_t ns = router_distance_ns(self, nodes[i]);
         if (ns > farthest_ns) { farthest_ns = ns; }
     }
     return farthest_ns;
@@ -141,7 +141,7 @@ static void route_anywhere(struct router_slot *slot, const struct shard_descript
         put_silent_last(self, nodes, descriptor->replica_count, router__now(self));
     const uint64_t farthest_ns = farthest_of(self, nodes, count);
     for (uint32_t i = 0; i < count; i++) {
-        const uint64_t ns = peer_distance_ns(self, nodes[i]);
+        const uint64_t ns = router_distance_ns(self, nodes[i]);
         distances[i] = (ns == 0 ? farthest_ns : ns) / NEAR_NS;  // not measured: rather not
     }
     const struct router_nearest nearest = {

@@ -5,6 +5,7 @@
 // lives.
 #include "txn/subscription/subscription.h"
 
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/subscription/subscription_answers.h"
 
@@ -141,6 +142,11 @@ static uint32_t share_of(const struct subscription *self, const struct source *s
     return share < self->free ? share : self->free;
 }
 
+static uint64_t timeout_ns(const struct subscription *self, const struct source *source) {
+    if (MUTANT(TAKE_TIMEOUT_FIXED)) { return OVERDUE_NS; }
+    return OVERDUE_NS + router_distance_ns(self->table->router, source->node);
+}
+
 static void take(struct subscription *self) {
     const uint64_t now_ns = env_now(self->table->env);
     uint32_t backlogs = 0;
@@ -159,7 +165,7 @@ static void take(struct subscription *self) {
         if (room > 0 || it->overdue_ns == 0) {
             set_room(self, it, room);
             send_take(self, it, it->backlog ? COMMAND_TAKE_FETCH : COMMAND_TAKE_WAIT);
-            it->overdue_ns = now_ns + OVERDUE_NS;
+            it->overdue_ns = now_ns + timeout_ns(self, it);
         }
         timer_by(self->table->timers, &self->timer, it->overdue_ns);
     }

@@ -229,6 +229,22 @@ static void test_raft_silent_follower_is_asked_as_often_wherever_it_is(void **st
     world_destroy(w);
 }
 
+// Under load, a distant follower always has a round trip's worth of entries to acknowledge.
+static void test_raft_entries_in_flight_to_a_far_follower_are_not_lag(void **state) {
+    (void)state;
+    for (uint32_t way_ms = 0; way_ms <= 100; way_ms += 100) {
+        struct world *w = make_world(3, 5);
+        set_ways(w, way_ms);
+        struct world_node *leader = settled_leader(w);
+        const struct node_id other = {leader->number % 3 + 1};
+        assert_int_equal(world_propose(leader, 60, 16), STATUS_OK);
+        assert_int_equal(raft_lag(leader->core, other), way_ms > 0 ? 0 : 60);
+        assert_int_equal(raft_is_ready(leader->core, other, 10), way_ms > 0);
+        assert_false(raft_is_ready(leader->core, other, 0));
+        world_destroy(w);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_raft_far_voters_elect_within_two_round_trips),
@@ -239,6 +255,7 @@ int main(void) {
         cmocka_unit_test(test_raft_far_followers_get_each_entry_once),
         cmocka_unit_test(test_raft_far_followers_get_what_was_lost_again),
         cmocka_unit_test(test_raft_silent_follower_is_asked_as_often_wherever_it_is),
+        cmocka_unit_test(test_raft_entries_in_flight_to_a_far_follower_are_not_lag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -450,6 +450,17 @@ static void test_a_page_of_effects_waits_for_a_prepared_emit(void **state) {
     buf_deinit(&value);
 }
 
+static void test_a_subscription_waits_longer_for_distant_nodes(void **state) {
+    (void)state;
+    world->far_ns = 800000000;
+    lose(PEER_EFFECTS);
+    subscribe(&one, GATEWAY, 8, 0);
+    world_run(world, 1400);
+    assert_false(subscription_is_stalled(one.subscription));
+    world_run(world, 600);
+    assert_true(subscription_is_stalled(one.subscription));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -488,6 +499,8 @@ int main(void) {
             test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_removals_pass_on_a_full_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_page_of_effects_waits_for_a_prepared_emit, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_subscription_waits_longer_for_distant_nodes, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

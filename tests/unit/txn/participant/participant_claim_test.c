@@ -239,6 +239,21 @@ static void test_lease_keeps_writers_for_a_while_only(void **state) {
     world_call_deinit(&call);
 }
 
+static void test_a_prepare_waits_longer_for_a_distant_holder(void **state) {
+    (void)state;
+    const struct world_part part = {9, 9, hlc_from_wall(1700000000000000), KEY("b"),
+                                    .value = SLICE_LITERAL("v")};
+    struct world_call call;
+    world->far_ns = 100000000;
+    held(3, 1, COMMAND_CLAIM_TAKE, KEY("b"));
+    world_prepare(world_node(world, 3), &call, &part, 3000);
+    world_run(world, 250);
+    assert_int_equal(call.ended, 0);
+    run_until(&call, 100);
+    ends_with(&call, STATUS_OK);
+    world_call_deinit(&call);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_lease_the_next_waits_for_the_release, setup, teardown),
@@ -249,6 +264,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_lease_keeps_writers_waiting, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lease_makes_nobody_miss_a_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lease_keeps_writers_for_a_while_only, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_prepare_waits_longer_for_a_distant_holder, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
