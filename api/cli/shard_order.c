@@ -190,7 +190,8 @@ enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
                 return cli_fail(
                     cli, &(struct cli_error){.status = STATUS_FAILED_PRECONDITION,
                                              .message = "the operation ended with other members",
-                                             .hint = "it was cancelled; lightcone shard show"});
+                                             .hint = "it was cancelled, or undone to meet "
+                                                     "--survive; lightcone shard show"});
             }
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = ORDER_POLL_MS * 1000000L}, NULL);

@@ -9,6 +9,7 @@ lightcone_cc_library(
         "operations_beat.c",
         "operations_deleted.c",
         "operations_driver.c",
+        "operations_goal.c",
         "operations_internal.h",
         "operations_leaders.c",
         "operations_plan.c",

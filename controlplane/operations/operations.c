@@ -133,6 +133,10 @@ const struct operations_shard *operations__shard(const struct operations *self,
     return found != NULL ? found : &blank;
 }
 
+uint32_t operations_size_mib(const struct operations *self, struct shard_id shard) {
+    return operations__shard(self, shard)->mib;
+}
+
 // A shard that has moved before this node first sees it may have been placed by hand a moment ago.
 // The exception is one that a split has just made.
 static struct operations_shard *keep_shard(struct operations *self,
@@ -182,6 +186,7 @@ static void look_at_members(const struct operations *self, const struct shard_de
         known->ordered = 0;
     } else if (digest != known->steered) {
         known->ordered = shard->map_version;
+        known->ordered_ns = self->now_ns;
     }
     known->steered = 0;
 }

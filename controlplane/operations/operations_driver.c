@@ -136,12 +136,21 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
 }
 
 // The passes of a round, in their order.
-enum pass { PASS_LAST_VOTE, PASS_DEAD, PASS_DISK, PASS_LEAVING, PASS_POLICY, PASS_COUNT };
+enum pass {
+    PASS_LAST_VOTE,
+    PASS_DEAD,
+    PASS_DISK,
+    PASS_GOAL,
+    PASS_LEAVING,
+    PASS_POLICY,
+    PASS_COUNT
+};
 
 static enum pass pass_of(const struct operations_survey *survey,
                          const struct shard_descriptor *shard) {
     if (shard_id_equal(shard->id, SHARD_CATALOG)) { return PASS_LAST_VOTE; }
-    enum pass pass = PASS_POLICY;
+    const bool exposed = !MUTANT(SURVIVAL_QUEUES) && operations__violates_goal(survey, shard);
+    enum pass pass = exposed ? PASS_GOAL : PASS_POLICY;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
         if (node == 0) { continue; }

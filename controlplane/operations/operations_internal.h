@@ -40,6 +40,7 @@ struct operations_shard {
     bool moved;
     int64_t moved_ns;
     uint64_t ordered;  // catalogue version of a move that this driver did not order; 0 = none
+    int64_t ordered_ns;
     struct node_id leader;
     struct node_id previous;  // from which the leader has it; 0 = it is the first
     uint64_t term;
@@ -153,7 +154,10 @@ struct operations_wish {
     uint32_t voters;
     enum catalog_survive survive;  // never AUTO
     bool rests;                    // an order by hand stands above the policy
+    bool pinned;                   // it rests, and not even `survive` moves it
+    bool nowhere;                  // no node is in a region that the policy allows
     bool wants_learner;
+    uint64_t outside;                                // nodes in regions that are not allowed
     uint64_t takers;                                 // nodes that may get a replica of it
     enum operations_cause unfit[CATALOG_NODES_MAX];  // why a replica is to leave a node
     uint8_t rank[CATALOG_NODES_MAX];                 // of its region among those for leaders
@@ -170,6 +174,22 @@ void operations__wish(const struct operations_survey *survey, const struct shard
 struct operations_score operations__score(struct operations_survey *survey,
                                           const struct operations_wish *wish, uint64_t voters);
 int operations__compare(struct operations_score a, struct operations_score b);
+
+// --- operations_goal.c ---
+enum { OPERATIONS_DOMAINS_MIN = 3 };  // a majority survives the loss of one of so many
+// Returns the nodes in the regions of a policy's list, except decommissioned ones. An empty list
+// stands for all regions.
+uint64_t operations__nodes_in(const struct operations_survey *survey, const char *regions);
+// Returns over how many nodes, zones or regions a set of nodes is spread.
+uint32_t operations__domain_count(const struct operations_survey *survey, uint64_t nodes,
+                                  enum catalog_survive survive);
+// Tells whether the shard's voters violate a survival goal other than `auto`.
+bool operations__violates_goal(const struct operations_survey *survey,
+                               const struct shard_descriptor *shard);
+// Describes the loss that the shard should survive and would not. Returns false if there is none.
+bool operations__describe_exposure(const struct operations_survey *survey,
+                                   const struct shard_descriptor *shard,
+                                   char out[OPERATIONS_TEXT_SIZE]);
 
 // --- operations_plan.c ---
 struct operations_plan {

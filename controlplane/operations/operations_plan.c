@@ -91,7 +91,8 @@ static uint64_t with_unfit(const struct planner *self, uint64_t voters, uint32_t
 }
 
 // Exchanges voters for as long as that lets the shard outlast more, or brings it a better region
-// for its leader. Distances and zones alone move nothing.
+// for its leader. Distances and zones alone move nothing, and a shard that rests moves only to
+// outlast more.
 static uint64_t improved(const struct planner *self, uint64_t voters) {
     for (;;) {
         const struct operations_score now = operations__score(self->survey, &self->wish, voters);
@@ -102,8 +103,9 @@ static uint64_t improved(const struct planner *self, uint64_t voters) {
                 consider(self, others, operations__first(from), &best);
             }
         }
-        const bool better = best.score.exposed != now.exposed ? best.score.exposed < now.exposed
-                                                              : best.score.away < now.away;
+        const bool better = best.score.exposed != now.exposed
+                                ? best.score.exposed < now.exposed
+                                : !self->wish.rests && best.score.away < now.away;
         if (best.voters == 0 || !better) { return voters; }
         voters = best.voters;
     }
@@ -128,7 +130,7 @@ static uint64_t choose_voters(const struct planner *self) {
     }
     voters = with_unfit(self, voters, least);
     if (operations__count(voters) < least) { return self->voters; }
-    return self->wish.rests ? voters : improved(self, voters);
+    return self->wish.pinned ? voters : improved(self, voters);
 }
 
 // Learners are an operator's: they stay while they are fit, and are not replaced.
@@ -180,9 +182,16 @@ static void tell_blocked(const struct planner *self, struct operations_plan *out
     } else if (self->now.voters < self->wish.voters) {
         (void)snprintf(lack, sizeof(lack), "%" PRIu32 " of %" PRIu32 " voters", self->now.voters,
                        self->wish.voters);
-    } else if (!self->wish.rests && score.exposed > 0) {
+    } else if (!self->wish.pinned && score.exposed > 0) {
         (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
                        catalog_survive_name(self->wish.survive));
+    } else if (self->wish.nowhere ||
+               (!self->wish.pinned && operations__violates_goal(self->survey, self->shard))) {
+        out->blocked = true;
+        (void)snprintf(out->why, sizeof(out->why), "%s; see `keyspace alter`",
+                       self->wish.nowhere ? "no node is in an allowed region"
+                                          : "its survival goal needs at least 3 voters");
+        return;
     } else if (!self->wish.rests && score.away > 0) {
         (void)snprintf(lack, sizeof(lack), "no voter is in the first region for leaders");
     } else {

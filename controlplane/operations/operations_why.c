@@ -72,14 +72,17 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
     struct operations_wish wish;
     operations__wish(survey, shard, &wish);
     const struct operations_score score = operations__score(survey, &wish, voters);
+    char exposure[OPERATIONS_TEXT_SIZE];
+    if (operations__describe_exposure(survey, shard, exposure)) { to->fact(to->ctx, exposure); }
     operations__say(to->fact, to->ctx, "%" PRIu32 " voters, %" PRIu32 " alive, %" PRIu32 " wanted",
                     tally.voters, tally.alive, wish.voters);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voters too many in one %s", score.exposed,
                     catalog_survive_name(wish.survive));
     operations__say(to->fact, to->ctx, "%s voter in the first region for leaders",
                     score.away == 0 ? "it has a" : "it has no");
-    operations__say(to->fact, to->ctx, "%" PRIu32 " times 10 ms of light from there to a majority",
-                    score.far);
+    operations__say(to->fact, to->ctx,
+                    "estimated delay from there to a majority: about %" PRIu64 " ms",
+                    UINT64_C(10) * score.far);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voters share a zone with another",
                     score.crowded);
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
@@ -100,10 +103,24 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
     }
 }
 
+static bool awaits_split(const struct operations *self, const struct shard_descriptor *shard) {
+    return catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0 &&
+           !shard_id_equal(shard->id, SHARD_CATALOG) &&
+           operations__shard(self, shard->id)->mib >
+               catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB);
+}
+
 static bool tell_shard(struct operations_survey *survey, const struct shard_descriptor *shard,
                        const struct operations_listener *to) {
     struct operations_plan plan;
     const char *cause = judge_shard(survey, shard, &plan);
+    if (cause == NULL && awaits_split(survey->operations, shard)) {
+        cause = "split";
+        (void)snprintf(plan.why, sizeof(plan.why),
+                       "its %" PRIu32
+                       " MiB exceed ranges.size_max_mb; if this lasts, `shard split` says why",
+                       operations__shard(survey->operations, shard->id)->mib);
+    }
     return cause == NULL ||
            to->difference(to->ctx, &(struct operations_difference){OPERATIONS_SHARD, shard->id.v,
                                                                    cause, plan.why, false});
@@ -157,6 +174,27 @@ static bool tell_keyspace(struct operations_survey *survey, const struct catalog
     return summary.differ == 0 ||
            to->difference(to->ctx, &(struct operations_difference){
                                        OPERATIONS_KEYSPACE, keyspace->id, "policy", why, false});
+}
+
+static void tell_keyspace_facts(const struct operations_survey *survey,
+                                const struct catalog_keyspace *keyspace,
+                                const struct operations_listener *to) {
+    const struct operations *self = survey->operations;
+    if (catalog_keyspace_is_deleted(keyspace)) { return; }
+    uint32_t exposed = 0;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        char text[OPERATIONS_TEXT_SIZE];
+        if (operations__keyspace(self, shard) != keyspace ||
+            !operations__describe_exposure(survey, shard, text)) {
+            continue;
+        }
+        if (exposed++ == 0) { to->fact(to->ctx, text); }
+    }
+    if (exposed > 1) {
+        operations__say(to->fact, to->ctx, "%" PRIu32 " shards violate the survival goal", exposed);
+    }
+    operations_check_policy(self, keyspace, to);
 }
 
 static void describe_exodus(struct operations_survey *survey, struct node_id node,
@@ -251,7 +289,10 @@ static void tell_all(struct operations_survey *survey, const struct operations_l
     }
     for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-        if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
+        if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG) &&
+            !awaits_split(survey->operations, shard)) {
+            continue;
+        }
         more = tell_shard(survey, shard, to);
     }
 }
@@ -268,6 +309,7 @@ void operations_explain(const struct operations *self, enum operations_subject s
         tell_node_facts(self, &survey->places[operations__first(node)], listener);
     } else if (subject == OPERATIONS_KEYSPACE) {
         (void)tell_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
+        tell_keyspace_facts(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
     } else if (subject == OPERATIONS_SHARD) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){id});
         (void)tell_shard(survey, shard, listener);

@@ -37,9 +37,14 @@ void operations_explain(const struct operations *self, enum operations_subject s
                         const struct operations_listener *listener);
 // Tells as facts which nodes are not as they should be, and which keyspaces lack voters.
 void operations_remark(const struct operations *self, const struct operations_listener *listener);
+// Reports as facts what a keyspace's policy needs and the cluster lacks: regions, zones or nodes.
+void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
+                             const struct operations_listener *listener);
 // Tells the facts and blockers of a drain or a decommission that the catalogue would take.
 void operations_preview(const struct operations *self, const struct catalog_set_state *order,
                         const struct operations_listener *listener);
+// Returns the size that the leader of a shard has last reported.
+uint32_t operations_size_mib(const struct operations *self, struct shard_id shard);
 // Returns the latest boot that a node has told; 0 = none.
 uint32_t operations_boot(const struct operations *self, struct node_id node);
 

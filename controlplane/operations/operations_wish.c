@@ -5,7 +5,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc_skew.h"
 
-enum { DOMAINS_MIN = 3, FAR_CLASS_US = 10000, GROUP_SMALL = 3, GROUP_LARGE = 5 };
+enum { FAR_CLASS_US = 10000, GROUP_SMALL = 3, GROUP_LARGE = 5 };
 
 static enum operations_cause unfit_by_state(const struct operations_place *place) {
     if (place->state == CATALOG_NODE_DEAD || place->state == CATALOG_NODE_DECOMMISSIONED) {
@@ -17,15 +17,16 @@ static enum operations_cause unfit_by_state(const struct operations_place *place
 // Silent nodes count: a region that is away for a while changes no placement.
 static enum catalog_survive widest_domain(const struct operations_survey *survey,
                                           const struct operations_wish *wish) {
-    uint64_t regions = 0;
-    uint64_t zones = 0;
+    uint64_t nodes = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
-        if (wish->unfit[i] != OPERATIONS_CAUSE_NONE) { continue; }
-        regions |= operations__bit(survey->places[i].region);
-        zones |= operations__bit(survey->places[i].zone);
+        if (wish->unfit[i] == OPERATIONS_CAUSE_NONE) { nodes |= operations__bit(i); }
     }
-    if (operations__count(regions) >= DOMAINS_MIN) { return CATALOG_SURVIVE_REGION; }
-    return operations__count(zones) >= DOMAINS_MIN ? CATALOG_SURVIVE_ZONE : CATALOG_SURVIVE_NODE;
+    nodes &= ~wish->outside;
+    if (operations__domain_count(survey, nodes, CATALOG_SURVIVE_REGION) >= OPERATIONS_DOMAINS_MIN) {
+        return CATALOG_SURVIVE_REGION;
+    }
+    const uint32_t zones = operations__domain_count(survey, nodes, CATALOG_SURVIVE_ZONE);
+    return zones >= OPERATIONS_DOMAINS_MIN ? CATALOG_SURVIVE_ZONE : CATALOG_SURVIVE_NODE;
 }
 
 // --- The catalogue's own group ------------------------------------------------------------------
@@ -86,6 +87,32 @@ static void wish_for_group(const struct operations_survey *survey,
 
 // --- Shards of keyspaces ------------------------------------------------------------------------
 
+// A move that this node did not order may be an operator's, so it overrides the policy for a while.
+static bool rests(const struct operations_survey *survey, const struct shard_descriptor *shard,
+                  const struct catalog_policy *policy) {
+    const struct operations *self = survey->operations;
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    const int64_t since_ns = MUTANT(REST_RENEWED) ? known->moved_ns : known->ordered_ns;
+    return known->ordered > policy->version &&
+           self->now_ns - since_ns < operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) &&
+           (MUTANT(REST_OVER_SURVIVAL) || !operations__violates_goal(survey, shard));
+}
+
+// Returns all nodes of the regions in which the shard has a replica.
+static uint64_t present_regions(const struct operations_survey *survey,
+                                const struct shard_descriptor *shard) {
+    uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
+                       operations__members(survey, shard, SHARD_LEARNER);
+    uint64_t nodes = 0;
+    for (; members != 0; members &= members - 1) {
+        const uint32_t region = survey->places[operations__first(members)].region;
+        for (uint32_t i = 0; i < survey->count; i++) {
+            nodes |= survey->places[i].region == region ? operations__bit(i) : 0;
+        }
+    }
+    return nodes;
+}
+
 void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,
                       struct operations_wish *out) {
     const struct operations *self = survey->operations;
@@ -98,17 +125,20 @@ void operations__wish(const struct operations_survey *survey, const struct shard
     // A delta that was lost may leave a shard here without its keyspace.
     static const struct catalog_policy none;
     const struct catalog_policy *policy = keyspace != NULL ? &keyspace->policy : &none;
-    const struct operations_shard *known = operations__shard(self, shard->id);
-    const int64_t rest_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
-    out->rests = keyspace == NULL ||
-                 (known->ordered > policy->version && self->now_ns - known->moved_ns < rest_ns);
+    out->rests = keyspace == NULL || rests(survey, shard, policy);
     out->voters = out->rests ? operations__tally_now(survey, shard).voters
                              : catalog_keyspace_voters(keyspace);
+    out->pinned =
+        keyspace == NULL ||
+        (out->rests && (out->voters < OPERATIONS_DOMAINS_MIN || MUTANT(REST_OVER_SURVIVAL)));
+    // A mistyped region must neither stop repairs nor let the data into another region.
+    const uint64_t listed = operations__nodes_in(survey, policy->allowed);
+    out->nowhere = listed == 0 && !MUTANT(UNKNOWN_REGION_BLOCKS);
+    out->outside = ~(out->nowhere ? present_regions(survey, shard) : listed);
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct operations_place *place = &survey->places[i];
         const struct slice region = slice_from_string(place->node->region);
-        const bool allowed = policy->allowed[0] == '\0' ||
-                             catalog_region_place(policy->allowed, region) < CATALOG_REGIONS_MAX;
+        const bool allowed = (out->outside & operations__bit(i)) == 0;
         enum operations_cause unfit = unfit_by_state(place);
         if (place->full && unfit < OPERATIONS_CAUSE_DISK) { unfit = OPERATIONS_CAUSE_DISK; }
         if (!allowed && !out->rests && unfit == OPERATIONS_CAUSE_NONE) {

@@ -73,6 +73,10 @@
     X(RECOVER_UNFENCED, 54, "a node that was given up is still listened to")                   \
     X(BY_MEAN, 54, "a replica goes from above the mean to below it, whatever it weighs")       \
     X(STARVED, 54, "balance fills only the emptiest node, even one that a policy keeps empty") \
+    X(REST_OVER_SURVIVAL, 54, "a shard that rests keeps violating its survival goal")          \
+    X(REST_RENEWED, 54, "each repair renews the rest after a manual move")                     \
+    X(SURVIVAL_QUEUES, 54, "a violated survival goal waits for other policy moves")            \
+    X(UNKNOWN_REGION_BLOCKS, 54, "a policy whose regions have no node stops repairs")          \
     X(NO_GRACE, 54, "a node that is silent for a moment is replaced")                          \
     X(DRAIN_LEADS, 17, "a drained node keeps its leaderships")                                 \
     X(CATALOG_SHRINKS, 54, "the catalogue drops voters that are silent")                       \

@@ -250,6 +250,145 @@ static void test_operations_balance_skips_a_shard_with_too_many_members(void **s
     world_destroy(world);
 }
 
+// Orders the first shard's voters by hand, and waits for the move; bit n stands for node n.
+static void place_by_hand(struct world *world, uint32_t voters) {
+    struct catalog_place_shard order = {.shard = {FIRST}};
+    order.config_epoch = catalog_shard(world->catalog, order.shard)->config_epoch;
+    for (uint32_t node = 1; node <= WORLD_NODES_MAX; node++) {
+        if ((voters >> node & 1) == 0) { continue; }
+        order.targets[order.target_count++] = (struct shard_target){{node}, SHARD_VOTER};
+    }
+    assert_int_equal(kit_place(world->catalog, &order).status, STATUS_OK);
+    world_run(world, 3);
+    assert_int_equal(world_voters(world, FIRST), voters);
+}
+
+// Creates one shard on the first three nodes; the other nodes join afterwards.
+static struct world *world_with_policy(const char *first, const char *later,
+                                       struct catalog_policy policy) {
+    struct world *world = world_create(first);
+    world_set(world, CATALOG_KEY_NODES_DEAD_AFTER_MS, 10000);
+    world_keyspace(world, 1, 3);
+    world_join(world, later);
+    assert_int_equal(world_alter(world, &policy), STATUS_OK);
+    world_run(world, 60);
+    return world;
+}
+
+static void test_operations_restore_survival_when_a_region_returns(void **state) {
+    (void)state;
+    static const enum catalog_survive goals[] = {CATALOG_SURVIVE_REGION, CATALOG_SURVIVE_AUTO};
+    for (uint32_t i = 0; i < 2; i++) {
+        struct world *world =
+            world_with_policy("abc", "a", (struct catalog_policy){.survive = goals[i]});
+        world->nodes[3].down = true;
+        world_run(world, 30);
+        assert_int_equal(world_voters(world, FIRST), 0x16);
+        world->driver = 2;
+        world->nodes[3].down = false;
+        world_run(world, 10);
+        assert_int_equal(world_voters(world, FIRST) & 0xc, 0xc);
+        assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "shard"));
+        world_destroy(world);
+    }
+}
+
+static void test_operations_report_a_violation_on_every_node(void **state) {
+    (void)state;
+    struct world *world =
+        world_with_policy("abc", "a", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION});
+    world->nodes[3].down = true;
+    world_run(world, 30);
+    for (world->driver = 1; world->driver <= 4; world->driver *= 2) {
+        assert_true(world_says(world, OPERATIONS_ALL, 0, "would not survive the loss of a region"));
+        assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "region a, which has 2 of 3 voters"));
+        assert_true(
+            world_says(world, OPERATIONS_SHARD, FIRST, "region a, which has 2 of 3 voters"));
+    }
+    world_destroy(world);
+}
+
+static void test_operations_undo_only_manual_moves_that_violate_the_goal(void **state) {
+    (void)state;
+    struct world *world = world_with_policy(
+        "abc", "d", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION, .leaders = "c"});
+    place_by_hand(world, 0x16);
+    world_run(world, 60);
+    assert_int_equal(world_voters(world, FIRST), 0x16);
+    place_by_hand(world, 0x2);
+    world_run(world, 10);
+    assert_int_equal(count_of(world_voters(world, FIRST)), 3);
+    const struct catalog_policy alone = {.voters = 1, .survive = CATALOG_SURVIVE_NODE};
+    assert_int_equal(world_alter(world, &alone), STATUS_OK);
+    world_run(world, 10);
+    assert_true(world_says(world, OPERATIONS_ALL, 0, "needs at least 3 voters"));
+    world_destroy(world);
+}
+
+static void test_operations_auto_goal_counts_only_allowed_regions(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aaa", "abc", (struct catalog_policy){.allowed = "a"});
+    place_by_hand(world, 0x16);
+    assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "shard"));
+    place_by_hand(world, 0x2);
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "zone z1, which has 1 of 1 voters"));
+    world_destroy(world);
+}
+
+static void test_operations_repair_does_not_renew_a_rest(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aac", "aa", (struct catalog_policy){.leaders = "c"});
+    world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 100000);
+    place_by_hand(world, 0x1a);
+    world_run(world, 110);
+    world->nodes[3].down = true;
+    world_run(world, 30);
+    assert_int_equal(world_voters(world, FIRST) & 0x8, 0);
+    world->nodes[3].down = false;
+    world_run(world, 10);
+    assert_int_equal(world_voters(world, FIRST) & 0x8, 0x8);
+    world_destroy(world);
+}
+
+// All shards need node 4 for their leader, but the last one also needs it to survive.
+static void test_operations_restore_survival_before_other_policy_moves(void **state) {
+    (void)state;
+    struct world *world = world_create("abc");
+    world_keyspace(world, 20, 3);
+    world_join(world, "d");
+    const struct catalog_place_shard order = {{FIRST + 19}, 1, 1, {{{1}, SHARD_VOTER}}};
+    assert_int_equal(kit_place(world->catalog, &order).status, STATUS_OK);
+    world_run(world, 60);
+    const struct catalog_policy policy = {.survive = CATALOG_SURVIVE_REGION, .leaders = "d"};
+    assert_int_equal(world_alter(world, &policy), STATUS_OK);
+    world_run(world, 5);
+    assert_int_equal(count_of(world_voters(world, FIRST + 19)), 3);
+    world_destroy(world);
+}
+
+static void test_operations_repair_in_place_under_an_unknown_region(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aaa", "bca", (struct catalog_policy){.allowed = "x"});
+    world->nodes[3].down = true;
+    world_run(world, 30);
+    assert_int_equal(world_voters(world, FIRST), 0x46);
+    assert_true(world_says(world, OPERATIONS_ALL, 0, "no node is in an allowed region"));
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "no node is in region \"x\""));
+    world_destroy(world);
+}
+
+static void test_operations_list_a_shard_that_is_too_large(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});
+    assert_false(world_says(world, OPERATIONS_ALL, 0, "ranges.size_max_mb"));
+    world->shards[FIRST].mib = 600;
+    world_run(world, 2);
+    assert_true(world_says(world, OPERATIONS_ALL, 0, "600 MiB exceed ranges.size_max_mb"));
+    world_set(world, CATALOG_KEY_SPLITS, 0);
+    assert_false(world_says(world, OPERATIONS_ALL, 0, "ranges.size_max_mb"));
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
@@ -263,6 +402,14 @@ int main(void) {
         cmocka_unit_test(test_operations_let_orders_by_hand_rest),
         cmocka_unit_test(test_operations_switches_stop_each_part),
         cmocka_unit_test(test_operations_balance_skips_a_shard_with_too_many_members),
+        cmocka_unit_test(test_operations_restore_survival_when_a_region_returns),
+        cmocka_unit_test(test_operations_report_a_violation_on_every_node),
+        cmocka_unit_test(test_operations_undo_only_manual_moves_that_violate_the_goal),
+        cmocka_unit_test(test_operations_auto_goal_counts_only_allowed_regions),
+        cmocka_unit_test(test_operations_repair_does_not_renew_a_rest),
+        cmocka_unit_test(test_operations_restore_survival_before_other_policy_moves),
+        cmocka_unit_test(test_operations_repair_in_place_under_an_unknown_region),
+        cmocka_unit_test(test_operations_list_a_shard_that_is_too_large),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

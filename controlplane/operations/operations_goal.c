@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares survival goals and policies with the cluster. It looks at the voters, not at the plan,
+// so a violation is reported whatever delays or prevents its repair.
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+uint64_t operations__nodes_in(const struct operations_survey *survey, const char *regions) {
+    uint64_t nodes = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct operations_place *place = &survey->places[i];
+        const bool listed = regions[0] == '\0' ||
+                            catalog_region_place(regions, slice_from_string(place->node->region)) <
+                                CATALOG_REGIONS_MAX;
+        if (listed && place->state != CATALOG_NODE_DECOMMISSIONED) { nodes |= operations__bit(i); }
+    }
+    return nodes;
+}
+
+// A failure domain is identified by the position of its first node.
+static uint32_t domain_of(const struct operations_survey *survey, uint32_t node,
+                          enum catalog_survive survive) {
+    if (survive == CATALOG_SURVIVE_REGION) { return survey->places[node].region; }
+    return survive == CATALOG_SURVIVE_ZONE ? survey->places[node].zone : node;
+}
+
+uint32_t operations__domain_count(const struct operations_survey *survey, uint64_t nodes,
+                                  enum catalog_survive survive) {
+    uint64_t domains = 0;
+    for (; nodes != 0; nodes &= nodes - 1) {
+        domains |= operations__bit(domain_of(survey, operations__first(nodes), survive));
+    }
+    return operations__count(domains);
+}
+
+// --- Shards ---
+
+// The failure domain that holds the most voters of a shard.
+struct exposure {
+    const struct catalog_node *node;  // in that domain
+    uint32_t held;
+    uint32_t voters;
+};
+
+static bool is_exposed(const struct operations_survey *survey, const struct shard_descriptor *shard,
+                       enum catalog_survive survive, struct exposure *out) {
+    uint8_t held[CATALOG_NODES_MAX] = {0};
+    *out = (struct exposure){.voters = operations__tally_now(survey, shard).voters};
+    for (uint64_t set = operations__members(survey, shard, SHARD_VOTER); set != 0; set &= set - 1) {
+        const uint32_t domain = domain_of(survey, operations__first(set), survive);
+        if (++held[domain] <= out->held) { continue; }
+        out->held = held[domain];
+        out->node = survey->places[domain].node;
+    }
+    return out->node != NULL && 2 * out->held >= out->voters;
+}
+
+bool operations__violates_goal(const struct operations_survey *survey,
+                               const struct shard_descriptor *shard) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    struct exposure exposure;
+    return keyspace != NULL && keyspace->policy.survive != CATALOG_SURVIVE_AUTO &&
+           is_exposed(survey, shard, keyspace->policy.survive, &exposure);
+}
+
+bool operations__describe_exposure(const struct operations_survey *survey,
+                                   const struct shard_descriptor *shard,
+                                   char out[OPERATIONS_TEXT_SIZE]) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    if (keyspace != NULL && keyspace->policy.survive == CATALOG_SURVIVE_AUTO &&
+        catalog_keyspace_voters(keyspace) == 1) {
+        return false;
+    }
+    struct operations_wish wish;
+    struct exposure exposure;
+    operations__wish(survey, shard, &wish);
+    if (!is_exposed(survey, shard, wish.survive, &exposure)) { return false; }
+    char id[sizeof("4294967295")];
+    (void)snprintf(id, sizeof(id), "%" PRIu32, exposure.node->id.v);
+    const char *const names[CATALOG_SURVIVE_COUNT] = {
+        [CATALOG_SURVIVE_AUTO] = id,
+        [CATALOG_SURVIVE_NODE] = id,
+        [CATALOG_SURVIVE_ZONE] = exposure.node->zone,
+        [CATALOG_SURVIVE_REGION] = exposure.node->region,
+    };
+    (void)snprintf(out, OPERATIONS_TEXT_SIZE,
+                   "shard %" PRIu64 " would not survive the loss of %s %s, which has %" PRIu32
+                   " of %" PRIu32 " voters",
+                   shard->id.v, catalog_survive_name(wish.survive),
+                   names[wish.survive][0] != '\0' ? names[wish.survive] : "(unnamed)",
+                   exposure.held, exposure.voters);
+    return true;
+}
+
+// --- Policies ---
+
+static void check_regions(const struct operations_survey *survey, const char *list,
+                          const struct operations_listener *to) {
+    while (*list != '\0') {
+        char region[CATALOG_REGIONS_SIZE];
+        const size_t size = strcspn(list, ",");
+        (void)snprintf(region, sizeof(region), "%.*s", (int)size, list);
+        if (operations__nodes_in(survey, region) == 0) {
+            operations__say(to->fact, to->ctx, "no node is in region \"%s\"; see `node list`",
+                            region);
+        }
+        list += size + (list[size] == ',');
+    }
+}
+
+void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
+                             const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey(self);
+    const struct catalog_policy *policy = &keyspace->policy;
+    const uint32_t voters = catalog_keyspace_voters(keyspace);
+    const uint64_t nodes = operations__nodes_in(survey, policy->allowed);
+    const uint32_t domains = operations__domain_count(survey, nodes, policy->survive);
+    const char *goal = catalog_survive_name(policy->survive);
+    // The regions for leaders are among the allowed ones.
+    check_regions(survey, policy->allowed[0] != '\0' ? policy->allowed : policy->leaders, listener);
+    if (nodes != 0 && operations__count(nodes) < voters) {
+        operations__say(listener->fact, listener->ctx,
+                        "%" PRIu32 " voters need as many nodes; the allowed regions have %" PRIu32,
+                        voters, operations__count(nodes));
+    }
+    if (voters == 1) {
+        listener->fact(listener->ctx, "with 1 voter, each shard is lost with its node");
+    } else if (nodes != 0 && policy->survive != CATALOG_SURVIVE_AUTO &&
+               domains < OPERATIONS_DOMAINS_MIN) {
+        operations__say(listener->fact, listener->ctx,
+                        "surviving the loss of a %s takes %d of them; the policy can use %" PRIu32,
+                        goal, OPERATIONS_DOMAINS_MIN, domains);
+    }
+    mem_free(survey);
+}
