@@ -8,6 +8,7 @@
 
 #include "api/admin/admin.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 
 struct admin_call {
@@ -95,10 +96,16 @@ void admin__node_show(struct admin_call *call);
 void admin__dev_block(struct admin_call *call);
 // admin_operations.c
 void admin__op_list(struct admin_call *call);
+// Returns what the keyspace's policy needs and the cluster lacks.
+char **admin__policy_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                              size_t *out_count);
 void admin__node_change(struct admin_call *call);
 void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *response);
 // admin_policy.c
 void admin__keyspace_alter(struct admin_call *call);
+// Copies the fields that are set into the command. INVALID_ARGUMENT.
+NODISCARD enum status admin__take_policy(const Lightcone__V1__Policy *given,
+                                         struct catalog_alter_keyspace *out, struct err *err);
 Lightcone__V1__Policy *admin__policy(struct admin_call *call,
                                      const struct catalog_keyspace *keyspace);
 // admin_settings.c

@@ -4,6 +4,7 @@
 //
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
+// A policy is checked before the creation, and set by a second command after it.
 
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
@@ -14,8 +15,9 @@
 enum { ADMIN_BORDERS_SIZE_MAX = 16 << 20 };
 
 static const struct catalog_keyspace *keyspace_here(struct admin_call *call) {
-    return catalog_keyspace_by_id(node_core_catalog(admin__core(call)),
-                                  (uint32_t)call->keyspace_id);
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    if (catalog_version(catalog) < call->version) { return NULL; }
+    return catalog_keyspace_by_id(catalog, (uint32_t)call->keyspace_id);
 }
 
 static bool is_known(struct admin_call *call) {
@@ -24,6 +26,7 @@ static bool is_known(struct admin_call *call) {
 }
 
 static void reply_created(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = keyspace_here(call);
     if (keyspace == NULL) {
         admin__fail(call, STATUS_UNAVAILABLE, "keyspace",
@@ -32,6 +35,9 @@ static void reply_created(struct admin_call *call) {
     }
     Lightcone__V1__KeyspaceCreateResponse response = LIGHTCONE__V1__KEYSPACE_CREATE_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
+    if (request->policy != NULL) {
+        response.warnings = admin__policy_warnings(call, keyspace, &response.n_warnings);
+    }
     admin__reply(call, &response.base);
 }
 
@@ -71,9 +77,35 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
     admin__propose(call, changed);
 }
 
+static void policy_set(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call =
+        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
+    struct catalog_result decoded;
+    if (result->status != STATUS_OK ||
+        catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
+        admin__fail(call, STATUS_UNKNOWN_OUTCOME, "policy",
+                    "created, but the policy may not be set: run `lightcone keyspace alter`");
+        return;
+    }
+    call->version = decoded.id;
+    admin__wait(call, is_known, reply_created);
+}
+
 static void created(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call != NULL) { admin__wait(call, is_known, reply_created); }
+    if (call == NULL) { return; }
+    struct catalog_alter_keyspace *alter = call->progress;
+    if (alter == NULL) {
+        admin__wait(call, is_known, reply_created);
+        return;
+    }
+    struct codec_writer w;
+    alter->keyspace = (uint32_t)call->keyspace_id;
+    buf_reset(&call->payload);
+    codec_writer_init(&w, &call->payload);
+    catalog_alter_keyspace_encode(&w, alter);
+    ASSERT(w.status == STATUS_OK);
+    admin__propose(call, policy_set);
 }
 
 // The catalogue goes to nodes in one message, with both borders of each shard.
@@ -94,17 +126,39 @@ static void send_creation(struct admin_call *call) {
     admin__propose(call, created);
 }
 
-// The catalogue places replicas on the nodes that are registered; to add more later costs a move.
-static bool has_nodes(struct admin_call *call) {
-    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
-    const uint32_t wanted =
-        request->replicas != 0 ? request->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
+static uint32_t live_count(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     uint32_t live = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         live += !catalog_node_departs(catalog_node_at(catalog, i));
     }
+    return live;
+}
+
+// The catalogue places replicas on the nodes that are registered; to add more later costs a move.
+static bool has_nodes(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
+    const uint32_t wanted =
+        request->replicas != 0 ? request->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
+    const uint32_t live = live_count(call);
     return live >= wanted || live >= node_expected_count(call->admin->node);
+}
+
+// Leaves the command that sets the request's policy in call->progress.
+static enum status take_policy(struct admin_call *call, struct catalog_create_keyspace *command,
+                               struct err *err) {
+    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
+    if (request->policy == NULL) { return STATUS_OK; }
+    const uint32_t voters = request->policy->voters;
+    if (voters != 0 && request->replicas != 0 && voters != request->replicas) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "voters and replicas differ; give one of them");
+    }
+    if (voters != 0 && voters <= live_count(call)) { command->replicas = voters; }
+    struct catalog_alter_keyspace *alter = call->progress = admin__alloc(call, sizeof(*alter));
+    const enum status st = admin__take_policy(request->policy, alter, err);
+    if (st != STATUS_OK) { return st; }
+    return catalog_policy_check(node_core_catalog(admin__core(call)), &alter->policy, err);
 }
 
 // LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
@@ -136,7 +190,8 @@ void admin__keyspace_create(struct admin_call *call) {
     command.split_count = (uint32_t)request->n_splits;
     command.splits = splits;
     struct err err;
-    enum status st = catalog_create_keyspace_check(&command, &err);
+    enum status st = take_policy(call, &command, &err);
+    if (st == STATUS_OK) { st = catalog_create_keyspace_check(&command, &err); }
     if (st == STATUS_OK && command.ttl_ms != 0) {
         st = catalog_ttl_check(node_core_catalog(admin__core(call)), command.ttl_ms, &err);
     }

@@ -95,6 +95,16 @@ void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusRespons
     response->n_remarks = answer->facts.count;
 }
 
+char **admin__policy_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                              size_t *out_count) {
+    const struct operations *operations = node_core_operations(admin__core(call));
+    const struct operations_listener listener = listener_of(call);
+    struct answer *answer = listener.ctx;
+    if (operations != NULL) { operations_check_policy(operations, keyspace, &listener); }
+    *out_count = answer->facts.count;
+    return answer->facts.items;
+}
+
 // --- OpList ---
 
 // Finds what the request names. False: the call has failed.

@@ -24,7 +24,7 @@ Lightcone__V1__Policy *admin__policy(struct admin_call *call,
     return out;
 }
 
-static enum status take_policy(const Lightcone__V1__Policy *given,
+enum status admin__take_policy(const Lightcone__V1__Policy *given,
                                struct catalog_alter_keyspace *out, struct err *err) {
     struct catalog_policy *policy = &out->policy;
     if (given == NULL) { return err_set(err, STATUS_INVALID_ARGUMENT, "policy: it is missing"); }
@@ -78,6 +78,7 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
 }
 
 static void reply(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     const uint32_t *id = call->progress;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
@@ -88,6 +89,9 @@ static void reply(struct admin_call *call) {
     Lightcone__V1__KeyspaceAlterResponse response = LIGHTCONE__V1__KEYSPACE_ALTER_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
     response.catalog_version = call->version;
+    if (request->policy != NULL) {
+        response.warnings = admin__policy_warnings(call, keyspace, &response.n_warnings);
+    }
     admin__reply(call, &response.base);
 }
 
@@ -99,7 +103,7 @@ void admin__keyspace_alter(struct admin_call *call) {
     struct err err;
     enum status st = take_rest(call, &command, &err);
     if (st == STATUS_OK && (request->policy != NULL || command.sets == 0)) {
-        st = take_policy(request->policy, &command, &err);
+        st = admin__take_policy(request->policy, &command, &err);
     }
     if (st == STATUS_OK) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);

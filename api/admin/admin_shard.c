@@ -3,6 +3,7 @@
 // leadership transferred.
 
 #include "api/admin/admin_internal.h"
+#include "api/node/node_operations.h"
 #include "dataplane/base/assert.h"
 
 #include <assert.h>
@@ -46,6 +47,7 @@ void admin__shard_list(struct admin_call *call) {
     }
     struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct shard_map *map = catalog_shard_map(catalog);
+    const struct operations *operations = node_core_operations(admin__core(call));
     Lightcone__V1__ShardListResponse response = LIGHTCONE__V1__SHARD_LIST_RESPONSE__INIT;
     response.shards = admin__alloc(call, limit * sizeof(*response.shards));
     const struct shard_descriptor *at =
@@ -55,7 +57,9 @@ void admin__shard_list(struct admin_call *call) {
                           : admin__shard_keyspace(at) == keyspace) {
             // The catalogue's own entry shows what was ordered, too; the map routes.
             const struct shard_descriptor *entry = catalog_shard(catalog, at->id);
-            response.shards[response.n_shards++] = admin__shard(call, entry != NULL ? entry : at);
+            Lightcone__V1__Shard *shard = admin__shard(call, entry != NULL ? entry : at);
+            shard->size_mib = operations != NULL ? operations_size_mib(operations, at->id) : 0;
+            response.shards[response.n_shards++] = shard;
         }
         at = at->end->size == 0 ? NULL : shard_map_at_or_after(map, bytes_slice(at->end));
     }

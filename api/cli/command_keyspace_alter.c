@@ -4,33 +4,13 @@
 #include "api/cli/commands.h"
 #include "api/cli/lifetime.h"
 #include "api/cli/operation.h"
+#include "api/cli/policy.h"
 #include "api/cli/text.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-enum { LIST_SIZE = 300 };
-
 static const struct args_option options[] = {
-    {.name = "voters",
-     .kind = ARGS_NUMBER,
-     .placeholder = "N",
-     .help = "voters of each shard, an odd number",
-     .number_min = 1,
-     .number_max = SHARD_REPLICAS_MAX},
-    {.name = "survive",
-     .kind = ARGS_TEXT,
-     .placeholder = "DOMAIN",
-     .help =
-         "what may be lost: node, zone, region, or auto for the widest of which there are three"},
-    {.name = "regions",
-     .kind = ARGS_TEXT,
-     .placeholder = "A,B",
-     .help = "regions that may hold replicas, or any"},
-    {.name = "leaders",
-     .kind = ARGS_TEXT,
-     .placeholder = "A,B",
-     .help = "regions for leaders, the best first, or any"},
+    POLICY_OPTIONS,
     {.name = "retention",
      .kind = ARGS_TEXT,
      .placeholder = "DURATION",
@@ -40,16 +20,7 @@ static const struct args_option options[] = {
     {.name = "replace",
      .kind = ARGS_FLAG,
      .help = "delete the keyspace that has that name, in the same step"},
-    OPERATION_WAIT_OPTION,
-    SHARD_ORDER_LIMIT_OPTION,
 };
-
-// Returns `out`; it is empty for an option that was not given.
-static char *text_of(const struct cli *cli, const char *name, char out[LIST_SIZE]) {
-    const char *text = args_text(&cli->args, name);
-    (void)snprintf(out, LIST_SIZE, "%s", text != NULL ? text : "");
-    return out;
-}
 
 static enum cli_exit take_retention(struct cli *cli, Lightcone__V1__KeyspaceAlterRequest *out) {
     const char *text = args_text(&cli->args, "retention");
@@ -86,9 +57,8 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
         cli_print_json(cli, admin_json_keyspace(now));
         return;
     }
-    (void)fprintf(cli->out, "keyspace %s: %" PRIu32 " voters, survive %s, regions %s, leaders %s\n",
-                  now->name, now->policy->voters, now->policy->survive, now->policy->regions,
-                  now->policy->leaders);
+    (void)fprintf(cli->out, "keyspace %s: ", now->name);
+    policy_print(cli, now->policy);
     if (args_has(&cli->args, "retention")) {
         (void)fprintf(cli->out, "retention %s\n", text_format_retention(now->retention_ms, text));
     }
@@ -110,12 +80,8 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
     if (!is_as_asked(request, response->keyspace)) {
         exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_SUPPORTED,
                                                  .message = "the node runs a former release"});
-    } else if (args_flag(&cli->args, "wait")) {
-        Lightcone__V1__OpListRequest subject = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
-        char keyspace[] = "keyspace";
-        subject.subject = keyspace;
-        subject.name = response->keyspace->name;
-        exit = operation_wait(cli, &subject, response->catalog_version);
+    } else {
+        exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
     }
     if (exit == CLI_OK) { report(cli, response->keyspace); }
     protobuf_c_message_free_unpacked(message, NULL);
@@ -123,19 +89,12 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
 }
 
 static enum cli_exit run(struct cli *cli) {
-    char texts[4][LIST_SIZE];
     char by[OPERATION_BY_SIZE];
-    Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
-    policy.voters = (uint32_t)args_number(&cli->args, "voters");
-    policy.survive = text_of(cli, "survive", texts[0]);
-    policy.regions = text_of(cli, "regions", texts[1]);
-    policy.leaders = text_of(cli, "leaders", texts[2]);
+    Lightcone__V1__Policy policy;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     request.keyspace = cli->args.operands[0];
-    if (policy.voters != 0 || texts[0][0] != '\0' || texts[1][0] != '\0' || texts[2][0] != '\0') {
-        request.policy = &policy;
-    }
-    request.name = text_of(cli, "name", texts[3]);
+    request.policy = policy_from_options(cli, &policy);
+    if (args_has(&cli->args, "name")) { request.name = (char *)args_text(&cli->args, "name"); }
     request.replace = args_flag(&cli->args, "replace");
     operation_name_operator(by);
     request.by = by;

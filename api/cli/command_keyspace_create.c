@@ -4,6 +4,7 @@
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/lifetime.h"
+#include "api/cli/policy.h"
 #include "api/cli/rows_file.h"
 #include "api/cli/sample.h"
 #include "api/cli/session.h"
@@ -144,8 +145,10 @@ static void print_cuts(struct cli *cli, const struct cuts *cuts) {
 }
 
 static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
-                   const struct cuts *cuts) {
-    const uint32_t wanted = args_has(&cli->args, "replicas") ? keyspace->replicas : REPLICAS_WANTED;
+                   const struct cuts *cuts, bool with_policy) {
+    uint32_t wanted = args_has(&cli->args, "replicas") ? keyspace->replicas : REPLICAS_WANTED;
+    if (with_policy) { wanted = keyspace->policy->voters; }
+    const bool alone = keyspace->replicas == 1 && wanted > 1;
     char warning[160];
     (void)snprintf(warning, sizeof(warning),
                    "%" PRIu32 " of %" PRIu32
@@ -155,12 +158,13 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
                       keyspace->name, keyspace->id, keyspace->replicas);
+        if (with_policy) { policy_print(cli, keyspace->policy); }
         if (keyspace->ttl_ms != 0) {
             char ttl[TEXT_SIZE];
             (void)fprintf(cli->out, "ttl %s\n", lifetime_format_ttl(keyspace->ttl_ms, ttl));
         }
         if (cuts->count > 0 && !args_has(&cli->args, "split-at")) { print_cuts(cli, cuts); }
-        if (keyspace->replicas < wanted) { cli_warn(cli, "%s", warning); }
+        if (alone) { cli_warn(cli, "%s", warning); }
         return;
     }
     json_t *splits = json_array();
@@ -172,7 +176,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     json_t *object =
         json_pack("{s:o,s:o}", "keyspace", admin_json_keyspace(keyspace), "splits", splits);
     cli_json_u64(object, "replicas_wanted", wanted);
-    if (keyspace->replicas < wanted) { cli_json_string(object, "warning", warning); }
+    if (alone) { cli_json_string(object, "warning", warning); }
     cli_print_json(cli, object);
 }
 
@@ -181,6 +185,21 @@ static enum status check_version(const struct session *session, uint64_t ttl_ms,
     if (ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "--ttl needs version 10 of the cluster: run `lightcone cluster upgrade`");
+}
+
+static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy *policy,
+                                   const Lightcone__V1__KeyspaceCreateResponse *response) {
+    if (!policy_includes(response->keyspace->policy, policy)) {
+        return cli_fail(
+            cli, &(struct cli_error){
+                     STATUS_NOT_SUPPORTED,
+                     .message = "created without the policy: the node runs an earlier release",
+                     .hint = "lightcone keyspace alter"});
+    }
+    if (args_has(&cli->args, "regions") && !args_flag(&cli->args, "wait")) {
+        cli_warn(cli, "without --wait, the first writes may be stored outside --regions");
+    }
+    return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
 }
 
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
@@ -201,12 +220,15 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.splits = splits;
     request.n_splits = cuts->count;
     request.ttl_ms = ttl_ms;
+    Lightcone__V1__Policy policy;
+    request.policy = policy_from_options(cli, &policy);
     if (check_version(&session, ttl_ms, &err) != STATUS_OK ||
         lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
     } else {
-        report(cli, response->keyspace, cuts);
+        exit = follow_policy(cli, request.policy, response);
+        if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
     }
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
     mem_free(splits);
@@ -240,6 +262,7 @@ static const struct args_option create_options[] = {
      .help = "copies of each shard, odd; 3 when not given, or 1 with fewer than three nodes",
      .number_min = 1,
      .number_max = 7},
+    POLICY_OPTIONS,
     LIFETIME_TTL_OPTION("of puts that name no end of their own; never when not given"),
     {.name = "split-at",
      .kind = ARGS_LIST,
@@ -265,11 +288,13 @@ const struct cli_command commands_keyspace_create = {
     .summary = "create a keyspace",
     .details = "NAME has small letters, digits, '_' and '-'. Shards are placed on the live nodes,\n"
                "spread over regions. Keys that share a prefix, such as user/, need --sample or\n"
-               "--split-at to spread over shards.",
+               "--split-at to spread over shards. With a placement policy, the empty shards then\n"
+               "move to meet it, and --wait returns when they have.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"
         "  lightcone keyspace create sessions --ttl 30m\n"
+        "  lightcone keyspace create orders --regions eu-west --survive zone --wait\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -4,6 +4,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/lifetime.h"
 #include "api/cli/session.h"
+#include "api/cli/shard_walk.h"
 #include "api/cli/text.h"
 
 #include <inttypes.h>
@@ -68,8 +69,56 @@ static enum cli_exit run_list(struct cli *cli) {
     return exit;
 }
 
+static enum cli_exit run_sizes(struct cli *cli) {
+    static const struct table_column columns[] = {{.title = "ID", .right = true},
+                                                  {.title = "NAME", .elastic = true},
+                                                  {.title = "SHARDS", .right = true},
+                                                  {.title = "MIB", .right = true}};
+    struct session session;
+    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list = NULL;
+    struct err err = {0};
+    json_t *keyspaces = json_array();
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    enum status st = lc_admin_keyspace_list(session.client, 0, &request, &list, &err);
+    for (size_t i = 0; st == STATUS_OK && i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
+        struct shard_walk_totals totals;
+        st = shard_walk_sum(session.client, keyspace->name, &totals, &err);
+        json_t *object = admin_json_keyspace(keyspace);
+        shard_walk_totals_json(object, &totals);
+        (void)json_array_append_new(keyspaces, object);
+        table_cell(&table, "%" PRIu32, keyspace->id);
+        table_cell(&table, "%s", keyspace->name);
+        table_cell(&table, "%" PRIu64, totals.shards);
+        table_cell(&table, "%" PRIu64, totals.size_mib);
+    }
+    if (st != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
+    } else {
+        table_print(&table, cli->out, cli_style(cli));
+    }
+    json_decref(keyspaces);
+    table_deinit(&table);
+    lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
+    session_close(&session);
+    return exit;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    if (!args_flag(&cli->args, "sizes")) { return run_list(cli); }
+    if (args_flag(&cli->args, "deleted")) { return cli_usage(cli, "--sizes excludes --deleted"); }
+    return run_sizes(cli);
+}
+
 static const struct args_option options[] = {
     {.name = "deleted", .kind = ARGS_FLAG, .help = "those that are deleted and can be restored"},
+    {.name = "sizes", .kind = ARGS_FLAG, .help = "show shards and size; needs the role operator"},
 };
 
 const struct cli_command commands_keyspace_list = {
@@ -79,6 +128,6 @@ const struct cli_command commands_keyspace_list = {
     .summary = "the keyspaces of the cluster",
     .details = "The column TTL is there when a keyspace has one.",
     .examples = "  lightcone keyspace list\n",
-    .options = {options, 1},
-    .run = run_list,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
 };

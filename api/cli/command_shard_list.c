@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Page after page, because a cluster may have more shards than fit a message.
+// Lists shards as the node that is asked knows them.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
 #include "api/cli/session.h"
+#include "api/cli/shard_walk.h"
 #include "api/cli/shard_worst.h"
 #include "api/cli/text.h"
 #include "api/cli/txn_show.h"
@@ -10,8 +11,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-
-enum { SHARD_LIST_PAGE = 1000 };
 
 struct listing {
     struct cli *cli;
@@ -79,43 +78,19 @@ static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
     table_cell(table, "%" PRIu64, shard->epoch);
     add_replicas(table, shard);
     add_change(table, shard);
+    if (!self->cli->quiet) { table_cell(table, "%" PRIu32, shard->size_mib); }
 }
 
-static void add_page(struct listing *self, const Lightcone__V1__ShardListResponse *page) {
-    for (size_t i = 0; i < page->n_shards; i++) {
-        const Lightcone__V1__Shard *shard = page->shards[i];
-        if (self->cli->format == CLI_JSON) {
-            uint32_t keyspace = admin_json_range_of(shard).keyspace;
-            (void)json_array_append_new(
-                self->shards, admin_json_shard(shard, txn_show_keyspace(&self->names, keyspace)));
-        } else {
-            add_row(self, shard);
-        }
+static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
+    struct listing *self = ctx;
+    if (self->cli->format != CLI_JSON) {
+        add_row(self, shard);
+        return;
     }
-}
-
-static enum status list_all(struct listing *self, struct err *err) {
-    struct buf resume;
-    buf_init(&resume, TEXT_BUF_MAX);
-    bool more = true;
-    enum status st = STATUS_OK;
-    while (more && st == STATUS_OK) {
-        Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
-        Lightcone__V1__ShardListResponse *page = NULL;
-        const char *name = args_operand(&self->cli->args, 0);
-        if (name != NULL) { request.keyspace = (char *)name; }
-        request.limit = SHARD_LIST_PAGE;
-        request.resume = (ProtobufCBinaryData){resume.size, resume.data};
-        st = lc_admin_shard_list(self->client, 0, &request, &page, err);
-        if (st != STATUS_OK) { break; }
-        add_page(self, page);
-        more = page->more != 0 && page->resume.len > 0;
-        buf_reset(&resume);
-        text_add(&resume, slice_make(page->resume.data, page->resume.len));
-        lightcone__v1__shard_list_response__free_unpacked(page, NULL);
-    }
-    buf_deinit(&resume);
-    return st;
+    const uint32_t keyspace = admin_json_range_of(shard).keyspace;
+    json_t *object = admin_json_shard(shard, txn_show_keyspace(&self->names, keyspace));
+    cli_json_u64(object, "size_mib", shard->size_mib);
+    (void)json_array_append_new(self->shards, object);
 }
 
 static enum status list_keyspaces(struct listing *self, struct err *err) {
@@ -134,6 +109,7 @@ static enum cli_exit run(struct cli *cli) {
         {.title = "EPOCH", .right = true},
         {.title = "REPLICAS"},
         {.title = "CHANGE"},
+        {.title = "MIB", .right = true},  // not with --quiet, whose columns scripts rely on
     };
     if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
     if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit goes with --worst"); }
@@ -142,9 +118,12 @@ static enum cli_exit run(struct cli *cli) {
     if (exit != CLI_OK) { return exit; }
     struct listing listing = {.cli = cli, .client = session.client, .shards = json_array()};
     struct err err = {0};
-    table_init(&listing.table, columns, sizeof(columns) / sizeof(columns[0]));
+    table_init(&listing.table, columns,
+               sizeof(columns) / sizeof(columns[0]) - (cli->quiet ? 1 : 0));
     enum status st = list_keyspaces(&listing, &err);
-    if (st == STATUS_OK) { st = list_all(&listing, &err); }
+    if (st == STATUS_OK) {
+        st = shard_walk(session.client, args_operand(&cli->args, 0), add_shard, &listing, &err);
+    }
     if (st != STATUS_OK) {
         exit = cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
     } else if (cli->format == CLI_JSON) {
@@ -180,7 +159,7 @@ const struct cli_command commands_shard_list = {
     .details =
         "A range is [START, END); - is the edge of the keyspace. LEADER ? is not known to the\n"
         "node that was asked. CHANGE tells which nodes come (+) and go (-) by an order that is\n"
-        "under way.",
+        "under way. MIB is the size of one replica's flushed files, rounded down.",
     .examples = "  lightcone shard list\n"
                 "  lightcone shard list --worst\n"
                 "  lightcone shard list packages --format json\n",

@@ -69,6 +69,7 @@ bool commands_stands_alone(const char *noun);
     X(node_decommission)     \
     X(keyspace_create)       \
     X(keyspace_list)         \
+    X(keyspace_show)         \
     X(keyspace_alter)        \
     X(keyspace_delete)       \
     X(keyspace_restore)      \

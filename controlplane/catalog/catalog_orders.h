@@ -74,6 +74,9 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 NODISCARD enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                                    const struct catalog_alter_keyspace *self,
                                                    struct err *err);
+// Checks a complete policy: FAILED_PRECONDITION (version), INVALID_ARGUMENT.
+NODISCARD enum status catalog_policy_check(const struct catalog *catalog,
+                                           const struct catalog_policy *policy, struct err *err);
 // Checks the default ttl of a keyspace: FAILED_PRECONDITION (version), INVALID_ARGUMENT.
 NODISCARD enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms,
                                         struct err *err);

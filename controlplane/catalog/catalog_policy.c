@@ -114,6 +114,18 @@ static enum status check_regions(const char *field, const char *list, const char
     return STATUS_OK;
 }
 
+enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
+                                 struct err *err) {
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
+    if (st != STATUS_OK) { return st; }
+    if (policy->voters > SHARD_REPLICAS_MAX || (policy->voters != 0 && policy->voters % 2 == 0)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
+                       policy->voters, SHARD_REPLICAS_MAX);
+    }
+    st = check_regions("regions", policy->allowed, "", err);
+    return st != STATUS_OK ? st : check_regions("leaders", policy->leaders, policy->allowed, err);
+}
+
 static const struct catalog_keyspace *name_holder(const struct catalog *catalog,
                                                   const struct catalog_alter_keyspace *self) {
     const struct catalog_keyspace *holder =
@@ -163,12 +175,7 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
     st = (self->sets & CATALOG_ALTER_NAME) != 0 ? check_name(catalog, self, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     const struct catalog_policy policy = merged(held->policy, self);
-    if (policy.voters > SHARD_REPLICAS_MAX || (policy.voters != 0 && policy.voters % 2 == 0)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
-                       policy.voters, SHARD_REPLICAS_MAX);
-    }
-    st = check_regions("regions", policy.allowed, "", err);
-    return st != STATUS_OK ? st : check_regions("leaders", policy.leaders, policy.allowed, err);
+    return catalog_policy_check(catalog, &policy, err);
 }
 
 static void free_name(struct catalog *self, const struct catalog_alter_keyspace *command) {

@@ -683,32 +683,38 @@ class KeyspaceAlterRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
-    __slots__ = ["catalog_version", "keyspace"]
+    __slots__ = ["catalog_version", "keyspace", "warnings"]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     catalog_version: int
     keyspace: Keyspace
-    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["name", "replicas", "shard_count", "splits", "ttl_ms"]
+    __slots__ = ["name", "policy", "replicas", "shard_count", "splits", "ttl_ms"]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SPLITS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     name: str
+    policy: Policy
     replicas: int
     shard_count: int
     splits: _containers.RepeatedScalarFieldContainer[bytes]
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
-    __slots__ = ["keyspace"]
+    __slots__ = ["keyspace", "warnings"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     keyspace: Keyspace
-    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class KeyspaceListRequest(_message.Message):
     __slots__ = ["deleted"]
@@ -1321,13 +1327,14 @@ class Setting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., default_value: _Optional[str] = ..., help: _Optional[str] = ...) -> None: ...
 
 class Shard(_message.Message):
-    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "replicas", "start", "targets", "term", "version"]
+    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "replicas", "size_mib", "start", "targets", "term", "version"]
     CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     TARGETS_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
@@ -1338,11 +1345,12 @@ class Shard(_message.Message):
     id: int
     leader: int
     replicas: _containers.RepeatedCompositeFieldContainer[ShardReplica]
+    size_mib: int
     start: bytes
     targets: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     term: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ...) -> None: ...
 
 class ShardCancelRequest(_message.Message):
     __slots__ = ["shard"]

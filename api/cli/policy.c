@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+// The node validates a policy, so that the CLI and other clients get the same errors and warnings.
+#include "api/cli/policy.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static bool take_text(const struct cli *cli, const char *name, char **out) {
+    const char *text = args_text(&cli->args, name);
+    if (text == NULL || text[0] == '\0') { return false; }
+    *out = (char *)text;
+    return true;
+}
+
+Lightcone__V1__Policy *policy_from_options(const struct cli *cli, Lightcone__V1__Policy *out) {
+    lightcone__v1__policy__init(out);
+    out->voters = (uint32_t)args_number(&cli->args, "voters");
+    const bool survive = take_text(cli, "survive", &out->survive);
+    const bool regions = take_text(cli, "regions", &out->regions);
+    const bool leaders = take_text(cli, "leaders", &out->leaders);
+    return out->voters != 0 || survive || regions || leaders ? out : NULL;
+}
+
+static bool matches(const char *actual, const char *wanted) {
+    return wanted[0] == '\0' || strcmp(actual, wanted) == 0;
+}
+
+bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__Policy *wanted) {
+    if (wanted == NULL) { return true; }
+    return actual != NULL && (wanted->voters == 0 || actual->voters == wanted->voters) &&
+           matches(actual->survive, wanted->survive) && matches(actual->regions, wanted->regions) &&
+           matches(actual->leaders, wanted->leaders);
+}
+
+enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                            char *const *warnings, size_t warning_count) {
+    for (size_t i = 0; i < warning_count; i++) {
+        cli_warn(cli, "warning: %s", warnings[i]);
+    }
+    if (!args_flag(&cli->args, "wait")) { return CLI_OK; }
+    Lightcone__V1__OpListRequest request = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
+    char subject[] = "keyspace";
+    request.subject = subject;
+    request.name = keyspace->name;
+    return operation_wait(cli, &request, keyspace->version);
+}
+
+void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {
+    (void)fprintf(cli->out, "%" PRIu32 " voters, survive %s, regions %s, leaders %s\n",
+                  policy->voters, policy->survive, policy->regions, policy->leaders);
+}

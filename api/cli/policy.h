@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// policy.h - the placement options that `keyspace create` and `keyspace alter` share.
+// Invariants: an option that was not given is 0 or empty in the message.
+// Ownership:  a policy borrows its strings from the command line.
+// Thread:     one.
+// See:        docs/OPERATIONS.md "Placement"; tests/e2e/keyspace_test.py
+#pragma once
+
+#include "api/cli/operation.h"
+
+#define POLICY_OPTIONS                                                                          \
+    {.name = "voters",                                                                          \
+     .kind = ARGS_NUMBER,                                                                       \
+     .placeholder = "N",                                                                        \
+     .help = "voters of each shard, an odd number",                                             \
+     .number_min = 1,                                                                           \
+     .number_max = SHARD_REPLICAS_MAX},                                                         \
+        {.name = "survive",                                                                     \
+         .kind = ARGS_TEXT,                                                                     \
+         .placeholder = "DOMAIN",                                                               \
+         .help = "what may be lost: node, zone, region, or auto for the widest of which there " \
+                 "are three"},                                                                  \
+        {.name = "regions",                                                                     \
+         .kind = ARGS_TEXT,                                                                     \
+         .placeholder = "A,B",                                                                  \
+         .help = "regions that may hold replicas, or any"},                                     \
+        {.name = "leaders",                                                                     \
+         .kind = ARGS_TEXT,                                                                     \
+         .placeholder = "A,B",                                                                  \
+         .help = "regions for leaders, the best first, or any"},                                \
+        OPERATION_WAIT_OPTION, SHARD_ORDER_LIMIT_OPTION
+
+// Fills and returns `out`, or returns NULL if no option sets a field.
+Lightcone__V1__Policy *policy_from_options(const struct cli *cli, Lightcone__V1__Policy *out);
+// Tells whether `actual` has every field that `wanted` sets. Either may be NULL.
+bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__Policy *wanted);
+// Prints the node's warnings and then, with --wait, waits until the shards meet the policy.
+enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                            char *const *warnings, size_t warning_count);
+// Prints the policy and ends the line.
+void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy);

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// shard_walk.h - visits the shards that a node lists, in key order.
+// Invariants: it asks no shard, so it also works for shards without a leader.
+// Ownership:  a visit borrows its shard.
+// Thread:     one.
+// See:        api/cli/README.md; tests/e2e/keyspace_test.py
+#pragma once
+
+#include "api/cli/session.h"
+
+typedef void (*shard_walk_fn)(void *ctx, const Lightcone__V1__Shard *shard);
+// A keyspace of NULL stands for all.
+NODISCARD enum status shard_walk(struct lc_client *client, const char *keyspace,
+                                 shard_walk_fn visit, void *ctx, struct err *err);
+
+struct shard_walk_totals {
+    uint64_t shards;
+    uint64_t size_mib;  // of one replica of each
+};
+NODISCARD enum status shard_walk_sum(struct lc_client *client, const char *keyspace,
+                                     struct shard_walk_totals *out, struct err *err);
+// Adds "shards" and "size_mib" to an object.
+void shard_walk_totals_json(json_t *object, const struct shard_walk_totals *totals);
