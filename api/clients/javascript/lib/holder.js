@@ -17,14 +17,14 @@ async function read(call, key) {
   return { header, leader: { owner, text, expiresAt: BigInt(row.expiresAt) } };
 }
 
-// Returns at the first change of the key. The watch is only a hint: the next read meets what is wrong.
+// Returns at the first change of the key, or when the node is frozen. The watch is only a hint: the next read meets what is wrong.
 async function changed(stream) {
   try {
     while ((await stream.receive(2 * PAUSE_MAX_MS)).changes.length === 0);
     return true;
   } catch (error) {
     if (!(error instanceof LightconeError)) throw error;
-    return false;
+    return stream.link.isFrozen;
   }
 }
 

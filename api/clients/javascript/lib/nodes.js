@@ -2,6 +2,7 @@
 // The addresses of a cluster, and the connection that calls use at present.
 'use strict';
 const grpc = require('@grpc/grpc-js');
+const liveness = require('./liveness.js');
 const probe = require('./probe.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
@@ -17,7 +18,8 @@ const OPTIONS = {
 function makeLink(address, files, token) {
   const shown = files ? grpc.credentials.createFromSecureContext(files.context, { rejectUnauthorized: true }) : grpc.credentials.createInsecure();
   const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
-  return { address, files, token: files && !files.hasPair ? token : '', client, calls: new Set(), hasAnswered: false };
+  const state = { calls: new Set(), hasAnswered: false, answers: 0, isMonitored: false, isFrozen: false };
+  return { address, files, token: files && !files.hasPair ? token : '', client, ...state };
 }
 
 // All calls share one link. A link that was left is closed when its last call has ended.
@@ -25,6 +27,7 @@ class Nodes {
   isClosed = false;
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
   atClose = new Set(); // functions that `close` calls
+  roundTripsMs = new Map(); // by address
   #credentials;
   #turn = 0;
   #present;
@@ -45,7 +48,13 @@ class Nodes {
     const link = this.#present;
     const files = this.#credentials?.files(!link);
     if (!link || (link.files && link.files !== files)) this.#dial(files); // A channel keeps its certificates, also when it dials again.
+    liveness.monitor(this, this.#present);
     return this.#present;
+  }
+
+  // Returns a link to another node, with the same certificates and no token.
+  sibling(link, address) {
+    return makeLink(address, link.files, '');
   }
 
   // Replaces the present link, at the present address.
@@ -58,7 +67,7 @@ class Nodes {
 
   // Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed.
   async examine(link, timeoutMs) {
-    if (link.hasAnswered || (this.#credentials && !link.files)) return undefined;
+    if (link.hasAnswered || link.isFrozen || (this.#credentials && !link.files)) return undefined;
     link.finding ??= probe.examine(link.address, this.#credentials?.files(true), timeoutMs);
     const { cause, isPlain } = await link.finding;
     if (!(isPlain && this.#credentials.allowsPlain)) return cause;
@@ -76,6 +85,17 @@ class Nodes {
     if (!link || link !== this.#present) return;
     this.#present = undefined;
     this.#turn += 1;
+    this.release(link);
+  }
+
+  // Ends all calls on the link of a frozen node, as a broken connection would.
+  abandon(link, successor) {
+    link.isFrozen = true;
+    if (link === this.#present) {
+      this.#present = undefined;
+      this.#turn = this.addresses.indexOf(successor);
+    }
+    link.calls.forEach((call) => call.cancel());
     this.release(link);
   }
 

@@ -27,6 +27,7 @@ function translate(nodes, link, error) {
   const [detail] = error.metadata?.get('lightcone-error-bin') ?? [];
   if (detail) return fromDetail(SCHEMA['lightcone.v1.ErrorDetail'].deserialize(detail), link.address);
   if (nodes.isClosed) return new Cancelled('the database is closed');
+  if (link.isFrozen) return new Unavailable('the node does not answer', { address: link.address });
   if (error.code === grpc.status.DEADLINE_EXCEEDED) return silence(link);
   return new Unavailable(`the node cannot be reached: ${error.details ?? error.message}`, { address: link.address });
 }
@@ -47,6 +48,7 @@ async function unary(nodes, link, method, request, options) {
       link.calls.add(call);
     });
     link.hasAnswered = true;
+    link.answers += 1;
     return answer;
   } catch (error) {
     throw translate(nodes, link, error);
@@ -96,6 +98,7 @@ class Stream {
       .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, error); })
       .finally(() => clearTimeout(alarm));
     if (done) throw new Unavailable('the node has ended the stream', { address: this.link.address });
+    this.link.answers += 1;
     return value;
   }
 

@@ -100,6 +100,9 @@ class Call:
         timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
         return wire.Stream(self.nodes, self._link, method, request, timeout, self._metadata)
 
+    def is_node_frozen(self) -> bool:
+        return self._link is not None and self._link.is_frozen
+
     def leave_node(self) -> None:
         if self._link is not None:
             self.nodes.leave(self._link)

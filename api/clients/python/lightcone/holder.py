@@ -49,7 +49,8 @@ def pause(call: Call, key: bytes, holder: Leader | None, header: pb.ResponseHead
             while time.monotonic() < end and not stream.receive(end - time.monotonic()).changes:
                 pass
     except LightconeError:  # The watch is only a hint. The next read meets what is wrong.
-        call.nodes.closed.wait(max(0, end - time.monotonic()))
+        if not call.is_node_frozen():
+            call.nodes.closed.wait(max(0, end - time.monotonic()))
 
 
 def observe(call: Call, key: bytes) -> Generator[Leader | None, None, None]:

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The addresses of a cluster, and the connection that calls use at present."""
 import contextlib
+import sys
 import threading
 from collections.abc import Callable, Iterator
 
 import grpc
 
-from . import probe
+from . import liveness, probe
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled
 
@@ -30,8 +31,15 @@ class Link:
             shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
             self.channel = grpc.secure_channel(f"dns:///{address}", shown, options=[*_OPTIONS, ("grpc.ssl_target_name_override", HOST)])
         self.has_answered = False
+        self.answers = 0  # messages received
+        self.is_monitored = False
+        self.is_frozen = False
         self.finding: probe.Finding | None = None  # of the one probe after its failure
         self.probing = threading.Lock()
+
+    def sibling(self, address: str) -> "Link":
+        """Returns a link to another node, with the same certificates and no token."""
+        return Link(address, self.files)
 
 
 class Nodes:
@@ -41,6 +49,7 @@ class Nodes:
         self.closed = threading.Event()
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
         self.addresses = addresses
+        self.round_trips: dict[str, float] = {}  # by address, in seconds
         self._credentials = credentials
         self._turn = 0
         self._present: Link | None = None
@@ -61,7 +70,21 @@ class Nodes:
             if link is None or link.files not in (None, files):  # A channel keeps its certificates, also when it dials again.
                 link = self._dial(files)
             self._users[link] += 1
-            return link
+            was_monitored, link.is_monitored = link.is_monitored, True
+        if not was_monitored and len(self.addresses) > 1 and not sys.is_finalizing():
+            with contextlib.suppress(RuntimeError):  # An exiting interpreter starts no thread.
+                threading.Thread(target=liveness.monitor, args=(self, link), name="lightcone-liveness", daemon=True).start()
+        return link
+
+    def is_in_use(self, link: Link) -> bool:
+        with self._lock:
+            return self._users.get(link, 0) > (1 if link is self._present else 0)
+
+    def keep_monitoring(self, link: Link) -> bool:
+        """Returns whether the link still needs its monitor. If not, the next call starts a new one."""
+        with self._lock:
+            link.is_monitored = self.is_in_use(link)
+            return link.is_monitored
 
     def _dial(self, files: Files | None) -> Link:
         """Replaces the present link, at the present address."""
@@ -75,7 +98,7 @@ class Nodes:
     def examine(self, link: Link, timeout: float) -> str:
         """Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed."""
         credentials = self._credentials
-        if link.has_answered or (credentials and link.files is None) or not link.probing.acquire(timeout=timeout):
+        if link.has_answered or link.is_frozen or (credentials and link.files is None) or not link.probing.acquire(timeout=timeout):
             return ""
         try:
             if link.finding is None:
@@ -109,6 +132,15 @@ class Nodes:
             self._present = None
             self._turn += 1
         self.give_back(link)
+
+    def abandon(self, link: Link, successor: str) -> None:
+        """Ends all calls on the link of a frozen node, as a broken connection would."""
+        with self._lock:
+            link.is_frozen = True
+            self._users.pop(link, None)
+            if link is self._present:
+                self._present, self._turn = None, self.addresses.index(successor)
+        link.channel.close()
 
     @contextlib.contextmanager
     def at_close(self, act: Callable[[], None]) -> Iterator[None]:

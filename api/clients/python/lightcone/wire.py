@@ -39,6 +39,10 @@ def _silence(link: Link) -> LightconeError:
     return DeadlineExceeded("the node gave no answer in time", address=link.address)
 
 
+def _frozen(link: Link) -> LightconeError:
+    return Unavailable("the node does not answer", address=link.address)
+
+
 @contextlib.contextmanager
 def _translated(nodes: Nodes, link: Link) -> Iterator[None]:
     try:
@@ -49,12 +53,16 @@ def _translated(nodes: Nodes, link: Link) -> Iterator[None]:
                 raise from_detail(pb.ErrorDetail.FromString(value), link.address) from None
         if nodes.closed.is_set():
             raise Cancelled("the database is closed") from None
+        if link.is_frozen:
+            raise _frozen(link) from None
         if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
             raise _silence(link) from None
         raise Unavailable(f"the node cannot be reached: {error.details()}", address=link.address) from None
     except ValueError:  # gRPC raises it on a closed channel.
         if nodes.closed.is_set():
             raise Cancelled("the database is closed") from None
+        if link.is_frozen:
+            raise _frozen(link) from None
         raise
 
 
@@ -72,6 +80,7 @@ def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float,
         call = link.channel.unary_unary(path, response_deserializer=kind.FromString)
         answer = call(request, timeout=timeout, metadata=metadata + link.metadata)
     link.has_answered = True
+    link.answers += 1
     return answer
 
 
@@ -115,6 +124,7 @@ class Stream:
             alarm.cancel()
         if message is None:
             raise Unavailable("the node has ended the stream", address=self.link.address)
+        self.link.answers += 1
         return message
 
     def _give_up(self) -> None:

@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells a frozen node from a slow one: it answers no health check, while another node does."""
+import contextlib
+import itertools
+import time
+from typing import TYPE_CHECKING, Any
+
+import grpc
+
+if TYPE_CHECKING:
+    from .nodes import Link, Nodes
+
+# Waits are counted in ticks, so a stall of this process counts as one tick.
+_TICK = 0.1
+_PAUSE_TICKS = 3  # between probes
+_SUSPECT_TICKS = 2  # until other nodes are asked
+_GRACE_TICKS = 4  # after another node has answered, plus _ROUND_TRIPS
+_ROUND_TRIPS = 4
+_ROUND_TRIP_MAX = 5.0
+_WITNESS_TICKS = 30  # until the other nodes are dialled again
+
+
+def _probe(link: "Link") -> Any:
+    return link.channel.unary_unary("/grpc.health.v1.Health/Check").future(b"")
+
+
+def _ends_within(probe: Any, ticks: int) -> bool:
+    for _ in range(ticks):
+        with contextlib.suppress(grpc.FutureTimeoutError, grpc.FutureCancelledError):
+            probe.exception(_TICK)
+    return bool(probe.done())
+
+
+def _find_witness(nodes: "Nodes", link: "Link", probe: Any) -> str | None:
+    """Returns the address of another node that answers while the probe is pending. Asks one more node per tick."""
+    at = nodes.addresses.index(link.address)
+    others = nodes.addresses[at + 1:] + nodes.addresses[:at]
+    asked: dict[str, Any] = {}
+    with contextlib.ExitStack() as channels:
+        for address in itertools.chain(others, [""] * _WITNESS_TICKS):
+            if address:
+                other = link.sibling(address)
+                channels.callback(other.channel.close)
+                asked[address] = _probe(other)
+            if _ends_within(probe, 1):
+                return None
+            for witness, answer in asked.items():
+                if answer.done() and answer.code() == grpc.StatusCode.OK:
+                    return witness
+    return None
+
+
+def _check(nodes: "Nodes", link: "Link") -> None:
+    """Probes the node once, and abandons the link if the node is frozen."""
+    round_trip = nodes.round_trips.get(link.address, 0.0)
+    doubled = min(2 * round_trip + _TICK, _ROUND_TRIP_MAX)
+    began, probe = time.monotonic(), _probe(link)
+    while not _ends_within(probe, _SUSPECT_TICKS):
+        if not nodes.is_in_use(link):
+            probe.cancel()
+            return
+        answers = link.answers  # The probe may be queued behind other calls.
+        witness = _find_witness(nodes, link, probe)
+        grace = _GRACE_TICKS + int(_ROUND_TRIPS * round_trip / _TICK)
+        if witness and not _ends_within(probe, grace) and link.answers == answers:
+            nodes.round_trips[link.address] = doubled  # If the node was only slow, it gets longer next time.
+            nodes.abandon(link, witness)
+            return
+    nodes.round_trips[link.address] = min((round_trip + time.monotonic() - began) / 2, doubled)
+
+
+def monitor(nodes: "Nodes", link: "Link") -> None:
+    """Checks the node for as long as calls use the link."""
+    while not nodes.closed.wait(_PAUSE_TICKS * _TICK) and nodes.keep_monitoring(link):
+        with contextlib.suppress(ValueError, RuntimeError):  # The channel is closed, or the interpreter is exiting.
+            _check(nodes, link)
