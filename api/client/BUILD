@@ -1,6 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
+lightcone_cc_library(
+    name = "liveness",
+    srcs = ["liveness.c"],
+    hdrs = ["liveness.h"],
+    visibility = ["//tests/unit/api/client:__pkg__"],
+    deps = ["//dataplane/base"],
+)
+
 # liblightcone. Always linked whole, since nothing in the shared library calls its entry points.
 lightcone_cc_library(
     name = "client",
@@ -11,7 +19,10 @@ lightcone_cc_library(
         "credentials.c",
         "credentials.h",
         "decode.c",
+        "decode.h",
         "encode.c",
+        "failover.c",
+        "failover.h",
         "follow.c",
         "follow.h",
         "link.c",
@@ -46,6 +57,7 @@ lightcone_cc_library(
     alwayslink = True,
     visibility = ["//visibility:public"],
     deps = [
+        ":liveness",
         "//api/proto:lightcone",
         "//api/proto:wire",
         "//api/rpc:core_init",

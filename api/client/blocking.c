@@ -3,6 +3,7 @@
 // are rare; a queue each costs less thought than sharing one.
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -51,7 +52,8 @@ struct lc_attempt {
     grpc_slice details;
 };
 
-static void lc_attempt_run(struct lc_attempt *self, grpc_completion_queue *cq) {
+static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
+                           grpc_completion_queue *cq) {
     grpc_op ops[6];
     memset(ops, 0, sizeof(ops));
     ops[0].op = GRPC_OP_SEND_INITIAL_METADATA;
@@ -69,8 +71,8 @@ static void lc_attempt_run(struct lc_attempt *self, grpc_completion_queue *cq) {
     grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
     // The call's own deadline ends it: the receiving of its status always completes.
-    grpc_event event =
-        grpc_completion_queue_pluck(cq, self, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+    const struct lc_awaited awaited = {node, self->call, cq, lc__now_ns()};
+    grpc_event event = lc__failover_pluck(&awaited, self, UINT64_MAX);
     ASSERT(event.type == GRPC_OP_COMPLETE);
 }
 
@@ -106,7 +108,7 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
     grpc_metadata_array_init(&attempt.initial_metadata);
     grpc_metadata_array_init(&attempt.trailing_metadata);
     attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
-    lc_attempt_run(&attempt, cq);
+    lc_attempt_run(&attempt, call->node, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
     if (attempt.in != NULL) { grpc_byte_buffer_destroy(attempt.in); }
     grpc_byte_buffer_destroy(attempt.out);
@@ -184,7 +186,7 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
         if (wanted != 0 && node->id != wanted) { continue; }
-        if (lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
+        if (!node->liveness.frozen && lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;
         } else {
             others[other_count++] = node;
@@ -222,6 +224,7 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
+    const bool only_reads = call->only_reads || lc_only_reads(call->method);
     struct lc_link *links[LC_NODES_MAX];
     uint32_t failed = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -231,12 +234,12 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
             links[failed++] = nodes[i]->link;
             continue;
         }
-        struct lc_blocking blocking = {
-            .link = nodes[i]->link, .request = request, .deadline_ns = until_ns};
+        struct lc_blocking blocking = {.link = nodes[i]->link,
+                                       .node = only_reads && i + 1 < count ? nodes[i] : NULL,
+                                       .request = request,
+                                       .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
-        if (st != STATUS_UNAVAILABLE || !(call->only_reads || lc_only_reads(call->method))) {
-            break;
-        }
+        if (st != STATUS_UNAVAILABLE || !only_reads) { break; }
     }
     return failed == count ? lc_unreached(links, count, st, err) : st;
 }

@@ -3,6 +3,7 @@
 // or a retry that is due. Another thread that starts a request with an earlier deadline wakes it
 // with an empty batch on a call that is never sent.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -113,6 +114,9 @@ static void lc_on_event(struct lc_client *self, const struct lc_tag *tag, bool o
     case LC_EVENT_MAP:
         lc__on_map(tag->owner);
         break;
+    case LC_EVENT_HEALTH:
+        lc__on_health(tag->owner);
+        break;
     case LC_EVENT_CONNECT:
         lc__on_connect(tag->owner);
         break;
@@ -130,6 +134,7 @@ static uint64_t lc_after_event(struct lc_client *self) {
     lc__streams_flush(self);
     uint64_t now_ns = lc__now_ns();
     (void)pthread_mutex_lock(&self->mu);
+    lc__failover_tick(self, now_ns);
     uint64_t age_ns = now_ns > self->map_at_ns ? now_ns - self->map_at_ns : 0;
     bool stale = (self->map_wanted && age_ns > LC_MAP_INTERVAL_NS) ||
                  (self->in_flight > 0 && age_ns > LC_MAP_AGE_NS_MAX);
@@ -137,6 +142,7 @@ static uint64_t lc_after_event(struct lc_client *self) {
     // A request that came in meanwhile has set its own timer.
     const struct heap_node *first = heap_peek(&self->timers);
     if (first != NULL && first->key < next_ns) { next_ns = first->key; }
+    if (self->tick_ns < next_ns) { next_ns = self->tick_ns; }
     self->sleep_until_ns = next_ns;
     (void)pthread_mutex_unlock(&self->mu);
     return next_ns;
@@ -229,6 +235,7 @@ static struct lc_client *lc_make(const struct lc_config *config) {
     self->cq = grpc_completion_queue_create_for_next(NULL);
     self->map = shard_map_create();
     self->sleep_until_ns = UINT64_MAX;
+    self->tick_ns = UINT64_MAX;
     self->wake_tag = (struct lc_tag){.event = LC_EVENT_WAKE, .owner = self};
     heap_init(&self->timers);
     buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);

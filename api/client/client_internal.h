@@ -9,8 +9,10 @@
 #pragma once
 
 #include "api/client/admin.h"
+#include "api/client/decode.h"
 #include "api/client/lightcone.h"
 #include "api/client/link.h"
+#include "api/client/liveness.h"
 #include "api/proto/wire.h"
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
@@ -30,9 +32,6 @@ enum {
     LC_TEXT_SIZE_MAX = 1024,
 };
 
-// The numbers are the fields of BatchItem and BatchReply.
-enum lc_kind { LC_KIND_READ = 3, LC_KIND_COMMIT = 4, LC_KIND_TXN_STATUS = 5, LC_KIND_COUNT = 6 };
-
 enum lc_event {
     LC_EVENT_STREAM_WRITTEN,
     LC_EVENT_STREAM_READ,
@@ -40,6 +39,7 @@ enum lc_event {
     LC_EVENT_STREAM_ENDED,
     LC_EVENT_UNARY,
     LC_EVENT_MAP,
+    LC_EVENT_HEALTH,
     LC_EVENT_CONNECT,  // the state of a channel changed, or is to be looked at again
     LC_EVENT_WAKE,
 };
@@ -105,9 +105,10 @@ struct lc_stream {
     grpc_slice details;
 };
 
-// One unary call: a request's attempt, or a look at the map.
+// One unary call: a request's attempt, a look at the map, or a liveness probe.
 struct lc_unary {
     struct lc_client *client;
+    struct lc_node *node;
     struct lc_tag tag;
     uint32_t slot;
     uint32_t generation;
@@ -144,12 +145,9 @@ struct lc_node {
     struct lc_tag connect_tag;
     uint64_t usable_at_ns;  // after a failure
     uint32_t failures;      // in a row
-};
-
-// The rows of one answer.
-struct lc_rows {
-    struct lc_row *items;
-    uint32_t capacity;
+    struct lc_liveness liveness;
+    uint64_t probed_ns;  // when the liveness probe in flight was sent; 0 = there is none
+    uint64_t left_ns;    // when it was last declared frozen
 };
 
 enum { LC_NEAR, LC_IN_REGION, LC_FAR, LC_PLACE_SIZE = 128 };
@@ -197,6 +195,9 @@ struct lc_client {
     bool map_wanted;
     uint32_t map_rotor;
     uint32_t near_rotor;
+    uint32_t witness_rotor;
+    uint64_t tick_ns;    // of the next liveness tick; UINT64_MAX = none
+    bool any_answered;   // since the last tick
     uint64_t hlc;        // largest seen
     uint64_t session;    // largest timestamp of a snapshot or commit seen
     struct buf message;  // being encoded
@@ -226,12 +227,12 @@ bool lc__is_own_thread(const struct lc_client *self);
 void lc__wake_for(struct lc_client *self, uint64_t at_ns);
 
 // --- node.c ---
-struct lc_error;  // decode.c
-
 // Found by address, or made; id 0 leaves the id as it is. NULL when there are too many.
 struct lc_node *lc__node(struct lc_client *self, const char *address, uint32_t id);
 void lc__node_destroy(struct lc_node *self);
 void lc__node_failed(struct lc_node *self, uint64_t now_ns);
+// Whether new calls should go to the node, which may be NULL. Mutex held.
+bool lc__node_is_usable(const struct lc_node *self, uint64_t now_ns);
 // Does what lc__links_refusal does, for all nodes. Mutex held.
 bool lc__nodes_refusal(const struct lc_client *self, struct err *err);
 // Gives the error of a failed connection its cause, if that is TLS; the text lies in `memory`.
@@ -250,6 +251,9 @@ void lc__error_explained(struct lc_client *self, const struct lc_ending *ending,
 // --- stream.c (mutex held unless said otherwise) ---
 // Adds the attempt to the node's next message.
 void lc__stream_send(struct lc_node *node, const struct lc_request *request);
+// Ends the attempts on a node; `unread`: it has read none of them. The mutex is held, and given up
+// for the callbacks.
+void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unread);
 // Sends what is pending on each node; takes and releases the mutex.
 void lc__streams_flush(struct lc_client *self);
 // The node's channel changed its state, on the client's thread.
@@ -264,6 +268,9 @@ void lc__on_unary(struct lc_unary *unary);
 // Starts a MapGet at some node; the mutex is held, and given up meanwhile.
 void lc__map_ask(struct lc_client *self, uint64_t now_ns);
 void lc__on_map(struct lc_unary *unary);
+// Starts a liveness probe unless one is in flight; the mutex is held, and given up meanwhile.
+void lc__health_ask(struct lc_node *node, uint64_t now_ns);
+void lc__on_health(struct lc_unary *unary);
 
 // --- request.c ---
 // A new request with empty body and route, or NULL at outstanding_max. Takes the mutex.
@@ -312,38 +319,6 @@ void lc__put_condition(struct proto_writer *w, uint32_t field,
                        const struct lc_condition *condition);
 bool lc__is_strong(enum lc_consistency consistency);
 
-// --- decode.c: pure; views into the message ---
-struct lc_error {
-    enum status status;
-    struct slice message;
-    struct slice field;
-    struct slice key;
-    struct slice holder;
-    uint64_t limit;
-    uint32_t retry_after_ms;
-    bool settled;  // CANCELLED: the id is aborted for good
-};
-// The result of an error that ends a request.
-struct lc_result lc__result_of(const struct lc_error *error);
-// A response message of that kind into a zeroed result. CORRUPT.
-NODISCARD enum status lc__decode_response(struct lc_rows *rows, enum lc_kind kind,
-                                          struct slice message, struct lc_result *out);
-// One more row of a read or a scan.
-NODISCARD enum status lc__add_row(struct lc_rows *rows, struct slice message, bool scan,
-                                  struct lc_result *out);
-NODISCARD enum status lc__decode_error(struct slice detail, struct lc_error *out);
-// From a gRPC status without a detail.
-enum status lc__status_of_code(grpc_status_code code);
-// The detail in trailing metadata, or the code and its text.
-void lc__error_of_call(const grpc_metadata_array *trailing, grpc_status_code code,
-                       const grpc_slice *details, struct lc_error *out);
-// Whether the node itself said why: without a detail the status is the transport's.
-bool lc__was_told(const grpc_metadata_array *trailing);
-NODISCARD enum status lc__decode_header(struct slice message, struct lc_certificate *out,
-                                        uint64_t *out_hlc, uint32_t *out_served_by);
-NODISCARD enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out);
-void lc__row_set_end(struct lc_row *row, uint64_t expires_at);
-
 // --- map.c ---
 // Takes a MapGetResponse. CORRUPT. Mutex held.
 NODISCARD enum status lc__map_take(struct lc_client *self, struct slice message);
@@ -375,6 +350,7 @@ void lc__ask_wait(struct lc_client *self, const struct lc_question *question, ui
 // --- blocking.c: one call on the caller's thread ---
 struct lc_blocking {
     struct lc_link *link;
+    struct lc_node *node;  // of the link, if the call is to end when that node freezes
     const char *path;
     struct slice request;
     uint64_t deadline_ns;

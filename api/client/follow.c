@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/client/follow.h"
 
+#include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 
 #include <grpc/slice.h>
@@ -31,9 +32,8 @@ static void start(struct lc_follow *self, enum lc_follow_tag tag, const grpc_op 
 static bool await(struct lc_follow *self, enum lc_follow_tag tag, uint64_t until_ns) {
     bool *pending = &self->pending[tag];
     if (*pending) {
-        *pending =
-            grpc_completion_queue_pluck(self->cq, pending, lc__timespec(until_ns), NULL).type !=
-            GRPC_OP_COMPLETE;
+        const struct lc_awaited awaited = {self->node, self->call, self->cq, self->dialled_ns};
+        *pending = lc__failover_pluck(&awaited, pending, until_ns).type != GRPC_OP_COMPLETE;
     }
     return !*pending;
 }
@@ -67,29 +67,36 @@ static bool receive(struct lc_follow *self, uint64_t until_ns) {
 
 // --- Calls ---
 
-// Begins with the nearest node, and goes on through all in their order.
-static struct lc_link *next_link(struct lc_follow *self) {
+// Begins with the nearest node, and goes on through all in their order, usable ones first.
+static struct lc_node *next_node(struct lc_follow *self) {
     struct lc_client *client = self->client;
     (void)pthread_mutex_lock(&client->mu);
     for (uint32_t i = 0; self->calls == 0 && !client->via_gateway && i < client->node_count; i++) {
         if (client->nodes[i]->distance < client->nodes[self->place]->distance) { self->place = i; }
     }
-    struct lc_link *link = client->nodes[(self->place + self->calls++) % client->node_count]->link;
-    if (self->calls > 1) {
+    const uint64_t now_ns = lc__now_ns();
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        if (lc__node_is_usable(client->nodes[self->place % client->node_count], now_ns)) { break; }
+        self->place++;
+    }
+    struct lc_node *node = client->nodes[self->place++ % client->node_count];
+    if (++self->calls > 1) {
         client->map_wanted = true;
         lc__wake_for(client, 0);
     }
     (void)pthread_mutex_unlock(&client->mu);
-    return link;
+    return node;
 }
 
 static void dial(struct lc_follow *self) {
-    struct lc_link *link = next_link(self);
+    struct lc_node *node = next_node(self);
     (void)pthread_mutex_lock(&self->mu);
     self->details = grpc_empty_slice();
     grpc_metadata_array_init(&self->initial_metadata);
     grpc_metadata_array_init(&self->trailing_metadata);
-    self->call = lc__link_call(link, self->path, self->cq, UINT64_MAX);
+    self->node = node;
+    self->dialled_ns = lc__now_ns();
+    self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
     const bool joined = buf_append(&self->unsent, buf_slice(&self->request)) == STATUS_OK;
     const grpc_op sends[] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
                              message_op(self, buf_slice(joined ? &self->unsent : &self->request)),
@@ -167,6 +174,9 @@ enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct sl
             grpc_slice_unref(self->message);
             self->message = lc__flat(self->in);
             self->failing_ns = self->failures = 0;
+            (void)pthread_mutex_lock(&self->client->mu);
+            lc__failover_answered(self->node);
+            (void)pthread_mutex_unlock(&self->client->mu);
             *out = lc__slice(&self->message);
             break;
         }

@@ -26,6 +26,8 @@ struct lc_follow {
     struct buf unsent;  // repeated fields that go with the next call's request
     grpc_completion_queue *cq;
     grpc_call *call;
+    struct lc_node *node;               // of the call
+    uint64_t dialled_ns;                // when the call began
     bool pending[LC_FOLLOW_TAG_COUNT];  // their addresses are the tags
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
@@ -34,7 +36,7 @@ struct lc_follow {
     grpc_metadata_array trailing_metadata;
     grpc_status_code code;
     grpc_slice details;
-    uint32_t place;       // of the node among the client's
+    uint32_t place;       // of the next node to try, among the client's
     uint64_t silent_ns;   // the node counts as failed from then on
     uint64_t retry_ns;    // no call begins earlier
     uint64_t failing_ns;  // since when calls fail; 0 = they do not

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // lightcone_stream.h - liblightcone: calls that stay open, and go on at another node when theirs
 // fails.
-// Invariants: a node that is silent for the client's timeout, and 3 s at least, counts as failed.
+// Invariants: a node counts as failed when it is frozen, or when the stream is silent for the
+//             client's timeout, and 3 s at least.
 // Ownership:  options are copied. Close a stream before its client.
 // Thread:     the functions wait, so no callback may call them. One thread at a time uses a stream;
 //             lc_answer may come from any until the close.

@@ -120,6 +120,7 @@ static void lc_renew(struct lc_link *self) {
         [LC_ROUTE_TXN_STATUS] = "/lightcone.v1.Data/TxnStatus",
         [LC_ROUTE_BATCH] = "/lightcone.v1.Data/Batch",
         [LC_ROUTE_MAP] = "/lightcone.v1.Admin/MapGet",
+        [LC_ROUTE_HEALTH] = "/grpc.health.v1.Health/Check",
     };
     if (self->channel != NULL) { grpc_channel_destroy(self->channel); }
     self->channel = lc_channel_create(self);

@@ -20,6 +20,7 @@ enum lc_route {
     LC_ROUTE_TXN_STATUS,
     LC_ROUTE_BATCH,
     LC_ROUTE_MAP,
+    LC_ROUTE_HEALTH,
     LC_ROUTE_COUNT
 };
 

@@ -121,9 +121,10 @@ static enum status put_owner(struct taking *self) {
     lock->sent_ns = lc__lock_now_ns();
     for (bool unknown = false;;) {
         struct lc_reply reply;
+        struct lc_node *asked = lc__lock_route(lock->client, lock->keyspace, lock->key);
         (void)!lc_commit_wait(lock->client, &commit, request_ms(self), &reply);
         const bool settled = reply.result.status == STATUS_CANCELLED && reply.result.known;
-        lc__lock_shun(lock->client, lock->keyspace, lock->key, &reply.result);
+        lc__lock_shun(asked, &reply.result);
         lock->token = reply.result.timestamp;
         const enum status st = lc__lock_result(&reply, &self->err);
         unknown = unknown || st == STATUS_UNKNOWN_OUTCOME;

@@ -49,9 +49,10 @@ uint64_t lc__lock_after(uint64_t wait_ms);
 uint32_t lc__lock_ms_until(uint64_t until_ns, uint32_t ms_max);
 // Moves the status and message of a reply to err, and frees the reply.
 enum status lc__lock_result(struct lc_reply *reply, struct err *err);
-// Makes requests avoid the node of the key for a while if the result says that it was silent.
-void lc__lock_shun(struct lc_client *client, uint32_t keyspace, struct slice key,
-                   const struct lc_result *result);
+// Returns the node that a request for the key goes to now. The map may change during the request.
+struct lc_node *lc__lock_route(struct lc_client *client, uint32_t keyspace, struct slice key);
+// Makes requests avoid the node for a while if the result is a timeout.
+void lc__lock_shun(struct lc_node *node, const struct lc_result *result);
 // Puts the key again if it names this owner.
 NODISCARD enum status lc__lock_keep(struct lc_lock *self, uint32_t timeout_ms, struct err *err);
 // Starts the keeper of a lock that was taken. RESOURCE_EXHAUSTED.

@@ -108,21 +108,26 @@ enum status lc__lock_result(struct lc_reply *reply, struct err *err) {
     return st;
 }
 
-// A connection to a machine that has died lasts 30 s, which is longer than most ttls.
-void lc__lock_shun(struct lc_client *client, uint32_t keyspace, struct slice key,
-                   const struct lc_result *result) {
-    const bool timed_out =
-        result->status == STATUS_DEADLINE_EXCEEDED || result->status == STATUS_UNKNOWN_OUTCOME;
-    if (!timed_out || key.size > SHARD_USER_KEY_SIZE_MAX) { return; }
+struct lc_node *lc__lock_route(struct lc_client *client, uint32_t keyspace, struct slice key) {
     uint8_t full[SHARD_KEY_SIZE_MAX];
+    const size_t size = key.size < SHARD_USER_KEY_SIZE_MAX ? key.size : SHARD_USER_KEY_SIZE_MAX;
     shard_keyspace_prefix(keyspace, full);
-    if (key.size > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
-    const uint64_t now_ns = lc__now_ns();
+    if (size > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, size); }
     (void)pthread_mutex_lock(&client->mu);
     struct lc_node *node =
-        lc__map_route(client, slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + key.size), now_ns);
-    node->usable_at_ns = now_ns + SHUN_MS * LC_LOCK_MS;
+        lc__map_route(client, slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + size), lc__now_ns());
     (void)pthread_mutex_unlock(&client->mu);
+    return node;
+}
+
+// A node that is partitioned from its peers answers liveness probes, but cannot renew a lock.
+void lc__lock_shun(struct lc_node *node, const struct lc_result *result) {
+    const bool timed_out =
+        result->status == STATUS_DEADLINE_EXCEEDED || result->status == STATUS_UNKNOWN_OUTCOME;
+    if (!timed_out) { return; }
+    (void)pthread_mutex_lock(&node->client->mu);
+    node->usable_at_ns = lc__now_ns() + SHUN_MS * LC_LOCK_MS;
+    (void)pthread_mutex_unlock(&node->client->mu);
 }
 
 enum status lc__lock_keep(struct lc_lock *self, uint32_t timeout_ms, struct err *err) {
@@ -135,10 +140,11 @@ enum status lc__lock_keep(struct lc_lock *self, uint32_t timeout_ms, struct err 
                                      .mutation_count = 1};
     const uint64_t sent_ns = lc__lock_now_ns();
     struct lc_reply reply;
+    struct lc_node *asked = lc__lock_route(self->client, self->keyspace, self->key);
     if (lc_commit_wait(self->client, &commit, timeout_ms, &reply) == STATUS_OK) {
         self->sent_ns = sent_ns;
     }
-    lc__lock_shun(self->client, self->keyspace, self->key, &reply.result);
+    lc__lock_shun(asked, &reply.result);
     return lc__lock_result(&reply, err);
 }
 

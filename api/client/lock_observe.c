@@ -54,8 +54,9 @@ enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, str
     const struct lc_read read = {.keyspace = self->keyspace, .keys = &self->key, .key_count = 1};
     struct lc_reply reply;
     self->due_ns = lc__lock_after(LC_LOCK_PAUSE_MS);
+    struct lc_node *asked = lc__lock_route(self->client, self->keyspace, self->key);
     if (lc_read_wait(self->client, &read, timeout_ms, &reply) != STATUS_OK) {
-        lc__lock_shun(self->client, self->keyspace, self->key, &reply.result);
+        lc__lock_shun(asked, &reply.result);
         return lc__lock_result(&reply, err);
     }
     const enum status st = reply.result.row_count == 1

@@ -104,29 +104,29 @@ static struct lc_node *lc_node_by_id(struct lc_client *self, uint32_t id) {
     return NULL;
 }
 
-static bool lc_usable(const struct lc_node *node, uint64_t now_ns) {
-    return node != NULL && node->usable_at_ns <= now_ns;
-}
-
 static struct lc_node *lc_route_shard(struct lc_client *self, struct slice key, uint64_t now_ns) {
     const struct shard_descriptor *shard = shard_map_find(self->map, key);
     if (shard == NULL) { return NULL; }
     struct lc_node *leader = lc_node_by_id(self, shard->leader.v);
-    if (lc_usable(leader, now_ns)) { return leader; }
+    if (lc__node_is_usable(leader, now_ns)) { return leader; }
     self->map_wanted = true;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         struct lc_node *node = lc_node_by_id(self, shard->replicas[i].node.v);
-        if (lc_usable(node, now_ns)) { return node; }
+        if (lc__node_is_usable(node, now_ns)) { return node; }
     }
     return NULL;
+}
+
+static uint64_t lc_trouble_end_ns(const struct lc_node *node) {
+    return node->liveness.frozen ? UINT64_MAX : node->usable_at_ns;
 }
 
 // The first that is not in trouble; else the one whose trouble ends first.
 static struct lc_node *lc_route_anywhere(struct lc_client *self, uint64_t now_ns) {
     struct lc_node *best = self->nodes[0];
     for (uint32_t i = 0; i < self->node_count; i++) {
-        if (lc_usable(self->nodes[i], now_ns)) { return self->nodes[i]; }
-        if (self->nodes[i]->usable_at_ns < best->usable_at_ns) { best = self->nodes[i]; }
+        if (lc__node_is_usable(self->nodes[i], now_ns)) { return self->nodes[i]; }
+        if (lc_trouble_end_ns(self->nodes[i]) < lc_trouble_end_ns(best)) { best = self->nodes[i]; }
     }
     return best;
 }
@@ -147,7 +147,7 @@ static struct lc_node *lc_nearest(struct lc_client *self, uint64_t now_ns) {
     const uint32_t first = self->near_rotor++;
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[(first + i) % self->node_count];
-        if (!lc_usable(node, now_ns)) { continue; }
+        if (!lc__node_is_usable(node, now_ns)) { continue; }
         if (best == NULL || node->distance < best->distance) { best = node; }
     }
     return best;
@@ -198,7 +198,7 @@ struct lc_node *lc__map_route_any(struct lc_client *self, struct slice key, uint
     uint32_t count = 0;
     for (uint32_t i = 0; shard != NULL && i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
-        if (!lc_usable(node, now_ns) || !lc_holds(shard, node)) { continue; }
+        if (!lc__node_is_usable(node, now_ns) || !lc_holds(shard, node)) { continue; }
         const uint32_t rank = 2 * (uint32_t)node->distance + (lc_is_connected(node) ? 0 : 1);
         uint32_t at = count++;
         for (; at > 0 && ranks[at - 1] > rank; at--) {

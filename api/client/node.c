@@ -59,6 +59,10 @@ void lc__node_failed(struct lc_node *self, uint64_t now_ns) {
     self->usable_at_ns = now_ns + backoff_ns;
 }
 
+bool lc__node_is_usable(const struct lc_node *self, uint64_t now_ns) {
+    return self != NULL && self->usable_at_ns <= now_ns && !self->liveness.frozen;
+}
+
 bool lc__nodes_refusal(const struct lc_client *self, struct err *err) {
     struct lc_link *links[LC_NODES_MAX];
     for (uint32_t i = 0; i < self->node_count; i++) {

@@ -11,6 +11,7 @@
 // An attempt that ends without an answer leaves a commit `maybe_applied`. It is tried again under
 // the same transaction id, and if no attempt learns its fate the result is UNKNOWN.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -152,6 +153,7 @@ static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
     if (request->next != NULL) { request->next->previous = request; }
     node->sent = request;
     heap_put(&self->timers, &request->timer, request->deadline_ns);
+    lc__failover_start(self, now_ns);
     self->stats.sent++;
     if (request->attempts > 1) { self->stats.retries++; }
     if (self->mode == LC_BATCH && !request->by_unary) {

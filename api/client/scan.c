@@ -3,6 +3,7 @@
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
 // and in order, though from snapshots of different pages.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -74,8 +75,8 @@ static void lc_scan_batch(struct lc_scan *self, const grpc_op *ops, size_t count
 }
 
 static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
-    grpc_event event = grpc_completion_queue_pluck(self->cq, &self->tags[tag],
-                                                   gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+    const struct lc_awaited awaited = {self->node, self->call, self->cq, lc__now_ns()};
+    grpc_event event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
     ASSERT(event.type == GRPC_OP_COMPLETE);
 }
 
@@ -165,6 +166,7 @@ static enum status lc_scan_open_page(struct lc_scan *self) {
     self->certificate = header.certificate;
     (void)pthread_mutex_lock(&self->client->mu);
     lc__note_result(self->client, &header);
+    lc__failover_answered(self->node);
     (void)pthread_mutex_unlock(&self->client->mu);
     proto_reader_init(&self->reader, lc__slice(&self->page));
     return st == STATUS_OK ? r.status : st;

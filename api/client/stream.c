@@ -6,6 +6,7 @@
 // never handed over certainly did not reach the node, and a cluster that is down is reported as
 // ABORTED rather than UNKNOWN.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -54,9 +55,7 @@ static void lc_watch(struct lc_node *node, grpc_connectivity_state state) {
                    &node->connect_tag);
 }
 
-// Ends the attempts on a node; `unread`: it has read none of them. The mutex is held, and given up
-// for the callbacks.
-static void lc_fail_sent(struct lc_node *node, const struct lc_error *error, bool unread) {
+void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unread) {
     struct lc_client *self = node->client;
     struct lc_request *ended = NULL;
     while (node->sent != NULL) {
@@ -95,13 +94,14 @@ void lc__on_connect(struct lc_node *node) {
     (void)pthread_mutex_lock(&self->mu);
     grpc_connectivity_state state = lc__link_state(node->link, true);
     node->connecting = false;
+    if (state == GRPC_CHANNEL_READY) { lc__failover_answered(node); }
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE && node->stream == NULL && !self->closing) {
         lc__node_failed(node, lc__now_ns());
         struct lc_error error = {.status = STATUS_UNAVAILABLE,
                                  .message = SLICE_LITERAL("the node cannot be reached")};
         struct err cause = {0};
         lc__explain(self, &error, &cause);
-        lc_fail_sent(node, &error, false);
+        lc__fail_sent(node, &error, false);
     }
     (void)pthread_mutex_unlock(&self->mu);  // the flush after each event goes on
 }
@@ -347,6 +347,7 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
     grpc_slice_unref(flat);
     (void)pthread_mutex_lock(&self->mu);
     stream->node->failures = 0;
+    lc__failover_answered(stream->node);
     bool again = (!stream->ended || stream->refused) && lc__may_start(self);
     if (again) { stream->ops++; }
     (void)pthread_mutex_unlock(&self->mu);
@@ -373,7 +374,7 @@ static void lc_stream_over(struct lc_stream *stream) {
     node->stream = NULL;
     if (!stream->client->closing) {
         lc__node_failed(node, lc__now_ns());
-        lc_fail_sent(node, &error, unread);
+        lc__fail_sent(node, &error, unread);
     }
 }
 

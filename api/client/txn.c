@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Transactions step by step: what the caller asks for, as messages of the stream and back.
+#include "api/client/failover.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -76,6 +77,7 @@ static void lc_txn_note(struct lc_txn *self, const struct lc_result *result) {
     (void)pthread_mutex_lock(&self->client->mu);
     lc__note_result(self->client, result);
     self->node->failures = 0;
+    lc__failover_answered(self->node);
     (void)pthread_mutex_unlock(&self->client->mu);
 }
 

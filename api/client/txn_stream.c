@@ -5,6 +5,7 @@
 //
 // The stream ends before the deadline, so that there is time left to ask another node what became
 // of a commit when this one is silent.
+#include "api/client/failover.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -44,8 +45,8 @@ static void lc_txn_batch(struct lc_txn *self, const grpc_op *ops, size_t count,
 
 // The call's deadline ends every wait.
 static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
-    grpc_event event = grpc_completion_queue_pluck(self->cq, &self->tags[tag],
-                                                   gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+    const struct lc_awaited awaited = {self->node, self->call, self->cq, lc__now_ns()};
+    grpc_event event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
     ASSERT(event.type == GRPC_OP_COMPLETE);
     return event.success != 0;
 }
@@ -257,11 +258,12 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
         return false;
     }
     uint64_t until_ns = self->deadline_ns - (self->deadline_ns - now_ns) / LC_TXN_RESERVE_PARTS;
-    self->node = lc_txn_route(self, key);
+    do {
+        self->node = lc_txn_route(self, key);
+    } while (!lc__failover_connect(self->node, until_ns));
     self->details = grpc_empty_slice();
     grpc_metadata_array_init(&self->initial_metadata);
     grpc_metadata_array_init(&self->trailing_metadata);
-    lc__link_prepare(self->node->link, until_ns);
     self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, until_ns);
     lc_txn_listen(self);
     lc_txn_encode_begin(self);

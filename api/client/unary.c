@@ -2,6 +2,7 @@
 // One gRPC call an attempt (LC_UNARY), and the looks at the shard map, which are calls of the same
 // kind in both modes. All six operations go in one batch: one completion a call.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "dataplane/base/mem.h"
 
 #include <grpc/slice.h>
@@ -9,12 +10,14 @@
 #include <string.h>
 
 static const uint64_t LC_MAP_TIMEOUT_NS = UINT64_C(2000000000);
+static const uint64_t LC_HEALTH_TIMEOUT_NS = UINT64_C(30000000000);
 
 static struct lc_unary *lc_unary_make(struct lc_node *node, enum lc_route route,
                                       enum lc_event event, uint64_t deadline_ns) {
     struct lc_client *self = node->client;
     struct lc_unary *unary = mem_alloc(sizeof(*unary));
     unary->client = self;
+    unary->node = node;
     unary->tag = (struct lc_tag){.event = event, .owner = unary};
     unary->details = grpc_empty_slice();
     grpc_metadata_array_init(&unary->initial_metadata);
@@ -124,9 +127,15 @@ static void lc_unary_answered(struct lc_unary *unary, struct lc_request *request
     grpc_slice_unref(flat);
 }
 
+// An error of the node's own, such as OVERLOADED, also shows that it runs.
+static bool lc_node_answered(const struct lc_unary *unary) {
+    return unary->code == GRPC_STATUS_OK || lc__was_told(&unary->trailing_metadata);
+}
+
 void lc__on_unary(struct lc_unary *unary) {
     struct lc_client *self = unary->client;
     (void)pthread_mutex_lock(&self->mu);
+    if (lc_node_answered(unary)) { lc__failover_answered(unary->node); }
     struct lc_request *request = lc__request_of(self, unary->slot, unary->generation);
     (void)pthread_mutex_unlock(&self->mu);
     // No request: its deadline passed before.
@@ -138,6 +147,35 @@ void lc__on_unary(struct lc_unary *unary) {
     lc_unary_free(unary);
 }
 
+// --- Liveness probes ---
+
+void lc__health_ask(struct lc_node *node, uint64_t now_ns) {
+    struct lc_client *self = node->client;
+    if (node->probed_ns != 0 || !lc__may_start(self)) { return; }
+    struct lc_unary *unary =
+        lc_unary_make(node, LC_ROUTE_HEALTH, LC_EVENT_HEALTH, now_ns + LC_HEALTH_TIMEOUT_NS);
+    unary->out = lc__byte_buffer(SLICE_EMPTY);
+    node->probed_ns = now_ns;
+    (void)pthread_mutex_unlock(&self->mu);
+    lc_unary_start(unary);
+    lc__started(self);
+    (void)pthread_mutex_lock(&self->mu);
+}
+
+void lc__on_health(struct lc_unary *unary) {
+    struct lc_node *node = unary->node;
+    (void)pthread_mutex_lock(&node->client->mu);
+    if (lc_node_answered(unary)) {
+        lc__failover_answered(node);
+        lc__liveness_measured(&node->liveness, (lc__now_ns() - node->probed_ns) / 1000000);
+    } else {
+        lc__liveness_probe_failed(&node->liveness);
+    }
+    node->probed_ns = 0;
+    (void)pthread_mutex_unlock(&node->client->mu);
+    lc_unary_free(unary);
+}
+
 // --- The map ---
 
 void lc__map_ask(struct lc_client *self, uint64_t now_ns) {
@@ -145,7 +183,7 @@ void lc__map_ask(struct lc_client *self, uint64_t now_ns) {
     struct lc_node *node = NULL;
     for (uint32_t i = 0; i < self->node_count; i++) {
         node = self->nodes[self->map_rotor++ % self->node_count];
-        if (node->usable_at_ns <= now_ns) { break; }
+        if (lc__node_is_usable(node, now_ns)) { break; }
     }
     struct lc_unary *unary =
         lc_unary_make(node, LC_ROUTE_MAP, LC_EVENT_MAP, now_ns + LC_MAP_TIMEOUT_NS);

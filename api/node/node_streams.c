@@ -78,6 +78,7 @@ void node_core__sources_create(struct node_core *self) {
         .settings = topic_settings,
         .ctx = self,
         .limits = self->config.dispatch,
+        .support = &self->support,
     });
 }
 

@@ -128,6 +128,7 @@
     X(BACK_IN_PLACE, 47, "a dead letter goes back to its old position")                        \
     X(UNMARKED, 46, "a key that finds no room makes no walk due")                              \
     X(DROPPED, 46, "a sleeping key that makes room makes no walk due")                         \
+    X(FROZEN_GATEWAY_KEEPS, 46, "a gateway that has stopped answering keeps its effects")      \
     X(OVERSLEPT, 46, "a walk forgets when the keys that it passes are due")                    \
     X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
     X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \
@@ -194,6 +195,10 @@
     X(NO_BRAKE, 10, "writes are admitted at any rate until the store stalls")                  \
     X(PACE_OWN_ALONE, 10, "a node that takes leaderships over keeps the pace that it had")     \
     X(BURDENED_TAKES, 10, "a slow disk hands its leaderships to a node that is burdened too")  \
+    X(CLIENT_STAYS, 64, "a client waits for a frozen node until the deadline")                 \
+    X(CLIENT_NO_PROBE, 64, "a client takes a slow call for a frozen node")                     \
+    X(CLIENT_NO_WITNESS, 64, "a client leaves a node although no other node answers")          \
+    X(CLIENT_FIXED_TIMEOUT, 64, "a client gives a distant node no more time than a near one")  \
     X(DIGEST_OUTRUN, 10, "a digest keeps its view of the store however much is written")       \
     X(WITHDRAWS_FOR_EVER, 64, "a campaign always yields to a better rival")                    \
     X(RECOVER_STALE_ANSWER, 52, "a recovery is planned on an outdated answer")                 \

@@ -15,6 +15,16 @@ lightcone_cc_binary(
     ],
 )
 
+# The C counterpart of tests/libraries/library_jobs.py.
+lightcone_cc_binary(
+    name = "jobs",
+    srcs = ["jobs.c"],
+    deps = [
+        "//api/client",
+        "//dataplane/base",
+    ],
+)
+
 cluster_test(
     name = "data_test",
 )

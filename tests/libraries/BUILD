@@ -30,6 +30,18 @@ cluster_test(
 )
 
 cluster_test(
+    name = "frozen_test",
+    data = [
+        ":fixtures",
+        "//tests/clients:jobs",
+    ],
+    slow = [
+        "JavaScriptTest.test_calls_and_streams_continue_on_another_node",
+        "PythonTest.test_calls_and_streams_continue_on_another_node",
+    ],
+)
+
+cluster_test(
     name = "bank_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -8,9 +8,15 @@ import sys
 import threading
 from typing import Any
 
-from cluster import wait
+from cluster import ROOT, wait
 from grpc_relay import Relay
 from library_case import HERE, NODE, LibraryCase, node_project
+
+
+def program_of(language: str) -> list[Any]:
+    if language == "c":
+        return [ROOT / "bazel-bin/tests/clients/jobs"]
+    return [sys.executable, HERE / "library_jobs.py"] if language == "python" else [NODE, node_project() / "library_jobs.mjs"]
 
 
 class Job:
@@ -29,6 +35,10 @@ class Job:
         wait(lambda: len(self.lines) >= count or not self._reader.is_alive(), 120, f"line {count} of {self.process.args}")
         assert len(self.lines) >= count and "error" not in self.lines[-1], (self.process.args, self.lines[-1:])
 
+    def send(self, line: str) -> None:
+        self.process.stdin.write(line.encode() + b"\n")
+        self.process.stdin.flush()
+
     def finish(self) -> list[dict[str, Any]]:
         self.process.stdin.close()
         assert self.process.wait(180) == 0, self.process.args
@@ -45,8 +55,7 @@ class JobCase(LibraryCase):
     language = ""
 
     def start(self, url: str, *words: Any, language: str = "", timeout: float = 120, **environment: str) -> Job:
-        is_python = (language or self.language) == "python"
-        program = [sys.executable, HERE / "library_jobs.py"] if is_python else [NODE, node_project() / "library_jobs.mjs"]
+        program = program_of(language or self.language)
         return self.enterContext(contextlib.closing(Job([*program, url, timeout, *words], environment)))
 
     def result(self, url: str, *words: Any, **more: Any) -> dict[str, Any]:

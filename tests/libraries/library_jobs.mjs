@@ -22,6 +22,20 @@ const jobs = {
     say({ timestamp: String(await db.commit([lightcone.add('x', 1), lightcone.add('a', 1)], options)) });
   },
 
+  async get(db) {
+    say({ found: await db.get('a') !== undefined });
+  },
+
+  async transact(db) {
+    await db.transact((txn) => txn.add('a', 1));
+    say({});
+  },
+
+  async idle(db) {
+    atEndOfInput(() => db.close());
+    say({ start: String(await db.watch('').start()) });
+  },
+
   async increment(db) {
     let runs = 0;
     const value = await db.transact(async (txn) => {

@@ -36,6 +36,22 @@ def add(db: Database, txn_id: str = "") -> None:
     say(timestamp=str(db.commit(lightcone.add("x", 1), lightcone.add("a", 1), txn_id=bytes.fromhex(txn_id) or None, traceparent=TRACEPARENT)))
 
 
+def get(db: Database) -> None:
+    say(found=db.get("a") is not None)
+
+
+def transact(db: Database) -> None:
+    db.transact(lambda txn: txn.add("a", 1))
+    say()
+
+
+def idle(db: Database) -> None:
+    """Opens a watch and never reads it, so that no timeout runs."""
+    changes = db.watch()
+    say(start=str(changes.start()))
+    sys.stdin.read()
+
+
 def increment(db: Database) -> None:
     runs = 0
 

@@ -27,6 +27,7 @@ TABLE = [
     "//tests/e2e:regions_test.py",
     "//tests/harness",
     "//tests/sim:fleet_test",
+    "//tests/unit/api/client:liveness_test",
     "//tests/unit/api/node:identity_test",
     "//tests/unit/api/node:node_origin_test",
     "//tests/unit/api/node:node_split_test",

@@ -25,6 +25,7 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/replica",
         "//dataplane/shard",
+        "//dataplane/support",
         "//txn/apply",
         "//txn/command",
         "//txn/outbox",

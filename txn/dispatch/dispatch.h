@@ -10,6 +10,7 @@
 #include "dataplane/base/timers.h"
 #include "dataplane/replica/replica_table.h"
 #include "dataplane/shard/shard_map.h"
+#include "dataplane/support/support.h"
 #include "txn/apply/apply.h"
 #include "txn/command/command_topic.h"
 
@@ -33,6 +34,7 @@ struct dispatch_config {
     struct command_topic (*settings)(void *ctx, uint32_t keyspace, uint32_t topic);
     void *ctx;
     struct dispatch_limits limits;
+    const struct support *support;  // tells which gateways have stopped answering
 };
 
 struct dispatch *dispatch_create(const struct dispatch_config *config);

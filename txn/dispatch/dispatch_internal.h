@@ -104,6 +104,7 @@ struct dispatch_taker {
     struct command_take take;
     struct bytes *page;   // that answers the take; NULL = it waits
     uint64_t suspect_ns;  // it has let an effect time out: others go first until then
+    uint64_t gone_ns;     // with a page: when the taker is dropped unless it asks again
     struct timer timer;
     UT_hash_handle hh;
 };

@@ -4,7 +4,8 @@
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { LOOKS_MAX = 1024, BROKEN_NS = 1000 * DISPATCH_MS };
-#define GONE_NS UINT64_C(3000000000)  // a gateway that takes no further page for so long is gone
+#define GONE_NS  UINT64_C(3000000000)  // a gateway that takes no further page for so long is gone
+#define CHECK_NS (GONE_NS / 4)         // until then, its liveness is checked this often
 
 // --- Pages ---
 
@@ -91,10 +92,15 @@ static void set_timer(struct dispatch_taker *taker, uint64_t after_ns) {
     timer_by(self->config.timers, &taker->timer, dispatch__now(self) + after_ns);
 }
 
+static void await_next_take(struct dispatch_taker *taker) {
+    taker->gone_ns = dispatch__now(taker->topic->dispatch) + GONE_NS;
+    set_timer(taker, CHECK_NS);
+}
+
 static void answer(struct dispatch_taker *taker, struct slice rows, bool more) {
     struct dispatch *self = taker->topic->dispatch;
     struct codec_writer w;
-    set_timer(taker, GONE_NS);
+    await_next_take(taker);
     buf_reset(&self->message);
     codec_writer_init(&w, &self->message);
     command_taken_encode(
@@ -154,12 +160,24 @@ void dispatch__taker_destroy(struct dispatch_taker *taker) {
     mem_free(taker);
 }
 
+// The consumer of a frozen gateway soon subscribes elsewhere, and would wait there for its effects.
+static bool is_gone(const struct dispatch_taker *taker) {
+    const struct dispatch *self = taker->topic->dispatch;
+    const uint64_t now_ns = dispatch__now(self);
+    if (now_ns >= taker->gone_ns) { return true; }
+    const struct support_peer *peer = support_find(self->config.support, gateway_of(taker));
+    if (peer == NULL || peer->held_epoch == 0 || MUTANT(FROZEN_GATEWAY_KEEPS)) { return false; }
+    return !support_is_answering(self->config.support, gateway_of(taker), now_ns);
+}
+
 static void on_timer(void *ctx) {
     struct dispatch_taker *taker = ctx;
     if (taker->page == NULL) {
         answer(taker, SLICE_EMPTY, has_more(taker));
-    } else {
+    } else if (is_gone(taker)) {
         dispatch__taker_destroy(taker);
+    } else {
+        set_timer(taker, CHECK_NS);
     }
 }
 
@@ -177,7 +195,7 @@ static void take_page(struct dispatch_taker *taker, const struct command_take *t
     if (taker->page == NULL) {
         timer_by(self->config.timers, &taker->topic->timer, TIMER_AT_ONCE);
     } else if (take->again) {
-        set_timer(taker, GONE_NS);
+        await_next_take(taker);
         if (env_crowded(env, gateway_of(taker))) { return; }
         env_send(env, gateway_of(taker), PEER_EFFECTS, bytes_slice(taker->page));
     }

@@ -86,6 +86,12 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "liveness_test",
+    srcs = ["liveness_test.c"],
+    deps = ["//api/client:liveness"],
+)
+
 PUBLIC = [
     "//api/client/public:include/lightcone.h",
     "//api/client/public:liblightcone.so.0",

@@ -2,6 +2,7 @@
 // A client that says where it is: what touches shards with several leaders goes to a node near it,
 // so that the way to the leaders and back is gone once. Node 1 is in the east and leads what lies
 // below "m"; node 2 is in the west, and so is the client.
+#include "api/client/lightcone_lock.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "tests/unit/api/client/world.h"
@@ -201,6 +202,35 @@ static void test_place_of_a_leader_that_moved(void **state) {
     fake_node_destroy(near);
 }
 
+// Node 1 holds a read until its deadline, and meanwhile the client learns that node 2 leads.
+static void test_place_a_slow_node_gets_no_retries_and_its_successor_no_blame(void **state) {
+    struct world *world = *state;
+    open_two(world, 1);
+    struct lc_client *client = NULL;
+    struct err err = {0};
+    const struct lc_config config = {
+        .addresses = addresses, .address_count = 2, .timeout_ms = 4000};
+    assert_int_equal(lc_connect(&config, &client, &err), STATUS_OK);
+    fake_node_split(world->node, 2);
+    fake_node_split(near, 2);
+    uint32_t id = 0;  // An unknown name makes the client refresh its map after the next request.
+    assert_int_equal(lc_keyspace(client, "unknown", &id, &err), STATUS_NOT_FOUND);
+
+    fake_node_hold(world->node, true);
+    struct lc_holder holder;
+    const enum status st = lc_leader(client, FAKE_KEYSPACE, world_text("x"), &holder, &err);
+    fake_node_hold(world->node, false);
+    assert_int_equal(st, STATUS_DEADLINE_EXCEEDED);
+    struct lc_stats stats;
+    lc_stats(client, &stats);
+    assert_int_equal(stats.retries, 0);
+
+    (void)world_put(client, "x", "1");
+    assert_int_equal(fake_node_applied(near), 1);
+    lc_close(client);
+    fake_node_destroy(near);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BOTH(test_place_what_has_several_leaders_goes_near),
@@ -209,6 +239,7 @@ int main(void) {
         WORLD_BATCH(test_place_too_long),
         WORLD_BATCH(test_place_a_near_node_that_fails),
         WORLD_BATCH(test_place_of_a_leader_that_moved),
+        WORLD_BATCH(test_place_a_slow_node_gets_no_retries_and_its_successor_no_blame),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -240,6 +240,16 @@ static void test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others
     assert_int_equal(two.count, frozen);
 }
 
+static void test_effects_of_a_frozen_gateway_move_when_its_support_lapses(void **state) {
+    (void)state;
+    subscribe(&two, 3, 64, 0);
+    emit(KEY("a"), "a");
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    assert_string_equal(after(4000), "");
+    world->cut = 3;
+    assert_string_equal(after(2000), "a");
+}
+
 static void test_a_lost_page_comes_again_and_a_new_leader_sends_anew(void **state) {
     (void)state;
     subscribe(&one, GATEWAY, 64, 0);
@@ -474,6 +484,8 @@ int main(void) {
             test_room_bounds_what_is_out_and_one_place_serves_all_leaders, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_effects_of_a_frozen_gateway_move_when_its_support_lapses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_lost_page_comes_again_and_a_new_leader_sends_anew,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_removal_that_a_failed_transfer_refused_is_made_later,

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// The client's thread ticks while a call waits or a node is frozen. Calls on other threads do not
+// register anywhere: they wait in short slices and check in after each, so fast calls pay nothing.
+//
+// HTTP/2 keepalive would be simpler, but its timeout is fixed, it counts the client's own stalls,
+// and it closes the connection even when no other node could serve.
+#include "api/client/failover.h"
+
+enum { WITNESSES_PER_TICK = 3 };
+static const uint64_t TICK_NS = LC_TICK_MS * UINT64_C(1000000);
+static const uint64_t AVOID_NS = UINT64_C(1000000000);
+static const char FROZEN[] = "the node does not answer";
+
+static void cancel(grpc_call *call) {
+    (void)grpc_call_cancel_with_status(call, GRPC_STATUS_UNAVAILABLE, FROZEN, NULL);
+}
+
+// --- Ticks ---
+
+void lc__failover_start(struct lc_client *self, uint64_t now_ns) {
+    if (self->tick_ns != UINT64_MAX || self->node_count < 2) { return; }
+    self->tick_ns = now_ns + TICK_NS;
+    lc__wake_for(self, self->tick_ns);
+}
+
+void lc__failover_answered(struct lc_node *node) {
+    lc__liveness_answered(&node->liveness);
+    node->client->any_answered = true;
+}
+
+// Asks a few nodes at a time, so that a freeze does not connect every client to every node.
+static void probe_others(struct lc_client *self, uint64_t now_ns) {
+    for (uint32_t i = 0; i < WITNESSES_PER_TICK; i++) {
+        lc__health_ask(self->nodes[self->witness_rotor++ % self->node_count], now_ns);
+    }
+}
+
+// A node that owes the answer to a probe may be frozen too, or be the same node by another name.
+static void avoid_unresponsive(struct lc_client *self, uint64_t now_ns) {
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        struct lc_node *node = self->nodes[i];
+        if (node->probed_ns != 0 && node->probed_ns + 2 * TICK_NS < now_ns &&
+            node->usable_at_ns < now_ns + AVOID_NS) {
+            node->usable_at_ns = now_ns + AVOID_NS;
+        }
+    }
+}
+
+// The probe stays in flight, and its answer brings the node back.
+static void leave(struct lc_node *node, uint64_t now_ns) {
+    struct lc_client *self = node->client;
+    node->left_ns = now_ns;
+    self->map_wanted = true;
+    avoid_unresponsive(self, now_ns);
+    if (node->stream != NULL) { cancel(node->stream->call); }
+    for (struct lc_unary *unary = self->unaries; unary != NULL; unary = unary->next) {
+        if (unary->node == node && unary->tag.event != LC_EVENT_HEALTH) { cancel(unary->call); }
+    }
+    const struct lc_error error = {.status = STATUS_UNAVAILABLE,
+                                   .message = slice_from_string(FROZEN)};
+    lc__fail_sent(node, &error, false);
+    // Callbacks of requests that ran out of time may have started new ones.
+    (void)pthread_mutex_unlock(&self->mu);
+    lc__streams_flush(self);
+    (void)pthread_mutex_lock(&self->mu);
+}
+
+void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
+    if (now_ns < self->tick_ns) { return; }
+    const bool any_answered = self->any_answered;
+    self->any_answered = false;
+    self->tick_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < self->node_count && !self->closing; i++) {
+        struct lc_node *node = self->nodes[i];
+        if (node->sent != NULL) { node->liveness.awaited = true; }
+        if (node->liveness.awaited || node->liveness.frozen) { lc__failover_start(self, now_ns); }
+        switch (lc__liveness_tick(&node->liveness, any_answered)) {
+        case LC_LIVENESS_WAIT:
+            break;
+        case LC_LIVENESS_PROBE:
+            lc__health_ask(node, now_ns);
+            break;
+        case LC_LIVENESS_PROBE_OTHERS:
+            probe_others(self, now_ns);
+            break;
+        case LC_LIVENESS_LEAVE:
+            leave(node, now_ns);
+            break;
+        }
+    }
+}
+
+// --- Calls on a caller's thread ---
+
+static uint64_t slice_end_ns(uint64_t until_ns) {
+    const uint64_t end_ns = lc__now_ns() + TICK_NS / 2;
+    return end_ns < until_ns ? end_ns : until_ns;
+}
+
+// Reports that a call still waits for the node. Returns whether it should go on waiting.
+static bool check_in(struct lc_node *node, uint64_t since_ns) {
+    (void)pthread_mutex_lock(&node->client->mu);
+    const bool stays = !node->liveness.frozen || node->left_ns < since_ns;
+    if (stays) {
+        node->liveness.awaited = true;
+        lc__failover_start(node->client, lc__now_ns());
+    }
+    (void)pthread_mutex_unlock(&node->client->mu);
+    return stays;
+}
+
+grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint64_t until_ns) {
+    for (;;) {
+        const uint64_t end_ns = awaited->node == NULL ? until_ns : slice_end_ns(until_ns);
+        const grpc_event event =
+            grpc_completion_queue_pluck(awaited->cq, tag, lc__timespec(end_ns), NULL);
+        if (event.type != GRPC_QUEUE_TIMEOUT || awaited->node == NULL) { return event; }
+        if (!check_in(awaited->node, awaited->since_ns)) { cancel(awaited->call); }
+        if (end_ns == until_ns) { return event; }
+    }
+}
+
+bool lc__failover_connect(struct lc_node *node, uint64_t until_ns) {
+    if (lc__link_state(node->link, false) == GRPC_CHANNEL_READY) { return true; }
+    const uint64_t since_ns = lc__now_ns();
+    enum lc_reach reach = LC_TRYING;
+    while (reach == LC_TRYING && lc__now_ns() < until_ns) {
+        reach = lc__link_wait(node->link, slice_end_ns(until_ns));
+        if (reach == LC_TRYING && !check_in(node, since_ns)) { return false; }
+    }
+    if (reach == LC_READY) {
+        (void)pthread_mutex_lock(&node->client->mu);
+        lc__failover_answered(node);
+        (void)pthread_mutex_unlock(&node->client->mu);
+    }
+    return true;
+}

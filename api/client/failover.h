@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// failover.h - probes the nodes that calls wait for, and moves those calls off a frozen node.
+// Invariants: at most one probe per node is in flight. A call that is moved ends exactly as if its
+//             connection had broken, so a wrong verdict cannot apply a commit twice.
+// Ownership:  the state lives in the client and its nodes.
+// Thread:     see each section.
+// See:        api/client/README.md "Frozen nodes"; api/client/liveness.h
+#pragma once
+
+#include "api/client/client_internal.h"
+
+// --- With the client's mutex held ---
+
+// Schedules a tick, because a call now waits for a node.
+void lc__failover_start(struct lc_client *self, uint64_t now_ns);
+// Runs the tick if it is due. Only on the client's thread; releases the mutex meanwhile.
+void lc__failover_tick(struct lc_client *self, uint64_t now_ns);
+// Records an answer of any kind from the node.
+void lc__failover_answered(struct lc_node *node);
+
+// --- On a caller's thread, without the mutex ---
+
+// A call that has its own completion queue.
+struct lc_awaited {
+    struct lc_node *node;  // NULL = the call stays on its node
+    grpc_call *call;
+    grpc_completion_queue *cq;
+    uint64_t since_ns;  // earlier verdicts do not concern the call
+};
+// Like grpc_completion_queue_pluck, but cancels the call with UNAVAILABLE if its node freezes.
+grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint64_t until_ns);
+// Waits until an attempt to connect has ended. Returns false if the node turns out to be frozen.
+bool lc__failover_connect(struct lc_node *node, uint64_t until_ns);
