@@ -94,6 +94,13 @@
     X(DECIDED_NOT_ADOPTED, 32, "a leader resolves without adopting the commit timestamp")      \
     X(TOMBSTONE_SKIPPED, 37, "a probe of what was never prepared leaves no record")            \
     X(LOWER_ATTEMPT_ADMITTED, 38, "a lower attempt prepares after a higher one")               \
+    X(MERGE_ASSUMES_WORST, 42, "a bound is refused if prepared merges might break it")         \
+    X(MERGE_BREAKS_PREPARED, 42, "a merge ignores the bounds of prepared ones")                \
+    X(MERGE_OVERFLOWS, 42, "the overflow check ignores prepared merges")                       \
+    X(MERGE_OVERFILLS, 42, "the size of a set ignores prepared elements")                      \
+    X(MERGE_MIXES_TYPES, 42, "merges of different types share a key")                          \
+    X(MERGE_IGNORES_INFLIGHT, 42, "a merge ignores proposals not yet applied")                 \
+    X(MERGE_PASSES_LOCK, 42, "a locked merge is left to the log to refuse")                    \
     X(LOCK_IGNORED, 42, "locks of others are not looked at when a prepare is applied")         \
     X(READ_NOT_VALIDATED, 31, "a commit does not check that its reads still stand")            \
     X(READ_LOCK_SKIPPED, 34, "reads of a prepared transaction are not locked")                 \

@@ -77,6 +77,7 @@ TABLE = [
     "//tests/unit/txn/participant:participant_follower_test",
     "//tests/unit/txn/participant:participant_job_test",
     "//tests/unit/txn/participant:participant_locks_test",
+    "//tests/unit/txn/participant:participant_merge_test",
     "//tests/unit/txn/participant:participant_split_test",
     "//tests/unit/txn/waitroom:waitroom_test",
     "//tests/unit/txn/watch:watch_test",

@@ -15,6 +15,7 @@
 #include "dataplane/port/state_machine.h"
 #include "storage/engine/engine.h"
 #include "storage/mvcc/mvcc.h"
+#include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_retain.h"
 #include "txn/command/command_txn.h"
@@ -99,6 +100,8 @@ uint64_t apply_life(struct apply *self, struct shard_id shard);
 // Outcome of a transaction on a shard: STATUS_NOT_FOUND when none is kept.
 NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                                     struct command_outcome *out);
+// Returns the kind of the versions that merges of this type write.
+enum mvcc_kind apply_merge_kind(enum command_merge_type type);
 // The locks of prepared transactions, as of everything applied. Valid until the shard is removed.
 const struct lock_table *apply_locks(struct apply *self, struct shard_id shard);
 // Called at end(), after the effects are visible, for each transaction whose locks on a shard went.

@@ -8,6 +8,8 @@
 //
 // A bound holds whatever becomes of what is prepared and not resolved: all that could push the
 // number over it counts as if it had been (escrow; O'Neil, TODS 11(4), 1986).
+// The leader proposes a merge only when that changes no answer (participant_merge.c). Leaders of
+// earlier releases do not check, and their entries must apply here as they do there.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -18,7 +20,7 @@
 
 enum { MERGED_SIZE_MAX = SHARD_VALUE_SIZE_MAX + 2 * COMMAND_MERGE_ELEMENT_SIZE_MAX };
 
-static enum mvcc_kind kind_of(enum command_merge_type type) {
+enum mvcc_kind apply_merge_kind(enum command_merge_type type) {
     static_assert((int)MVCC_REGISTER - (int)MVCC_COUNTER ==
                       (int)COMMAND_MERGE_REGISTER - (int)COMMAND_MERGE_COUNTER,
                   "kinds on disk follow the types");
@@ -45,7 +47,6 @@ static bool value_at(struct apply *self, struct slice key, struct hlc_ts ts, str
 // --- Bounds ---
 
 struct pending {
-    struct slice key;
     int64_t down;  // the sum of what may still be taken away
     int64_t up;
 };
@@ -54,35 +55,24 @@ static void add_saturating(int64_t *sum, int64_t amount) {
     if (__builtin_add_overflow(*sum, amount, sum)) { *sum = amount < 0 ? INT64_MIN : INT64_MAX; }
 }
 
-static bool pending_visit(void *ctx, const struct lock_holder *holder) {
+static void pending_visit(void *ctx, const struct lock_holder *holder, struct slice encoded) {
+    (void)holder;
     struct pending *pending = ctx;
-    struct command_prepare_view prepare;
-    const enum status st = command_prepare_decode(holder->prepare, &prepare);
+    struct command_merge merge;
+    const enum status st = command_merge_decode(encoded, &merge);
     ASSERT(st == STATUS_OK);
-    struct command_commit_reader reader = command_commit_mutations(prepare.part);
-    for (uint32_t i = 0; i < reader.mutation_count; i++) {
-        struct command_mutation mutation;
-        struct command_merge merge;
-        const enum status next = command_commit_next_mutation(&reader, &mutation);
-        ASSERT(next == STATUS_OK);
-        if (mutation.kind != COMMAND_MERGE || !slice_equal(mutation.key, pending->key) ||
-            command_merge_decode(mutation.value, &merge) != STATUS_OK) {
-            continue;
-        }
-        add_saturating(merge.amount < 0 ? &pending->down : &pending->up, merge.amount);
-    }
-    return true;
+    add_saturating(merge.amount < 0 ? &pending->down : &pending->up, merge.amount);
 }
 
 // `value` is the number with this operation in it.
 static bool keeps_bounds(const struct apply_shard *shard, const struct command_merge *merge,
                          struct slice key, struct slice value) {
     if (!merge->has_min && !merge->has_max) { return true; }
-    struct pending pending = {.key = key};
+    struct pending pending = {0};
     int64_t number = 0;
     const enum status st = command_merge_number(value, true, &number);
     ASSERT(st == STATUS_OK);
-    lock_table_each(shard->locks, pending_visit, &pending);
+    lock_table_each_merge(shard->locks, key, pending_visit, &pending);
     int64_t low = number;
     int64_t high = number;
     add_saturating(&low, pending.down);
@@ -101,7 +91,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     ASSERT(st == STATUS_OK);  // the payload was verified
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
     const bool found = value_at(self, mutation->key, HLC_MAX, now, &newest);
-    if (found && newest.kind != kind_of(merge.type)) {
+    if (found && newest.kind != apply_merge_kind(merge.type)) {
         MARK("apply.merge_of_another_type");
         return APPLY_MERGE_OF_ANOTHER_TYPE;
     }
@@ -158,8 +148,7 @@ struct folding {
 };
 
 // `before` becomes the version `out` with the operation in it; NULL: there was none. One that would
-// become too large stays as it is: there was room when the operation was admitted, and what came
-// between has taken it.
+// become too large stays as it is: only a leader of an earlier release admits such an operation.
 static void fold(struct apply *self, const struct folding *folding,
                  const struct mvcc_version *before, struct mvcc_version out) {
     struct buf merged;
@@ -168,7 +157,7 @@ static void fold(struct apply *self, const struct folding *folding,
         &folding->merge, before == NULL ? SLICE_EMPTY : before->value, before != NULL, &merged);
     if (st == STATUS_CORRUPT) { FATAL("a typed value does not decode"); }
     if (st == STATUS_OK) {
-        out.kind = kind_of(folding->merge.type);
+        out.kind = apply_merge_kind(folding->merge.type);
         out.value = buf_slice(&merged);
         apply_merged_put(&self->merged, folding->key, &out, true);
     } else {
@@ -184,7 +173,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     ASSERT(!self->reader_stale);  // else what was gathered before the last write would be lost
     const enum status st = command_merge_decode(mutation->value, &folding.merge);
     ASSERT(st == STATUS_OK);
-    const enum mvcc_kind kind = kind_of(folding.merge.type);
+    const enum mvcc_kind kind = apply_merge_kind(folding.merge.type);
     const bool found = value_at(self, folding.key, ts, ts, &version);
     struct mvcc_version own = {.ts = ts, .prepared = prepared};
     if (found && hlc_equal(version.ts, ts)) {

@@ -38,6 +38,7 @@ struct lock_item {
     struct slice start;
     struct slice end;  // empty = the key `start` alone
     enum lock_mode mode;
+    struct slice merge;  // LOCK_MERGE: the encoded operation
     struct lock_entry *entry;
 };
 
@@ -75,7 +76,7 @@ static enum lock_mode mode_of(const struct command_mutation *mutation) {
     struct command_merge merge;
     switch (mutation->kind) {
     case COMMAND_MERGE:
-        // Those of different types would conflict, too; but the second of them is refused for it.
+        // The leader keeps apart those whose results depend on each other (lock_escrow.h).
         if (command_merge_decode(mutation->value, &merge) != STATUS_OK) { break; }
         return command_merge_shares(&merge) ? LOCK_MERGE : LOCK_WRITE;
     case COMMAND_PUT:
@@ -111,6 +112,7 @@ static bool wishes_next(struct wishes *self, struct lock_item *out) {
         st = command_commit_next_mutation(r, &mutation);
         out->start = mutation.key;
         out->mode = mode_of(&mutation);
+        if (out->mode == LOCK_MERGE) { out->merge = mutation.value; }
         if (mutation.kind == COMMAND_DELETE_RANGE) { out->end = mutation.value; }
     } else {
         return false;
@@ -390,6 +392,17 @@ void lock_table_each(const struct lock_table *self,
                      bool (*visit)(void *ctx, const struct lock_holder *holder), void *ctx) {
     for (const struct lock_entry *entry = self->oldest; entry != NULL; entry = entry->newer) {
         if (!visit(ctx, &entry->holder)) { return; }
+    }
+}
+
+void lock_table_each_merge(const struct lock_table *self, struct slice key,
+                           void (*visit)(void *ctx, const struct lock_holder *holder,
+                                         struct slice merge),
+                           void *ctx) {
+    for (uint32_t i = items_lower(&self->keys, key); i < self->keys.count; i++) {
+        const struct lock_item *held = &self->keys.items[i];
+        if (!slice_equal(held->start, key)) { return; }
+        if (held->mode == LOCK_MERGE) { visit(ctx, &held->entry->holder, held->merge); }
     }
 }
 

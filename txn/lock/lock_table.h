@@ -56,4 +56,9 @@ bool lock_table_blocks_effects(const struct lock_table *self, struct slice start
 // the table.
 void lock_table_each(const struct lock_table *self,
                      bool (*visit)(void *ctx, const struct lock_holder *holder), void *ctx);
+// Visits the holders of merge locks on the key, each with its encoded merge, in no order.
+void lock_table_each_merge(const struct lock_table *self, struct slice key,
+                           void (*visit)(void *ctx, const struct lock_holder *holder,
+                                         struct slice merge),
+                           void *ctx);
 void lock_table_check(const struct lock_table *self);

@@ -77,6 +77,7 @@ void participant_set_peers(struct participant *self, const struct participant_pe
 
 struct participant_exec;
 struct participant_job;
+struct participant_proposed;
 typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
                                          const struct command_response *response);
 
@@ -103,7 +104,8 @@ struct participant_exec {
     uint64_t deadline_ns;  // of the call, as far as is known here
     bool hasty;            // it waited long enough: the answer is what is known now
     struct waitroom_waiter waiter;
-    bool pending;  // the table of replicas holds proposal or read
+    bool pending;                           // the table of replicas holds proposal or read
+    struct participant_proposed *proposed;  // its writes while it is pending; may be NULL
     struct replica_proposal proposal;
     struct command_snapshot snapshot;  // of a read
     struct hlc_ts contact;             // of reads over several shards: this leader's first

@@ -11,6 +11,7 @@
 #include "storage/engine/engine_view.h"
 #include "txn/participant/participant.h"
 #include "txn/participant/participant_claims.h"
+#include "txn/participant/participant_inflight.h"
 #include "txn/participant/participant_latch.h"
 #include "txn/participant/participant_walk.h"
 #include "txn/participant/participant_window.h"
@@ -45,6 +46,7 @@ struct participant {
     struct waitroom *room;
     struct participant_claims claims;
     struct participant_latches latches;
+    struct participant_inflight inflight;
     struct participant_pause *pauses;       // of shards that are about to split
     size_t kept_bytes;                      // payloads of requests that wait
     struct participant_job *jobs;           // that are not abandoned
@@ -103,6 +105,31 @@ NODISCARD bool participant__exec_prepare(struct participant_exec *self, struct r
                                          struct command_response *out);
 NODISCARD bool participant__exec_resolve(struct participant_exec *self, struct replica *replica,
                                          struct command_response *out);
+
+// --- participant_merge.c: merges beside undecided transactions ---
+
+enum participant_merges {
+    PARTICIPANT_MERGES_UNSHARED,   // no undecided transaction merges the same keys
+    PARTICIPANT_MERGES_SAFE,       // some do, but how they end changes no result
+    PARTICIPANT_MERGES_NO_EFFECT,  // the entry writes nothing, however they end
+    PARTICIPANT_MERGES_DEPEND      // it must not be proposed yet
+};
+
+// A transaction in the way of a request, and the key of the request where it is.
+struct participant_blocker {
+    struct txn_id txn;
+    struct hlc_ts begin;
+    struct slice key;
+};
+
+// Checks the merges of a verified commit; sets *out for DEPEND. SAFE and NO_EFFECT hold only if no
+// lock conflicts with the commit.
+enum participant_merges participant__check_merges(const struct participant_exec *self,
+                                                  struct slice commit,
+                                                  struct participant_blocker *out);
+// Shows later checks a commit that was just proposed: the part of `prepare`, unless that is NULL.
+void participant__track_writes(struct participant_exec *self, enum participant_merges merges,
+                               struct slice commit, const struct command_prepare_view *prepare);
 
 // --- participant_claim.c: keys claimed for interactive transactions ---
 

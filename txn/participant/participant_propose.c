@@ -6,6 +6,9 @@
 // which request waits: a commit of one shard holds nothing and always waits; a prepare waits for
 // younger ones only, and otherwise is proposed, to be refused for good (wait-die: a holder of locks
 // never waits for a younger one, so there is no circle).
+//
+// Merges share their locks, so the log would not stop one whose result depends on an undecided
+// transaction. The leader does (participant_merge.c), by the same rule of who waits.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -109,6 +112,17 @@ static void note_prepare(struct participant_exec *self,
     if (answer.state == COMMAND_TXN_BUSY) { waitroom_hurry(room, self->shard, answer.holder); }
 }
 
+// The log cannot say why a prepare was replaced by a probe: refuse_prepare has left that in `rows`.
+static void explain_refusal(const struct participant_exec *self,
+                            const struct replica_proposal_result *result,
+                            struct command_response *out) {
+    struct command_txn_answer answer;
+    if (self->kind == COMMAND_PREPARE && self->rows.size > 0 && txn_answer(result, &answer) &&
+        answer.state == COMMAND_TXN_ABORTED && !answer.has_outcome) {
+        out->payload = buf_slice(&self->rows);
+    }
+}
+
 // The log has decided. Waiters for what is now prepared go on waiting.
 static void unlatch(struct participant_exec *self, const struct replica_proposal_result *result) {
     struct participant *participant = self->participant;
@@ -127,6 +141,8 @@ static void on_proposed(struct replica_proposal *proposal,
                         const struct replica_proposal_result *result) {
     struct participant_exec *self = exec_of_proposal(proposal);
     struct participant *participant = self->participant;
+    participant_inflight_remove(self->proposed);
+    self->proposed = NULL;
     if (!participant__reported(self)) { return; }
     participant__note_pending(self);
     unlatch(self, result);
@@ -136,6 +152,7 @@ static void on_proposed(struct replica_proposal *proposal,
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
         answer_applied(self, result, &response);
+        explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
     } else {
         if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
@@ -298,6 +315,13 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
         self->waiter.txn = reader.txn;
         return participant__park(self, conflict.holder->txn, out);
     }
+    const struct slice commit = self->payload;
+    struct participant_blocker blocker;
+    const enum participant_merges merges = participant__check_merges(self, commit, &blocker);
+    if (merges == PARTICIPANT_MERGES_DEPEND) {
+        self->waiter.txn = reader.txn;
+        return participant__park(self, blocker.txn, out);
+    }
     bool ended = false;
     if (participant__waits_for_claim(self, reader.txn, self->payload, out, &ended)) {
         return ended;
@@ -306,12 +330,98 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     name_request(self, &reader, &entry);
     ended =
         propose_of(self, replica, &reader.txn, (struct trace_event){.what = TRACE_ONE_PHASE}, out);
+    if (!ended) { participant__track_writes(self, merges, commit, NULL); }
     self->entry = SLICE_EMPTY;  // the log has its own copy
     participant_recycle(self->participant, &entry);
     return ended;
 }
 
 // --- Transactions over several shards ---
+
+// Refuses the attempt as a lock would, by proposing a probe in its place. Unlike an abort, a probe
+// spares an attempt that an earlier copy of the request has prepared.
+static bool refuse_prepare(struct participant_exec *self, struct replica *replica,
+                           const struct command_prepare_view *prepare,
+                           const struct participant_blocker *blocker,
+                           struct command_response *out) {
+    const struct command_txn_answer answer = {.state = COMMAND_TXN_ABORTED,
+                                              .reason = COMMAND_REASON_LOCKED,
+                                              .holder = blocker->txn,
+                                              .key = blocker->key};
+    const struct command_resolution probe = {.txn = prepare->txn,
+                                             .attempt = prepare->attempt,
+                                             .begin = prepare->begin,
+                                             .decision = COMMAND_DECIDE_PROBE};
+    const struct trace_event event = {.what = (uint8_t)trace_of_decision(probe.decision),
+                                      .attempt = probe.attempt.tag};
+    struct codec_writer w;
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    command_txn_answer_encode(&w, &answer);
+    if (w.status != STATUS_OK) { buf_reset(&self->rows); }  // the probe's own answer will do
+    struct buf entry = participant__buf_take(self->participant);
+    codec_writer_init(&w, &entry);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(&w, &probe);
+    out->status = w.status;
+    self->entry = buf_slice(&entry);
+    const bool ended = w.status != STATUS_OK || propose_of(self, replica, &probe.txn, event, out);
+    self->entry = SLICE_EMPTY;
+    participant_recycle(self->participant, &entry);
+    return ended;
+}
+
+static bool may_wait(const struct participant_exec *self,
+                     const struct command_prepare_view *prepare,
+                     const struct participant_blocker *blocker) {
+    return self->alone ||
+           txn_is_older(prepare->begin, prepare->txn, blocker->begin, blocker->txn) ||
+           MUTANT(WAITS_FOR_OLDER);
+}
+
+static bool is_prepared(const struct participant_exec *self,
+                        const struct command_prepare_view *prepare) {
+    const struct lock_holder *holder = lock_table_find(participant__locks(self), prepare->txn);
+    return holder != NULL && txn_attempt_equal(holder->attempt, prepare->attempt);
+}
+
+static bool admit_prepare(struct participant_exec *self, struct replica *replica,
+                          const struct command_prepare_view *prepare,
+                          struct command_response *out) {
+    struct participant_blocker blocker = {0};
+    enum participant_merges merges = PARTICIPANT_MERGES_NO_EFFECT;
+    if (!is_prepared(self, prepare)) {
+        merges = participant__check_merges(self, prepare->part, &blocker);
+    }
+    struct lock_conflict conflict;
+    const bool locked = conflicts(self, prepare->txn, prepare->part, &conflict);
+    if (locked) {
+        blocker = (struct participant_blocker){conflict.holder->txn, conflict.holder->begin,
+                                               conflict.key};
+        // The holder may commit first, and replace the value that the merges were checked against.
+        if (merges != PARTICIPANT_MERGES_UNSHARED && !MUTANT(MERGE_PASSES_LOCK)) {
+            merges = PARTICIPANT_MERGES_DEPEND;
+        }
+    }
+    const bool depends = merges == PARTICIPANT_MERGES_DEPEND;
+    if ((locked || depends) && may_wait(self, prepare, &blocker)) {
+        self->waiter.txn = prepare->txn;
+        self->waiter.attempt = prepare->attempt;
+        self->begin = prepare->begin;
+        return participant__park(self, blocker.txn, out);
+    }
+    if (depends) { return refuse_prepare(self, replica, prepare, &blocker, out); }
+    bool ended = false;
+    if (participant__waits_for_claim(self, prepare->txn, prepare->part, out, &ended)) {
+        return ended;
+    }
+    const struct slice payload = self->payload;
+    const struct trace_event event = {.what = TRACE_PREPARE, .attempt = prepare->attempt.tag};
+    if (propose_of(self, replica, &prepare->txn, event, out)) { return true; }
+    participant__track_writes(self, merges, prepare->part, prepare);
+    if (!locked) { latch(self, prepare, payload); }
+    return false;
+}
 
 bool participant__exec_prepare(struct participant_exec *self, struct replica *replica,
                                struct command_response *out) {
@@ -330,26 +440,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     }
     bool ended = false;
     if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
-    struct lock_conflict conflict;
-    const bool blocked = conflicts(self, prepare.txn, prepare.part, &conflict);
-    if (blocked &&
-        (self->alone ||
-         txn_is_older(prepare.begin, prepare.txn, conflict.holder->begin, conflict.holder->txn) ||
-         MUTANT(WAITS_FOR_OLDER))) {
-        self->waiter.txn = prepare.txn;
-        self->waiter.attempt = prepare.attempt;
-        self->begin = prepare.begin;
-        return participant__park(self, conflict.holder->txn, out);
-    }
-    if (participant__waits_for_claim(self, prepare.txn, prepare.part, out, &ended)) {
-        return ended;
-    }
-    const struct slice payload = self->payload;
-    ended = propose_of(self, replica, &prepare.txn,
-                       (struct trace_event){.what = TRACE_PREPARE, .attempt = prepare.attempt.tag},
-                       out);
-    if (!ended && !blocked) { latch(self, &prepare, payload); }
-    return ended;
+    return admit_prepare(self, replica, &prepare, out);
 }
 
 static void trace_resolution(const struct participant_exec *self,

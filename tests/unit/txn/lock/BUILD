@@ -13,3 +13,12 @@ lightcone_cc_test(
         "//txn/lock",
     ],
 )
+
+lightcone_cc_test(
+    name = "lock_escrow_test",
+    srcs = ["lock_escrow_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//txn/lock",
+    ],
+)

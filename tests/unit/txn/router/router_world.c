@@ -533,8 +533,9 @@ void world_prepare(struct world_node *node, struct world_call *call, const struc
                    uint64_t ms) {
     struct codec_writer w =
         prepare(node, call, part->alone ? COMMAND_PREPARE_ALONE : COMMAND_PREPARE, ms);
-    const struct command_mutation put = {part->emits ? COMMAND_EMIT : COMMAND_PUT, part->key,
-                                         .value = part->value};
+    struct command_mutation put = {COMMAND_PUT, part->key, .value = part->value};
+    if (part->emits) { put.kind = COMMAND_EMIT; }
+    if (part->merges) { put.kind = COMMAND_MERGE; }
     const struct command_span read = {.start = part->key};
     const struct command_commit commit = {.txn = world_txn_id(part->id),
                                           .snapshot = part->snapshot,

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// The leader's check that the result of a merge depends on no undecided transaction.
+//
+// The log evaluates a merge against the committed value, and its answer is final. That is exact
+// unless another transaction has prepared a merge of the key by then. A leader proposes only after
+// it has applied all earlier terms, so it knows every such transaction: it holds a lock, or is one
+// of this node's proposals in flight.
+//
+// Rejected: having the log answer "locked" instead. Replicas of different releases would then apply
+// the same entry differently.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "txn/participant/participant_internal.h"
+
+// The merges of one key by other transactions. An id commits at most once, so its other attempts
+// never take effect together with this one.
+struct rivals {
+    struct txn_id own;
+    struct lock_escrow escrow;
+    struct participant_blocker youngest;  // of the undecided; a zero id = there is none
+};
+
+static void add_undecided(struct rivals *self, struct txn_id txn, struct hlc_ts begin,
+                          const struct lock_escrow_share *share) {
+    if (txn_id_equal(txn, self->own)) { return; }
+    lock_escrow_add(&self->escrow, share, true);
+    struct participant_blocker *youngest = &self->youngest;
+    if (txn_id_is_zero(youngest->txn) || txn_is_older(youngest->begin, youngest->txn, begin, txn)) {
+        youngest->txn = txn;
+        youngest->begin = begin;
+    }
+}
+
+static void add_holder(void *ctx, const struct lock_holder *holder, struct slice encoded) {
+    struct command_merge merge;
+    const enum status st = command_merge_decode(encoded, &merge);
+    ASSERT(st == STATUS_OK);
+    const struct lock_escrow_share share = lock_escrow_share_of(&merge);
+    add_undecided(ctx, holder->txn, holder->begin, &share);
+}
+
+static void find_undecided(const struct participant_exec *self, struct slice key,
+                           struct rivals *rivals) {
+    const struct lock_table *locks = participant__locks(self);
+    lock_table_each_merge(locks, key, add_holder, rivals);
+    const struct participant_write *write =
+        participant_inflight_first(&self->participant->inflight, PARTICIPANT_MERGE_OF_PREPARE, key);
+    for (; write != NULL; write = participant_inflight_next(write)) {
+        // A wait is for an id, so the age of the attempt that holds its locks counts.
+        const struct lock_holder *holder = lock_table_find(locks, write->proposed->txn);
+        add_undecided(rivals, write->proposed->txn,
+                      holder != NULL ? holder->begin : write->proposed->begin, &write->share);
+    }
+}
+
+static enum lock_escrow_verdict decide(const struct participant *self, struct slice key,
+                                       const struct command_merge *merge,
+                                       struct lock_escrow *escrow) {
+    if (participant_inflight_overwrites(&self->inflight, key)) { return LOCK_ESCROW_DEPENDS; }
+    const struct participant_write *write =
+        participant_inflight_first(&self->inflight, PARTICIPANT_MERGE_OF_COMMIT, key);
+    for (; write != NULL; write = participant_inflight_next(write)) {
+        lock_escrow_add(escrow, &write->share, false);
+    }
+    struct mvcc_version newest;
+    const enum status st =
+        mvcc_read_stored(apply_reader(self->config.apply), key, HLC_MAX, &newest);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
+    // Only plain values expire. Until then the log refuses every merge, and then the key is absent.
+    if (st == STATUS_NOT_FOUND || newest.expires.v != 0) {
+        return lock_escrow_decide(escrow, merge, SLICE_EMPTY, false);
+    }
+    if (newest.kind != apply_merge_kind(merge->type)) { return LOCK_ESCROW_FAILS; }
+    return lock_escrow_decide(escrow, merge, newest.value, true);
+}
+
+enum participant_merges participant__check_merges(const struct participant_exec *self,
+                                                  struct slice commit,
+                                                  struct participant_blocker *out) {
+    enum participant_merges result = PARTICIPANT_MERGES_UNSHARED;
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        struct command_merge merge;
+        if (mutation.kind != COMMAND_MERGE ||
+            command_merge_decode(mutation.value, &merge) != STATUS_OK ||
+            !command_merge_shares(&merge)) {
+            continue;
+        }
+        struct rivals rivals = {.own = reader.txn, .youngest.key = mutation.key};
+        lock_escrow_init(&rivals.escrow);
+        find_undecided(self, mutation.key, &rivals);
+        if (txn_id_is_zero(rivals.youngest.txn)) { continue; }
+        const enum lock_escrow_verdict verdict =
+            decide(self->participant, mutation.key, &merge, &rivals.escrow);
+        // The log stops at the first mutation that fails, too.
+        if (verdict == LOCK_ESCROW_FAILS) { return PARTICIPANT_MERGES_NO_EFFECT; }
+        if (verdict == LOCK_ESCROW_DEPENDS) {
+            *out = rivals.youngest;
+            return PARTICIPANT_MERGES_DEPEND;
+        }
+        result = PARTICIPANT_MERGES_SAFE;
+    }
+    return result;
+}
+
+void participant__track_writes(struct participant_exec *self, enum participant_merges merges,
+                               struct slice commit, const struct command_prepare_view *prepare) {
+    ASSERT(self->pending);
+    ASSERT(self->proposed == NULL);
+    ASSERT(merges != PARTICIPANT_MERGES_DEPEND);
+    if (merges == PARTICIPANT_MERGES_NO_EFFECT || MUTANT(MERGE_IGNORES_INFLIGHT)) { return; }
+    self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
+}
