@@ -117,6 +117,19 @@ lightcone_cc_test(
 )
 
 lightcone_cc_library(
+    name = "merge_checker",
+    testonly = True,
+    srcs = ["merge_checker.c"],
+    hdrs = ["merge_checker.h"],
+)
+
+lightcone_cc_test(
+    name = "merge_checker_test",
+    srcs = ["merge_checker_test.c"],
+    deps = [":merge_checker"],
+)
+
+lightcone_cc_library(
     name = "world",
     testonly = True,
     srcs = [
@@ -132,6 +145,7 @@ lightcone_cc_library(
         "clients_expiry_wire.c",
         "clients_grants.c",
         "clients_ids.c",
+        "clients_merges.c",
         "clients_past.c",
         "clients_txn.c",
         "clients_txn_internal.h",
@@ -173,6 +187,7 @@ lightcone_cc_library(
         "clients_expiry.h",
         "clients_grants.h",
         "clients_ids.h",
+        "clients_merges.h",
         "clients_past.h",
         "clients_txn.h",
         "clients_watches.h",
@@ -201,6 +216,7 @@ lightcone_cc_library(
     deps = [
         ":audit",
         ":expiry_judge",
+        ":merge_checker",
         ":list_append_check",
         ":txn_judges",
         "//api/node:node_core",

@@ -47,6 +47,7 @@ static const struct {
     [SIM_PLAN_V9] = {"v9", CLUSTER_VERSION_9},
     [SIM_PLAN_V10] = {"v10", CLUSTER_VERSION_10},
     [SIM_PLAN_V10_MIXED] = {"v10-mixed", CLUSTER_VERSION_10},
+    [SIM_PLAN_V10_MERGES] = {"v10-merges", CLUSTER_VERSION_10},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -542,6 +543,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
     if (self->ids) { (void)printf(" ids"); }
     if (self->counts) { (void)printf(" counts"); }
+    if (self->merges) { (void)printf(" merges"); }
     if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
     if (self->streams) { (void)printf(" streams"); }
     if (self->pause_one_of != 0) { (void)printf(" workers"); }

@@ -92,6 +92,7 @@ enum sim_plan_id {
     SIM_PLAN_V9,
     SIM_PLAN_V10,
     SIM_PLAN_V10_MIXED,
+    SIM_PLAN_V10_MERGES,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -167,6 +168,7 @@ struct sim_plan {
     bool tokens;                 // their clients bring timestamps that are ahead of all clocks
     bool ids;                    // and one uses an id for two requests
     bool counts;                 // and one counts ranges over shards
+    bool merges;                 // clients race for bounded counters
     bool effects;                // and some emit and consume
     bool traces;                 // each time under another trace
     bool streams;                // and some keep streams open

@@ -65,6 +65,7 @@ static void draw_workloads(struct sim_plan *self) {
     }
     self->ids = feature(self, "ids", 40);
     self->counts = feature(self, "counts", 40);
+    self->merges = self->id >= SIM_PLAN_V10_MERGES && feature(self, "merges", 40);
     self->effects = feature(self, "effects", 40);
     self->traces = self->effects && feature(self, "traces", 75);
     self->streams = feature(self, "streams", 40);
@@ -137,7 +138,7 @@ static void resolve_conflicts(struct sim_plan *self) {
     // repeat without a time limit.
     if (has_all_features(self)) { self->kept_us = 0; }
     if (self->kept_us != 0) {
-        self->ids = self->effects = self->traces = self->sleeper = false;
+        self->ids = self->merges = self->effects = self->traces = self->sleeper = false;
         self->clock_error_us_max = 0;
     }
     // These workloads rely on some neighbouring keys staying in one shard.

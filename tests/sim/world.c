@@ -189,6 +189,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_effects_init(self);
     sim_deliveries_init(self);
     sim_counts_init(&self->counts, self);
+    sim_merges_init(self);
     sim_past_init(&self->past, self);
     sim_grants_init(&self->grants, self);
     sim_expiry_init(self);
@@ -213,6 +214,7 @@ static void world_deinit(struct sim_world *self) {
     sim_deliveries_deinit(self);
     sim_watches_deinit(self);
     sim_actor_deinit(&self->counts.actor);
+    sim_merges_deinit(self);
     sim_past_deinit(&self->past);
     sim_actor_deinit(&self->grants.actor);
     sim_expiry_deinit(self);
@@ -411,6 +413,7 @@ static void start_newer_workloads(struct sim_world *self) {
         sim_watches_start(self);
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
+    sim_merges_start(self);
 }
 
 static void load(struct sim_world *self) {
@@ -618,6 +621,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     sim_ids_audit(&self->ids);
     sim_effects_audit(self);
     sim_counts_audit(&self->counts);
+    sim_merges_audit(self);
     sim_past_audit(&self->past);
     sim_expiry_audit(self);
     for (uint32_t key = 0; key < keys; key++) {

@@ -16,6 +16,7 @@
 #include "tests/sim/clients_expiry.h"
 #include "tests/sim/clients_grants.h"
 #include "tests/sim/clients_ids.h"
+#include "tests/sim/clients_merges.h"
 #include "tests/sim/clients_past.h"
 #include "tests/sim/clients_txn.h"
 #include "tests/sim/clients_watches.h"
@@ -65,6 +66,7 @@ struct sim_world {
     struct sim_deliveries deliveries;
     struct sim_watches watches;
     struct sim_counts counts;
+    struct sim_merges merges;
     struct sim_past past;
     struct sim_grants grants;
     struct sim_expiry expiry;

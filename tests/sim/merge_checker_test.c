@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each case changes a correct history: a deposit of 100, then a withdrawal of 30.
+#include "tests/sim/merge_checker.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static const struct merge_history correct = {
+    {{100, 0, INT64_MAX, .begin_ns = 10, .end_ns = 20, .commit_ts = 15, .answer = MERGE_OK},
+     {-30, 0, INT64_MAX, .begin_ns = 30, .end_ns = 40, .commit_ts = 35, .answer = MERGE_OK}},
+    .count = 2,
+    .final = 70};
+
+static void test_checker_rejects_wrong_commits(void **state) {
+    (void)state;
+    assert_null(merge_history_check(&correct));
+    struct merge_history wrong[] = {correct, correct, correct, correct, correct};
+    wrong[0].final = 100;
+    wrong[1].ops[1].commit_ts = 14;
+    wrong[2].ops[0].is_set = true;
+    wrong[3].ops[1].answer = MERGE_OUT_OF_BOUNDS;
+    wrong[4].ops[1].commit_ts = 0;
+    wrong[4].final = 100;
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_non_null(merge_history_check(&wrong[i]));
+    }
+}
+
+static void test_checker_accepts_a_refusal_only_during_the_deposit(void **state) {
+    (void)state;
+    struct merge_history history = correct;
+    history.ops[1].commit_ts = 0;
+    history.ops[1].answer = MERGE_OUT_OF_BOUNDS;
+    history.final = 100;
+    assert_non_null(merge_history_check(&history));
+    history.ops[0].end_ns = 31;
+    assert_null(merge_history_check(&history));
+    history.ops[1].answer = MERGE_DOES_NOT_FIT;
+    assert_non_null(merge_history_check(&history));
+}
+
+static void test_checker_rejects_a_refusal_for_an_aborted_or_later_merge(void **state) {
+    (void)state;
+    struct merge_history history = correct;
+    history.ops[history.count++] = (struct merge_op){
+        -80, 0, INT64_MAX, .begin_ns = 21, .end_ns = 29, .answer = MERGE_OUT_OF_BOUNDS};
+    assert_non_null(merge_history_check(&history));
+    history.ops[2].end_ns = 31;
+    assert_null(merge_history_check(&history));
+    history.ops[1].commit_ts = 0;
+    history.ops[1].answer = MERGE_UNKNOWN;
+    history.final = 100;
+    assert_non_null(merge_history_check(&history));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_checker_rejects_wrong_commits),
+        cmocka_unit_test(test_checker_accepts_a_refusal_only_during_the_deposit),
+        cmocka_unit_test(test_checker_rejects_a_refusal_for_an_aborted_or_later_merge),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
