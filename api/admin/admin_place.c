@@ -6,6 +6,7 @@
 // leader, which checks it again at the moment that counts. Then the order goes to the catalogue.
 
 #include "api/admin/admin_internal.h"
+#include "api/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/shard/shard_margin.h"
@@ -36,31 +37,44 @@ static bool is_alive(const struct node_status_call *status, struct node_id node)
     return false;
 }
 
-static void count_voters(const struct shard_descriptor *shard, const struct admin_call *call,
-                         Lightcone__V1__ShardPlan *plan) {
-    for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const struct shard_replica *replica = &shard->replicas[i];
-        if (replica->role != SHARD_VOTER) { continue; }
-        plan->voters_before++;
-        plan->alive_before += is_alive(&call->status, replica->node);
-    }
+static void count_voter(struct admin_call *call, struct node_id node, struct shard_tally *tally) {
+    const struct operations_health health = node_core_health_of(admin__core(call), node);
+    const bool alive = is_alive(&call->status, node);
+    tally->voters++;
+    tally->alive += alive;
+    tally->impaired += alive && operations_is_impaired(&health);
+}
+
+static void check_newcomers(struct admin_call *call, const struct shard_descriptor *shard,
+                            Lightcone__V1__ShardPlan *plan) {
     for (uint32_t i = 0; i < call->place.target_count; i++) {
-        if (call->place.targets[i].role != SHARD_VOTER) { continue; }
-        plan->voters_after++;
-        plan->alive_after += is_alive(&call->status, call->place.targets[i].node);
+        struct node_id node = call->place.targets[i].node;
+        if (shard_descriptor_has_node(shard, node)) { continue; }
+        const struct operations_health health = node_core_health_of(admin__core(call), node);
+        const bool alive = is_alive(&call->status, node);
+        if (alive && !operations_is_full(&health)) { continue; }
+        add_text(call, plan->blockers, &plan->n_blockers,
+                 "node %" PRIu32 " %s, and cannot be given a replica", node.v,
+                 alive ? "has a full disk" : "does not answer");
     }
 }
 
-static void find_blockers(struct admin_call *call, const struct shard_descriptor *shard,
-                          Lightcone__V1__ShardPlan *plan) {
-    for (uint32_t i = 0; i < call->place.target_count; i++) {
-        struct node_id node = call->place.targets[i].node;
-        if (shard_descriptor_has_node(shard, node) || is_alive(&call->status, node)) { continue; }
-        add_text(call, plan->blockers, &plan->n_blockers,
-                 "node %" PRIu32 " does not answer, and cannot be given a replica", node.v);
+static void check_margin(struct admin_call *call, const struct shard_descriptor *shard,
+                         Lightcone__V1__ShardPlan *plan) {
+    struct shard_tally before = {0};
+    struct shard_tally after = {0};
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct shard_replica *replica = &shard->replicas[i];
+        if (replica->role == SHARD_VOTER) { count_voter(call, replica->node, &before); }
     }
-    const struct shard_tally before = {plan->voters_before, plan->alive_before};
-    const struct shard_tally after = {plan->voters_after, plan->alive_after};
+    for (uint32_t i = 0; i < call->place.target_count; i++) {
+        const struct shard_target *target = &call->place.targets[i];
+        if (target->role == SHARD_VOTER) { count_voter(call, target->node, &after); }
+    }
+    plan->voters_before = before.voters;
+    plan->alive_before = before.alive;
+    plan->voters_after = after.voters;
+    plan->alive_after = after.alive;
     if (shard_margin(before) < 0) {
         add_text(call, plan->blockers, &plan->n_blockers,
                  "%" PRIu32 " of %" PRIu32 " voters are alive, no majority: nothing can be changed",
@@ -69,6 +83,10 @@ static void find_blockers(struct admin_call *call, const struct shard_descriptor
         add_text(call, plan->blockers, &plan->n_blockers,
                  "it would leave no majority alive: %" PRIu32 " of %" PRIu32 " voters",
                  plan->alive_after, plan->voters_after);
+    } else if (shard_margin_is_impaired(before, after)) {
+        add_text(call, plan->blockers, &plan->n_blockers,
+                 "%" PRIu32 " of %" PRIu32 " voters would have a full or slow disk", after.impaired,
+                 after.voters);
     } else if (!shard_margin_allows(before, after)) {
         add_text(call, plan->blockers, &plan->n_blockers,
                  "%" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
@@ -117,9 +135,9 @@ static Lightcone__V1__ShardPlan *plan_of(struct admin_call *call,
     lightcone__v1__shard_plan__init(plan);
     plan->steps = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->steps));
     plan->blockers = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->blockers));
-    count_voters(shard, call, plan);
     find_steps(call, shard, plan);
-    find_blockers(call, shard, plan);
+    check_newcomers(call, shard, plan);
+    check_margin(call, shard, plan);
     return plan;
 }
 

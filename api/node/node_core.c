@@ -99,6 +99,7 @@ static void create_table(struct node_core *self) {
         .leader_changed = on_leader_changed,
         .members_changed = on_members_changed,
         .wanted = node_core__wanted,
+        .fitness = node_core__fitness,
         .split = node_core__on_split,
         .ctx = self,
         .election_ns_min = config->election_ns_min,

@@ -143,6 +143,7 @@ struct node_core {
     // Diagnostics.
     struct node_status_call *status_head;
     uint64_t status_id;
+    uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
 };
 
 // node_group.c
@@ -165,6 +166,9 @@ void node_core__operations_init(struct node_core *self);
 // After the router's end.
 void node_core__operations_deinit(struct node_core *self);
 enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body);
+enum replica_fitness node_core__fitness(void *ctx, struct node_id node);
+// Returns the operations as of their latest round.
+const struct operations *node_core__operations(const struct node_core *self);
 // Brings the next round forward.
 void node_core__operations_hurry(struct node_core *self);
 void node_core__operations_on_time(struct node_core *self, uint64_t now_ns);

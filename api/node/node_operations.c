@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_room.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -100,6 +101,36 @@ static enum operations_sickness sickness_of(const struct node_operations *self, 
     return stalled >= SLOW_SECONDS * SECOND / 2 ? OPERATIONS_SICK_LOOP : OPERATIONS_WELL;
 }
 
+// A disk also fails its node by being full, or by stalling the store, which withholds support.
+static struct operations_health own_health(const struct node_operations *self, uint64_t now_ns) {
+    const struct node_core *core = self->core;
+    const bool full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
+    struct operations_health health = {.boot = core->config.boot,
+                                       .free_percent = full ? 0 : self->free_percent,
+                                       .sickness = sickness_of(self, now_ns),
+                                       .replicas = replica_table_count(core->table)};
+    if ((full || core->support.withhold) && health.sickness != OPERATIONS_SICK_CLOCK) {
+        health.sickness = OPERATIONS_SICK_DISK;
+    }
+    return health;
+}
+
+struct operations_health node_core_health_of(const struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id)) {
+        return own_health(self->operations, env_now(self->config.env));
+    }
+    const struct operations_health *told = operations_health_of(self->operations->operations, node);
+    return told != NULL && node_health_hears(self, node) ? *told : (struct operations_health){0};
+}
+
+enum replica_fitness node_core__fitness(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    if (self->operations == NULL || !is_running(self)) { return REPLICA_FIT; }
+    const struct operations_health health = node_core_health_of(self, node);
+    if (operations_is_impaired(&health)) { return REPLICA_IMPAIRED; }
+    return health.sickness == OPERATIONS_WELL ? REPLICA_FIT : REPLICA_UNFIT_TO_LEAD;
+}
+
 static void count_leader(void *ctx, struct replica *replica) {
     struct operations_health *health = ctx;
     if (!replica_is_leader(replica)) { return; }
@@ -115,9 +146,7 @@ static void count_leader(void *ctx, struct replica *replica) {
 static void describe(const struct node_operations *self, uint64_t now_ns,
                      struct operations_beat *out) {
     struct node_core *core = self->core;
-    *out = (struct operations_beat){.health = {core->config.boot, self->free_percent,
-                                               sickness_of(self, now_ns),
-                                               .replicas = replica_table_count(core->table)}};
+    *out = (struct operations_beat){.health = own_health(self, now_ns)};
     replica_table_each(core->table, count_leader, &out->health);
     for (uint32_t i = 0; i < core->heard_count; i++) {
         const uint64_t ago_ms = node_health_silence_ns(core, core->heard[i].node) / MS;
@@ -187,6 +216,10 @@ static void look(struct node_operations *self, uint64_t now_ns) {
 const struct operations *node_core_operations(struct node_core *self) {
     if (!is_running(self)) { return NULL; }
     look(self->operations, env_now(self->config.env));
+    return self->operations->operations;
+}
+
+const struct operations *node_core__operations(const struct node_core *self) {
     return self->operations->operations;
 }
 

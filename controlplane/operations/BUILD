@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "operations",
     srcs = [
         "operations.c",
+        "operations_audit.c",
         "operations_balance.c",
         "operations_beat.c",
         "operations_deleted.c",
@@ -20,6 +21,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "operations.h",
+        "operations_audit.h",
         "operations_beat.h",
         "operations_why.h",
     ],

@@ -23,6 +23,10 @@ void operations_destroy(struct operations *self);
 void operations_hear(struct operations *self, struct node_id from,
                      const struct operations_beat *beat, uint64_t now_ns);
 
+// Returns what a node has last reported; NULL if it is silent, or has reported nothing.
+const struct operations_health *operations_health_of(const struct operations *self,
+                                                     struct node_id node);
+
 // The replicas of this node.
 struct operations_replicas {
     void *ctx;

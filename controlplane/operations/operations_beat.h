@@ -25,6 +25,17 @@ struct operations_health {
     uint32_t replicas;  // that are open there
 };
 
+// A node below its disk reserve reports that it is sick and has no space, which nodes of every
+// release act on.
+static inline bool operations_is_full(const struct operations_health *health) {
+    return health->sickness != OPERATIONS_WELL && health->free_percent == 0;
+}
+
+// Returns whether the node cannot be relied on to store entries.
+static inline bool operations_is_impaired(const struct operations_health *health) {
+    return health->sickness == OPERATIONS_SICK_DISK || operations_is_full(health);
+}
+
 enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };
 
 struct operations_beat {

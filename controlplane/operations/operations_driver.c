@@ -123,6 +123,9 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
         const bool votes = target->role == SHARD_VOTER;
         const bool comes = member == NULL || (votes && member->role != SHARD_VOTER);
         if (comes && wish.unfit[at] == OPERATIONS_CAUSE_DEAD) { return OPERATIONS_CAUSE_DEAD; }
+        if (comes && survey->places[at].impaired && survey->places[at].full) {
+            return OPERATIONS_CAUSE_DISK;
+        }
         if (comes && survey->places[at].state == CATALOG_NODE_LEAVING) {
             return OPERATIONS_CAUSE_LEAVING;
         }
@@ -157,8 +160,8 @@ static enum pass pass_of(const struct operations_survey *survey,
         const struct operations_place *place = &survey->places[operations__first(node)];
         if (place->state == CATALOG_NODE_DEAD || place->state == CATALOG_NODE_DECOMMISSIONED ||
             (place->state == CATALOG_NODE_LEAVING && !place->alive)) {
-            return shard_margin(operations__tally_now(survey, shard)) > 0 ? PASS_DEAD
-                                                                          : PASS_LAST_VOTE;
+            return shard_safety_margin(operations__tally_now(survey, shard)) > 0 ? PASS_DEAD
+                                                                                 : PASS_LAST_VOTE;
         }
         if (place->full) { pass = PASS_DISK; }
         if (place->state == CATALOG_NODE_LEAVING && pass > PASS_LEAVING) { pass = PASS_LEAVING; }

@@ -107,6 +107,7 @@ struct operations_place {
     uint32_t zone;                  // likewise
     bool alive;
     bool sick;
+    bool impaired;        // it adds to no safety margin
     bool full;            // replicas are to leave its disk
     const char *refusal;  // why it gets no replica; NULL = it may
     uint32_t holds;       // replicas that it has or is to get
@@ -134,6 +135,8 @@ static inline uint32_t operations__count(uint64_t set) {
 
 // The caller frees it with mem_free.
 struct operations_survey *operations__survey(const struct operations *self);
+// The same without what the nodes hold, which takes a pass over all shards.
+struct operations_survey *operations__survey_nodes(const struct operations *self);
 // Returns the set of just this node; it is empty for a node that the catalogue lacks.
 uint64_t operations__set_of(const struct operations_survey *survey, struct node_id id);
 uint64_t operations__members(const struct operations_survey *survey,
@@ -210,6 +213,11 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
                                                    const struct catalog_steer *ordered,
                                                    struct operations_plan *out);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
+
+// --- operations_audit.c ---
+// Returns whether these voters violate a survival goal that the shard's keyspace sets explicitly.
+bool operations__misses_goal(struct operations_survey *survey, const struct shard_descriptor *shard,
+                             uint64_t voters);
 
 // --- operations_driver.c ---
 // Returns for how long a node may be silent before it is dead.

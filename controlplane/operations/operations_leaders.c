@@ -18,12 +18,23 @@ void operations_bear_sickness(struct operations *self, bool bears) {
     self->bears_sickness = bears;
 }
 
+// A full node refuses commits, so even a slow node is a better leader.
+static bool relieves_full_disk(const struct operations *self, const struct catalog_node *node) {
+    const struct operations_health *health = operations_health_of(self, node->id);
+    return operations_is_full(&operations__node(self, self->self)->health) && health != NULL &&
+           !operations_is_full(health) && health->sickness != OPERATIONS_SICK_CLOCK &&
+           !operations__is_drained(self, node) && !MUTANT(FULL_DISK_LEADS);
+}
+
 // Where all nodes are sick, all lead as if none were.
 bool operations_is_shy(const struct operations *self) {
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (own == NULL) { return false; }
     if (catalog_node_departs(own)) { return true; }
     if (operations__is_drained(self, own)) { return !MUTANT(DRAIN_LEADS); }
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        if (relieves_full_disk(self, catalog_node_at(self->catalog, i))) { return true; }
+    }
     if (self->bears_sickness ||
         operations__node(self, self->self)->health.sickness == OPERATIONS_WELL) {
         return false;
@@ -87,8 +98,17 @@ static void give_away(struct operations *self, const struct operations_replicas 
     uint32_t refused = 0;
     for (;;) {
         const struct successor next = successor_of(self, shard, 0, refused);
-        if (next.node.v == 0 || hand_over(self, replicas, shard->id, next.node)) { return; }
+        if (next.node.v == 0) { break; }
+        if (hand_over(self, replicas, shard->id, next.node)) { return; }
         refused |= next.bit;
+    }
+    if (shard_id_equal(shard->id, SHARD_CATALOG)) { return; }  // it may use the disk's reserve
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct catalog_node *node = catalog_node(self->catalog, shard->replicas[i].node);
+        if (shard->replicas[i].role == SHARD_VOTER && node != NULL &&
+            relieves_full_disk(self, node) && hand_over(self, replicas, shard->id, node->id)) {
+            return;
+        }
     }
 }
 

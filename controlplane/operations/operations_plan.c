@@ -52,7 +52,7 @@ static struct choice best_addition(const struct planner *self, uint64_t voters, 
     return best;
 }
 
-// Drops a silent voter first, else the one without which the rest is best, else the fullest.
+// Drops a silent voter first, then an impaired one, else the one without which the rest is best, else the fullest.
 static uint64_t without_worst(const struct planner *self, uint64_t voters) {
     struct choice best = {0};
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
@@ -62,7 +62,9 @@ static uint64_t without_worst(const struct planner *self, uint64_t voters) {
         if (!place->alive) { return next.voters; }
         next.score = operations__score(self->survey, &self->wish, next.voters);
         next.fill = place->use[OPERATIONS_BY_NUMBER];
-        const int order = best.voters == 0 ? -1 : operations__compare(next.score, best.score);
+        next.drawback = !place->impaired;
+        int order = best.voters == 0 ? -1 : (int)next.drawback - (int)best.drawback;
+        if (order == 0) { order = operations__compare(next.score, best.score); }
         if (order < 0 || (order == 0 && next.fill > best.fill)) { best = next; }
     }
     return best.voters;
@@ -214,6 +216,10 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
     out->blocked = true;
     if (off && !leaves) {
         (void)snprintf(out->why, sizeof(out->why), "the setting repair is off");
+        return false;
+    }
+    if (shard_margin_is_impaired(self->now, after)) {
+        (void)snprintf(out->why, sizeof(out->why), "it would depend on a full or slow disk");
         return false;
     }
     if (shard_margin(self->now) < 0 || !shard_margin_allows(self->now, after)) {

@@ -31,11 +31,12 @@ static void preview_drain(struct operations_survey *survey, uint64_t nodes,
                             " has one voter, and does not serve while that is stopped",
                             shard->id.v);
         }
-        if (tally.voters > 1 && shard_margin(tally) < 0 && lost++ < NAMED_MAX) {
+        if (tally.voters > 1 && shard_safety_margin(tally) < 0 && lost++ < NAMED_MAX) {
             operations__say(to->blocker, to->ctx,
                             "shard %" PRIu64 " would have %" PRIu32 " of %" PRIu32
-                            " voters that run and are not drained: no majority",
-                            shard->id.v, tally.alive, tally.voters);
+                            " voters that run and are not drained%s: no majority",
+                            shard->id.v, tally.alive - tally.impaired, tally.voters,
+                            tally.impaired > 0 ? ", not counting full or slow disks" : "");
         }
     }
     if (alone > NAMED_MAX) {
@@ -57,6 +58,7 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
         place->holds = 1;  // as when only the catalogue's replica is left
     }
     uint32_t blocked = 0;
+    uint32_t exposed = 0;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
@@ -67,6 +69,14 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
         if ((plan.blocked || stays) && blocked++ < NAMED_MAX) {
             operations__say(to->blocker, to->ctx, "shard %" PRIu64 ": %s", shard->id.v,
                             plan.blocked ? plan.why : "too few nodes can take its replicas");
+        }
+        if (!stays && operations__misses_goal(survey, shard, plan.voters) &&
+            exposed++ < NAMED_MAX) {
+            const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+            operations__say(to->fact, to->ctx,
+                            "warning: shard %" PRIu64 " of keyspace %s would violate --survive %s",
+                            shard->id.v, keyspace->name,
+                            catalog_survive_name(keyspace->policy.survive));
         }
         if (!plan.blocked && operations__count(plan.voters) < operations__count(voters)) {
             operations__say(to->fact, to->ctx, "shard %" PRIu64 " is left with %" PRIu32 " voters",

@@ -7,6 +7,12 @@
 
 #include <string.h>
 
+const struct operations_health *operations_health_of(const struct operations *self,
+                                                     struct node_id node) {
+    const struct operations_node *known = operations__node(self, node);
+    return known->health.boot != 0 && operations__is_alive(self, node) ? &known->health : NULL;
+}
+
 // The checks of a node that has joined are these, and they hold for as long as it lives.
 static const char *refusal_of(const struct operations *self, const struct catalog_node *node) {
     const struct operations_node *known = operations__node(self, node->id);
@@ -18,6 +24,7 @@ static const char *refusal_of(const struct operations *self, const struct catalo
     if (known->health.boot == 0) { return "it has not told its health yet"; }
     if (!known->hears_us) { return "it is not reached at its peer address"; }
     if (known->health.sickness == OPERATIONS_SICK_CLOCK) { return "its clock is off"; }
+    if (operations_is_full(&known->health)) { return "its disk is full"; }
     if (known->health.free_percent <
         catalog_setting(self->catalog, CATALOG_KEY_DISKS_LOW_PERCENT)) {
         return "less than disks.low_percent of its disk is free";
@@ -36,6 +43,7 @@ static void add_place(struct operations_survey *survey, const struct catalog_nod
                                        .zone = survey->count,
                                        .alive = operations__is_alive(self, node->id),
                                        .sick = health->sickness != OPERATIONS_WELL,
+                                       .impaired = operations_is_impaired(health),
                                        .full = health->boot != 0 && health->free_percent < full,
                                        .refusal = refusal_of(self, node)};
     for (uint32_t i = 0; i < survey->count; i++) {
@@ -67,7 +75,9 @@ uint64_t operations__members(const struct operations_survey *survey,
 struct shard_tally operations__tally(const struct operations_survey *survey, uint64_t voters) {
     struct shard_tally tally = {.voters = operations__count(voters)};
     for (; voters != 0; voters &= voters - 1) {
-        tally.alive += survey->places[operations__first(voters)].alive;
+        const struct operations_place *place = &survey->places[operations__first(voters)];
+        tally.alive += place->alive;
+        tally.impaired += place->alive && place->impaired;
     }
     return tally;
 }
@@ -150,12 +160,17 @@ static void add_shard(struct operations_survey *survey, const struct shard_descr
     count_incoming(survey, (targets & ~holders) | (voters & learners));
 }
 
-struct operations_survey *operations__survey(const struct operations *self) {
+struct operations_survey *operations__survey_nodes(const struct operations *self) {
     struct operations_survey *survey = mem_alloc(sizeof(*survey));
     survey->operations = self;
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         add_place(survey, catalog_node_at(self->catalog, i));
     }
+    return survey;
+}
+
+struct operations_survey *operations__survey(const struct operations *self) {
+    struct operations_survey *survey = operations__survey_nodes(self);
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         add_shard(survey, catalog_shard_at(self->catalog, i));
     }

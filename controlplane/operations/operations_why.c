@@ -21,11 +21,11 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
     listener(ctx, text);
 }
 
-static const char *sickness_text(enum operations_sickness sickness) {
+static const char *sickness_text(const struct operations_health *health) {
     static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
         "it is well", "its disk is slow to sync", "the turns of its loop are slow",
         "its clock is off"};
-    return texts[sickness];
+    return operations_is_full(health) ? "its disk is full" : texts[health->sickness];
 }
 
 // --- Shards -------------------------------------------------------------------------------------
@@ -247,7 +247,7 @@ static bool judge_node(struct operations_survey *survey, const struct operations
                        operations__grace_ns(self, node) / OPERATIONS_SECOND);
     } else if (place->sick && place->alive) {
         out->cause = "sick";
-        (void)snprintf(why, LINE_SIZE, "%s", sickness_text(health->sickness));
+        (void)snprintf(why, LINE_SIZE, "%s", sickness_text(health));
     } else {
         return false;
     }
@@ -270,7 +270,7 @@ static void tell_node_facts(const struct operations *self, const struct operatio
     if (place->alive && health->boot != 0) {
         operations__say(to->fact, to->ctx,
                         "it leads %" PRIu32 " shards; %" PRIu32 " %% of its disk are free; %s",
-                        health->leads, health->free_percent, sickness_text(health->sickness));
+                        health->leads, health->free_percent, sickness_text(health));
     }
     if (place->refusal != NULL) {
         operations__say(to->fact, to->ctx, "it gets no replica: %s", place->refusal);

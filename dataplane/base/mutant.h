@@ -66,6 +66,10 @@
     X(RAISED_UNPREPARED, 63, "the cluster's version rises before old programs are ruled out")  \
     X(DRIVER_UNGUARDED, 54, "a late order of the driver is taken")                             \
     X(MARGIN_BY_PLAN, 4, "voters change although less can fail afterwards")                    \
+    X(IMPAIRED_COUNTS, 4, "a voter with a full or slow disk counts towards the margin")        \
+    X(TRANSFER_REPEATED, 17, "a leaving leader keeps choosing a voter that ignores it")        \
+    X(TRANSFER_TO_UNFIT, 17, "a leadership is offered to a node that is known to be unfit")    \
+    X(FULL_DISK_LEADS, 17, "a full node keeps its leaderships while its peers are slow")       \
     X(DELETION_MISSED, 54, "a delta does not tell what has been removed")                      \
     X(ERASE_UNGUARDED, 51, "a late order erases a keyspace that was restored")                 \
     X(ERASE_OPEN_ONLY, 60, "a node erases only the replicas that are open")                    \

@@ -52,7 +52,7 @@ const char *replica_members_step_name(enum replica_members_step step) {
 static struct replica_members_node look(const struct replica_members_view *view,
                                         struct node_id node) {
     if (node_id_equal(node, view->self)) {
-        return (struct replica_members_node){true, .ready = true};
+        return (struct replica_members_node){true, .ready = true, .impaired = view->impaired};
     }
     struct replica_members_node out = {.lag = UINT64_MAX};
     view->look(view->ctx, node, &out);
@@ -103,6 +103,15 @@ static void propose_changes(const struct replica_members_view *view,
     decide(out, out->step, "cannot be done: %.120s", err.message);
 }
 
+// Writes stop during a transfer, so a voter that has ignored one gets no second offer.
+static bool may_succeed(const struct replica_members_view *view, uint32_t position) {
+    const struct raft_member *member = &view->members->members[position];
+    if (member->role != RAFT_VOTER) { return false; }
+    if ((view->offered >> position & 1) != 0 && !MUTANT(TRANSFER_REPEATED)) { return false; }
+    const struct replica_members_node node = look(view, member->node);
+    return node.ready && (!node.unfit || MUTANT(TRANSFER_TO_UNFIT));
+}
+
 // In a joint configuration: the final one, led by somebody who stays.
 static void plan_leave(const struct replica_members_view *view,
                        struct replica_members_decision *out) {
@@ -110,10 +119,7 @@ static void plan_leave(const struct replica_members_view *view,
     bool stays = self != NULL && self->role == RAFT_VOTER;
     if (!stays && view->waited_ns < MEMBERS_TRANSFER_NS) {
         for (uint32_t i = 0; i < view->members->count && out->transfer.v == 0; i++) {
-            const struct raft_member *member = &view->members->members[i];
-            if (member->role == RAFT_VOTER && look(view, member->node).ready) {
-                out->transfer = member->node;
-            }
+            if (may_succeed(view, i)) { out->transfer = view->members->members[i].node; }
         }
         if (out->transfer.v != 0) {
             decide(out, REPLICA_MEMBERS_TRANSFER, "handing the leadership to node %" PRIu32,
@@ -191,7 +197,9 @@ static struct shard_tally tally_of(const struct replica_members_view *view,
         const struct raft_member *member = &members->members[i];
         if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
         tally.voters++;
-        tally.alive += look(view, member->node).alive;
+        const struct replica_members_node node = look(view, member->node);
+        tally.alive += node.alive;
+        tally.impaired += node.alive && node.impaired;
     }
     return tally;
 }
@@ -223,6 +231,12 @@ static bool joint_is_safe(const struct replica_members_view *view,
     struct shard_tally before = tally_of(view, &out->next, true);
     struct shard_tally after = tally_of(view, &out->next, false);
     if (shard_margin_allows(before, after) || MUTANT(MARGIN_BY_PLAN)) { return true; }
+    if (shard_margin_is_impaired(before, after)) {
+        decide(out, REPLICA_MEMBERS_ENTER,
+               "waiting: %" PRIu32 " of %" PRIu32 " voters would have a full or slow disk",
+               after.impaired, after.voters);
+        return false;
+    }
     decide(out, REPLICA_MEMBERS_ENTER,
            "waiting: %" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
            " are",
@@ -305,6 +319,9 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     out->lag = match == 0 ? UINT64_MAX : raft_lag(self->raft, node);
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
+    const enum replica_fitness fitness = replica__fitness(self->table, node);
+    out->unfit = fitness != REPLICA_FIT;
+    out->impaired = fitness == REPLICA_IMPAIRED;
 }
 
 // Raft refuses what comes too early; the driver does not even ask. So a mutant that is to show what
@@ -348,11 +365,17 @@ enum status replica_propose_membership(struct replica *self, const struct raft_m
     return st;
 }
 
-static void carry_out(struct replica *self, struct replica_members_decision *decision) {
+static void carry_out(struct replica *self, struct replica_members_decision *decision,
+                      uint32_t *offered) {
     enum status st = STATUS_OK;
     if (decision->transfer.v != 0) {
         st = replica_transfer(self, decision->transfer);
-        if (st == STATUS_OK) { self->events.leave = RAFT_REASON_REMOVED; }
+        if (st == STATUS_OK) {
+            const struct raft_membership *members = raft_members(self->raft);
+            *offered |=
+                1U << (raft_membership_find(members, decision->transfer) - members->members);
+            self->events.leave = RAFT_REASON_REMOVED;
+        }
     } else if (decision->propose) {
         st = replica_propose_membership(self, &decision->next);
     }
@@ -385,6 +408,7 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
     uint64_t now = replica__now(self);
     uint64_t config_epoch = members->config_epoch;
     bool same = progress->config_epoch == config_epoch && progress->since_ns != 0;
+    if (!same) { progress->offered = 0; }
     struct replica_members_view view = {
         .self = self->table->config.self,
         .members = members,
@@ -393,12 +417,14 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
         .target_count = count,
         .waited_ns =
             same && progress->step == REPLICA_MEMBERS_TRANSFER ? now - progress->since_ns : 0,
+        .offered = progress->offered,
+        .impaired = replica__fitness(self->table, self->table->config.self) == REPLICA_IMPAIRED,
         .look = look_at,
         .ctx = self,
     };
     struct replica_members_decision decision;
     replica_members_plan(&view, &decision);
-    carry_out(self, &decision);
+    carry_out(self, &decision, &progress->offered);
     note(progress, now, config_epoch, &decision);
 }
 

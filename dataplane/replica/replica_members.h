@@ -33,15 +33,18 @@ struct replica_members_progress {
     enum replica_members_step step;
     uint64_t config_epoch;  // in use when it was decided
     uint64_t since_ns;      // this step of this configuration is being tried since then; 0 = new
+    uint32_t offered;       // bit i: member i was offered the leadership in this step
     char text[REPLICA_MEMBERS_TEXT_SIZE];  // what is done, or what is waited for and why
 };
 
 // What a leader knows of a node.
 struct replica_members_node {
-    bool alive;    // it supports this node, or is this node
-    uint64_t lag;  // entries that it lacks; UINT64_MAX = unknown
-    bool ready;    // to lead
-    bool gone;     // it has said that its state is lost
+    bool alive;     // it supports this node, or is this node
+    uint64_t lag;   // entries that it lacks; UINT64_MAX = unknown
+    bool ready;     // to lead
+    bool gone;      // it has said that its state is lost
+    bool unfit;     // to lead, by its own report
+    bool impaired;  // its disk is full, slow or failing
 };
 
 struct replica_members_view {
@@ -51,6 +54,8 @@ struct replica_members_view {
     const struct shard_target *targets;
     uint32_t target_count;  // 0 = nothing is wanted, but a joint configuration is left
     uint64_t waited_ns;     // how long the step of the progress has been tried
+    uint32_t offered;       // of the progress
+    bool impaired;          // the leader itself
     void (*look)(void *ctx, struct node_id node, struct replica_members_node *out);
     void *ctx;
 };

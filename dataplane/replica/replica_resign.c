@@ -31,15 +31,21 @@ static uint32_t voters_of(const struct replica *self) {
     return count;
 }
 
+enum replica_fitness replica__fitness(const struct replica_table *table, struct node_id node) {
+    const struct replica_table_config *config = &table->config;
+    return config->fitness != NULL ? config->fitness(config->ctx, node) : REPLICA_FIT;
+}
+
 // Targets are drawn by the shard's number, so that one node does not get them all; hashed, since
 // leaders of a keyspace were given out in turn by just that number.
-static bool offer(struct replica *self, uint64_t lag, bool spares_burdened) {
+static bool offer_up_to(struct replica *self, enum replica_fitness worst, uint64_t lag,
+                        bool spares_burdened) {
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t at = (hash64_u64(self->descriptor.id.v) + i) % members->count;
         struct node_id node = members->members[at].node;
         if (node_id_equal(node, self->table->config.self) ||
-            !raft_is_ready(self->raft, node, lag) ||
+            !raft_is_ready(self->raft, node, lag) || replica__fitness(self->table, node) > worst ||
             (spares_burdened && replica__is_burdened(self->table, node))) {
             continue;
         }
@@ -50,11 +56,21 @@ static bool offer(struct replica *self, uint64_t lag, bool spares_burdened) {
     return false;
 }
 
+// An unfit voter is the last resort, of a leader that cannot stay.
+static bool offer(struct replica *self, uint64_t lag, bool spares_burdened) {
+    return offer_up_to(self, REPLICA_FIT, lag, spares_burdened) ||
+           (!spares_burdened && offer_up_to(self, REPLICA_IMPAIRED, lag, false));
+}
+
 static bool has_burdened_voter(const struct replica *self) {
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
-        if (member->role == RAFT_VOTER && replica__is_burdened(self->table, member->node)) {
+        if (member->role != RAFT_VOTER || node_id_equal(member->node, self->table->config.self)) {
+            continue;
+        }
+        if (replica__is_burdened(self->table, member->node) ||
+            replica__fitness(self->table, member->node) != REPLICA_FIT) {
             return true;
         }
     }

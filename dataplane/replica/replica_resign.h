@@ -13,7 +13,7 @@
 
 // Offers every leadership to a voter that can take over, and steps down where there is none, or
 // where the offer was not taken within two election timeouts. What is in flight goes on until then.
-// For RAFT_REASON_DISK a voter that is burdened itself gets no offer, and its leader stays rather
+// For RAFT_REASON_DISK a voter that is burdened or unfit gets no offer, and its leader stays rather
 // than step down. Returns whether a leader has stayed for that.
 bool replica_table_give_away(struct replica_table *self, enum raft_reason reason);
 // Offers every leadership to a voter that has everything, and keeps what nobody takes.

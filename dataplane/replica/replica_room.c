@@ -7,8 +7,7 @@
 // more slowly, and catches it up (or sends a snapshot) when there is room again. It still votes.
 // Rejected: to stop the process, which would take from the shard a voter that is fine.
 //
-// LIMIT: a leader whose disk is full stays leader and refuses commits, also where a follower has
-// room; an operator moves the leadership, or the shard.
+// The node gives its leaderships away meanwhile: see controlplane/operations/operations_leaders.c.
 
 #include "dataplane/replica/replica_room.h"
 

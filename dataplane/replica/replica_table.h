@@ -12,6 +12,12 @@
 
 #include "dataplane/replica/replica.h"
 
+enum replica_fitness {
+    REPLICA_FIT,
+    REPLICA_UNFIT_TO_LEAD,  // for example, its clock is wrong
+    REPLICA_IMPAIRED,       // nor does it add to a safety margin: its disk is full, slow or failing
+};
+
 struct replica_table_config {
     struct node_id self;
     const struct env *env;
@@ -48,6 +54,8 @@ struct replica_table_config {
     uint64_t digest_lag_size;  // 0 = REPLICA_DIGEST_LAG_SIZE
     // About how many bytes of state a shard has (may be NULL: unknown before its first digest).
     uint64_t (*state_size)(void *ctx, struct shard_id shard);
+    // Returns what a node has last reported of itself (may be NULL: all are fit).
+    enum replica_fitness (*fitness)(void *ctx, struct node_id node);
     // A peer speaks to a replica that is not open here, or to a later incarnation than the one that
     // is. Returns the descriptor by which to open it, borrowed for the call, or NULL when the shard
     // is not placed here (as far as is known). NULL = such messages are dropped.

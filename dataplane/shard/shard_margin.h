@@ -7,12 +7,15 @@
 // See:        docs/protocols/replication.md "Members"; tests/unit/dataplane/replica
 #pragma once
 
+#include "dataplane/base/mutant.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
 struct shard_tally {
     uint32_t voters;
     uint32_t alive;
+    uint32_t impaired;  // of those alive: their disk is full, slow or failing
 };
 
 // Returns how many more voters may fail; negative without a majority.
@@ -20,9 +23,21 @@ static inline int64_t shard_margin(struct shard_tally tally) {
     return (int64_t)tally.alive - (int64_t)(tally.voters / 2 + 1);
 }
 
+// Returns the margin without the impaired voters. They still vote, so a shard whose safety margin is
+// negative may yet be able to replace them.
+static inline int64_t shard_safety_margin(struct shard_tally tally) {
+    return shard_margin(tally) - (MUTANT(IMPAIRED_COUNTS) ? 0 : (int64_t)tally.impaired);
+}
+
+// Returns whether a change makes the shard depend more on impaired voters.
+static inline bool shard_margin_is_impaired(struct shard_tally before, struct shard_tally after) {
+    return after.impaired > 0 && shard_safety_margin(after) < shard_safety_margin(before);
+}
+
 // Allows a change that leaves a majority alive, and no smaller a margin than before as far as the
 // new number of voters permits.
 static inline bool shard_margin_allows(struct shard_tally before, struct shard_tally after) {
     const int64_t margin = shard_margin(after);
+    if (shard_margin_is_impaired(before, after)) { return false; }
     return margin >= 0 && (margin >= shard_margin(before) || after.alive == after.voters);
 }

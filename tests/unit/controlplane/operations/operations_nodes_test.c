@@ -228,6 +228,45 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
     world_destroy(world);
 }
 
+static void test_operations_drain_does_not_count_on_a_bad_disk(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 3);
+    world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
+    world_run(world, 1);
+    assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 4);
+    assert_int_equal(world_blockers(world, 3, CATALOG_NODE_DRAINED), 0);
+    world->nodes[3].health.sickness = OPERATIONS_SICK_CLOCK;  // it stores entries
+    world_run(world, 1);
+    assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 0);
+    world_destroy(world);
+}
+
+static void test_operations_full_node_hands_over_even_to_slow_ones(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 9);
+    for (uint32_t id = 1; id <= 3; id++) {
+        world->nodes[id].health.sickness = OPERATIONS_SICK_DISK;
+    }
+    world->nodes[1].health.free_percent = 0;
+    world->nodes[2].health.free_percent = 0;
+    operations_bear_sickness(world->nodes[2].operations, true);
+    world_run(world, 30);
+    assert_int_equal(world_leads(world, 3), 9);
+    assert_int_equal(world->handovers, 6);
+    world_destroy(world);
+}
+
+static void test_operations_fewer_voters_drop_the_bad_disks(void **state) {
+    (void)state;
+    struct world *world = settled("aaa", 3);
+    world->nodes[1].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 1}), STATUS_OK);
+    world_run(world, 30);
+    assert_int_equal(world_holds(world, 1) + world_holds(world, 3), 0);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_replace_a_node_after_its_grace_only),
@@ -240,6 +279,9 @@ int main(void) {
         cmocka_unit_test(test_operations_group_grows_and_shrinks_by_order_only),
         cmocka_unit_test(test_operations_drain_lasts_until_the_next_boot),
         cmocka_unit_test(test_operations_sick_nodes_lead_only_where_all_are),
+        cmocka_unit_test(test_operations_drain_does_not_count_on_a_bad_disk),
+        cmocka_unit_test(test_operations_full_node_hands_over_even_to_slow_ones),
+        cmocka_unit_test(test_operations_fewer_voters_drop_the_bad_disks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,7 @@ struct sight {
     uint64_t lag[NODES + 1];
     bool unfit[NODES + 1];  // to lead
     bool gone[NODES + 1];
+    bool impaired[NODES + 1];
 };
 
 static void look(void *ctx, struct node_id node, struct replica_members_node *out) {
@@ -31,6 +32,8 @@ static void look(void *ctx, struct node_id node, struct replica_members_node *ou
     out->lag = sight->lag[node.v];
     out->ready = out->alive && out->lag < 1000 && !sight->unfit[node.v];
     out->gone = sight->gone[node.v];
+    out->impaired = sight->impaired[node.v];
+    out->unfit = out->impaired;
 }
 
 // Voters 1 to count, first members.
@@ -220,6 +223,40 @@ static void test_members_leaving_leader_transfers_first(void **state) {
     plan.view.waited_ns = 0;
     plan.view.self.v = 3;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_LEAVE);
+    assert_true(plan.decision.propose);
+}
+
+static void test_members_leaving_leader_asks_each_fit_voter_once(void **state) {
+    (void)state;
+    struct plan plan;
+    start(&plan, 5, "234");
+    (void)step(&plan);
+    take(&plan);
+    plan.sight.impaired[2] = true;
+    for (uint32_t node = 3; node <= 4; node++) {
+        assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
+        assert_int_equal(plan.decision.transfer.v, node);
+        plan.view.offered |= 1U << (node - 1);
+    }
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
+    assert_int_equal(plan.decision.transfer.v, 0);
+}
+
+// Goal: no able voter is given up for an impaired one, but even a majority of those can be replaced.
+static void test_members_impaired_voters_add_no_margin(void **state) {
+    (void)state;
+    struct plan plan;
+    start(&plan, 3, "124");
+    (void)step(&plan);
+    take(&plan);
+    plan.sight.impaired[4] = true;
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
+    assert_false(plan.decision.propose);
+    assert_string_equal(plan.decision.text,
+                        "waiting: 1 of 3 voters would have a full or slow disk");
+    plan.sight.impaired[4] = false;
+    plan.view.impaired = plan.sight.impaired[2] = plan.sight.impaired[3] = true;
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
     assert_true(plan.decision.propose);
 }
 
@@ -419,6 +456,8 @@ int main(void) {
         cmocka_unit_test(test_members_keep_a_majority_alive),
         cmocka_unit_test(test_members_keep_a_majority_whole),
         cmocka_unit_test(test_members_leaving_leader_transfers_first),
+        cmocka_unit_test(test_members_leaving_leader_asks_each_fit_voter_once),
+        cmocka_unit_test(test_members_impaired_voters_add_no_margin),
         cmocka_unit_test(test_members_without_targets_only_leave),
         cmocka_unit_test(test_members_learners_need_no_joint),
         cmocka_unit_test(test_members_cancelled_targets_drop_the_learner),

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations_audit.h - counts the shards that violate the placement policy of their keyspace.
+// Invariants: a violation counts whether or not it can be repaired; deleted keyspaces have none.
+// Ownership:  the caller owns the struct, which begins zeroed.
+// Thread:     confined to the shard loop.
+// See:        api/node/node_verdict.h; tests/e2e/verdict_test.py
+#pragma once
+
+#include "controlplane/operations/operations.h"
+
+struct operations_violations {
+    uint32_t count;
+    uint32_t keyspace;  // of the last one
+};
+
+struct operations_audit {
+    struct operations_violations survival;
+    struct operations_violations regions;
+};
+
+// Adds the shards at the positions [begin, end) of the catalogue.
+void operations_audit(const struct operations *self, uint32_t begin, uint32_t end,
+                      struct operations_audit *audit);
