@@ -3,9 +3,14 @@
 
 #include "api/admin/admin_permit.h"
 #include "api/node/node_health.h"
+#include "api/node/node_metrics.h"
+#include "api/node/node_operations.h"
+#include "api/node/node_verdict.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/replica/replica_debt.h"
+#include "dataplane/replica/replica_room.h"
 
 enum { INCOMPLETE_MAX = 1000, LEADERLESS_MAX = 1000 };
 
@@ -57,12 +62,8 @@ void admin__cluster_init(struct admin_call *call) {
     admin__wait_before(call, has_heard_seeds, found);
 }
 
-// A connection that has closed shows a dead process sooner than its silence does.
 static bool is_alive(const struct admin_call *call, struct node_id id) {
-    struct transport_peer_stats stats = {0};
-    if (node_id_equal(id, node_self(call->admin->node)->id)) { return true; }
-    return transport_peer_stats(node_transport(call->admin->node), id, &stats) == STATUS_OK &&
-           stats.is_heard && node_health_hears(admin__core(call), id);
+    return node_verdict_is_alive(call->admin->node, id);
 }
 
 static bool is_gone(const struct catalog *catalog, uint32_t position) {
@@ -130,6 +131,38 @@ static void fill_incomplete(struct admin_call *call, struct node_core *core,
     }
 }
 
+struct findings {
+    struct admin_call *call;
+    Lightcone__V1__ClusterStatusResponse *response;
+};
+
+static void add_finding(void *ctx, const struct node_finding *finding) {
+    const struct findings *self = ctx;
+    Lightcone__V1__HealthFinding *out = admin__alloc(self->call, sizeof(*out));
+    lightcone__v1__health_finding__init(out);
+    out->check = admin__text(self->call, finding->check);
+    out->severity = admin__text(self->call, finding->severity);
+    out->text = admin__text(self->call, finding->text);
+    out->command = admin__text(self->call, finding->command);
+    ASSERT(self->response->n_findings < NODE_FINDINGS_MAX);
+    self->response->findings[self->response->n_findings++] = out;
+}
+
+static void fill_verdict(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *out) {
+    const Lightcone__V1__ClusterStatusRequest *request = (const void *)call->request;
+    if (request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_UNSPECIFIED) { return; }
+    struct findings findings = {call, out};
+    struct node_verdict verdict = {.local = request->health ==
+                                            LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE,
+                                   .found = add_finding,
+                                   .ctx = &findings};
+    struct node_survey survey;
+    node_survey_all(admin__core(call), &survey);
+    out->findings = admin__alloc(call, NODE_FINDINGS_MAX * sizeof(*out->findings));
+    node_verdict_check(&verdict, call->admin->node, &survey);
+    out->health = admin__text(call, node_verdict_name(&verdict));
+}
+
 static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *out) {
     struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct shard_descriptor *group =
@@ -144,10 +177,11 @@ static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResp
     fill_liveness(call, catalog, out);
     fill_incomplete(call, admin__core(call), out);
     admin__remarks(call, out);
+    fill_verdict(call, out);
 }
 
 // Every command begins with this call, so any user learns the versions. The rest is an operator's.
-void admin__cluster_status(struct admin_call *call) {
+static void reply_status(struct admin_call *call) {
     Lightcone__V1__ClusterStatusResponse response = LIGHTCONE__V1__CLUSTER_STATUS_RESPONSE__INIT;
     response.version = admin__text(call, RELEASE_VERSION);
     struct node_core *core = admin__core(call);
@@ -163,6 +197,39 @@ void admin__cluster_status(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
+static void catalog_answered(struct node_status_call *status,
+                             const struct node_replica_status *items, uint32_t count) {
+    struct admin_call *call =
+        (struct admin_call *)((char *)status - offsetof(struct admin_call, status));
+    for (uint32_t i = 0; i < count; i++) {
+        if (!node_id_equal(items[i].node, status->members.leader)) { continue; }
+        router_on_leader(node_core_router(admin__core(call)), SHARD_CATALOG, items[i].node,
+                         items[i].frontiers.term);
+    }
+    reply_status(call);
+}
+
+// A node without a replica of the catalogue has only a routing hint of its leader, so it asks.
+void admin__cluster_status(struct admin_call *call) {
+    const Lightcone__V1__ClusterStatusRequest *request = (const void *)call->request;
+    struct node_core *core = admin__core(call);
+    if (request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER && core != NULL &&
+        admin__oversees(call) && replica_table_find(node_core_table(core), SHARD_CATALOG) == NULL) {
+        call->status = (struct node_status_call){.shard = SHARD_CATALOG, .done = catalog_answered};
+        if (node_core_shard_status(core, &call->status) == STATUS_OK) { return; }
+    }
+    reply_status(call);
+}
+
+static void fill_disk(struct admin_call *call, Lightcone__V1__Node *out) {
+    const struct operations_health health =
+        node_core_health_of(admin__core(call), (struct node_id){out->id});
+    if (health.boot == 0) { return; }
+    const char *state = operations_is_impaired(&health) ? "slow" : "ok";
+    out->disk_state = admin__text(call, operations_is_full(&health) ? "full" : state);
+    out->disk_free_percent = health.free_percent;
+}
+
 void admin__node_list(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__NodeListResponse response = LIGHTCONE__V1__NODE_LIST_RESPONSE__INIT;
@@ -172,7 +239,10 @@ void admin__node_list(struct admin_call *call) {
         if (is_gone(catalog, i)) { continue; }
         Lightcone__V1__Node *out = admin__node(call, node);
         response.nodes[response.n_nodes++] = out;
-        if (is_alive(call, node->id)) { continue; }
+        if (is_alive(call, node->id)) {
+            fill_disk(call, out);
+            continue;
+        }
         if (node->state == CATALOG_NODE_LIVE) {
             out->state = LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT;
         }
@@ -247,12 +317,18 @@ void admin__node_show(struct admin_call *call) {
     response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
     response.version = admin__text(call, RELEASE_VERSION);
     response.disk_healthy = disk.state == NODE_DISK_OK;
-    response.disk_state = admin__text(call, node_disk_state_text(disk.state));
+    const bool full = replica_table_room(node_core_table(core)) != REPLICA_ROOM_ENOUGH;
+    const struct node_space space = node_metrics_space(call->admin->node);
+    response.disk_state = admin__text(
+        call, full && disk.state == NODE_DISK_OK ? "full" : node_disk_state_text(disk.state));
+    response.disk_free_bytes = space.free_size;
+    response.disk_reserve_bytes = space.reserve_size;
+    response.store_bytes = space.stores_size;
     response.disk_last_sync_us = disk.last_ns / 1000;
     response.disk_worst_sync_us = disk.worst_ns / 1000;
     response.disk_pending_sync_us = disk.pending_ns / 1000;
     const struct replica_debt_status debt = replica_table_debt(node_core_table(core));
-    response.write_state = admin__text(call, debt.state);
+    response.write_state = admin__text(call, full ? "refused" : debt.state);
     response.debt_percent = debt.debt / 10;
     response.skew_state = admin__skew_state(core);
     response.peers = admin__alloc(call, support->peer_count * sizeof(*response.peers));

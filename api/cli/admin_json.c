@@ -35,6 +35,10 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
                   node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE ||
                       (ordered && node->silent_ms == 0));
     cli_json_u64(object, "silent_ms", node->silent_ms);
+    if (node->disk_state[0] != '\0') {
+        cli_json_string(object, "disk_state", node->disk_state);
+        cli_json_u64(object, "disk_free_percent", node->disk_free_percent);
+    }
     cli_json_string(object, "rpc_address", node->rpc_address);
     cli_json_string(object, "peer_address", node->peer_address);
     cli_json_string(object, "region", node->region);

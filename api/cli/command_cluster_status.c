@@ -2,6 +2,7 @@
 // Speaks to one address directly, so that it answers for a node that belongs to no cluster, too.
 #include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
+#include "api/cli/findings.h"
 #include "api/cli/progress.h"
 #include "api/cli/session.h"
 #include "api/cli/text.h"
@@ -33,9 +34,15 @@ static void print_versions(struct table *table,
 
 enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_NS = 200000000 };
 
-// --- Shards that lack a whole copy: the leader of each knows, so all nodes are asked.
+// --- Some faults are known only to one node, or to a shard's leader, so all nodes are asked.
 
-static void add_incomplete(json_t *list, const Lightcone__V1__ClusterStatusResponse *status) {
+static void add_answer(json_t *object, const Lightcone__V1__ClusterStatusResponse *status) {
+    for (size_t i = 0; i < status->n_findings; i++) {
+        const Lightcone__V1__HealthFinding *it = status->findings[i];
+        findings_add(json_object_get(object, "findings"), it->check, it->severity, it->text,
+                     it->command);
+    }
+    json_t *list = json_object_get(object, "incomplete");
     for (size_t i = 0; i < status->n_incomplete; i++) {
         json_t *item = json_object();
         cli_json_u64(item, "shard", status->incomplete[i]->shard);
@@ -44,9 +51,18 @@ static void add_incomplete(json_t *list, const Lightcone__V1__ClusterStatusRespo
     }
 }
 
-// A node that does not answer leads nothing for long.
-static void ask_node(const char *address, const char *certs, json_t *list) {
+// A node whose certificate has expired cannot say so: the handshake fails. Any other failure may be
+// this machine's, since the node's peers hear it.
+static void add_failure(json_t *object, uint32_t node, struct err *err) {
+    const bool refused = err->status == STATUS_UNAUTHENTICATED;
+    err_wrap(err, "node %" PRIu32 " could not be checked", node);
+    findings_add(json_object_get(object, "findings"), refused ? "certificate" : "nodes",
+                 refused ? "warning" : "notice", err->message, "node list");
+}
+
+static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t *object) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
     struct lc_admin_call call = {
         .method = "ClusterStatus",
         .request = &request.base,
@@ -56,16 +72,20 @@ static void ask_node(const char *address, const char *certs, json_t *list) {
     };
     ProtobufCMessage *message = NULL;
     struct err err = {0};
-    if (lc_admin_direct(address, &call, &message, &err) != STATUS_OK) { return; }
-    add_incomplete(list, (const void *)message);
+    if (lc_admin_direct(node->rpc_address, &call, &message, &err) != STATUS_OK) {
+        add_failure(object, node->id, &err);
+        return;
+    }
+    add_answer(object, (const void *)message);
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-// Returns NULL for a user that is no operator, whose status has no figures.
-static json_t *incomplete_json(struct cli *cli,
-                               const Lightcone__V1__ClusterStatusResponse *status) {
-    json_t *list = json_array();
-    add_incomplete(list, status);
+// Returns false for a user that is no operator, whose status has no figures.
+static bool ask_all_nodes(struct cli *cli, const Lightcone__V1__ClusterStatusResponse *status,
+                          json_t *object) {
+    (void)json_object_set_new(object, "incomplete", json_array());
+    (void)json_object_set_new(object, "findings", json_array());
+    add_answer(object, status);
     Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
     struct lc_admin_call call = {
         .method = "NodeList",
@@ -76,23 +96,21 @@ static json_t *incomplete_json(struct cli *cli,
     ProtobufCMessage *message = NULL;
     struct session_addresses addresses;
     struct err err = {0};
-    if (status->initialized == 0 || session_addresses(cli, &addresses) != CLI_OK) { return list; }
+    if (status->initialized == 0 || session_addresses(cli, &addresses) != CLI_OK) { return true; }
     if (session_try(&addresses, &call, &message, &err) != STATUS_OK) {
         (void)session_try_failed(cli, &err);
-        if (err.status != STATUS_PERMISSION_DENIED) { return list; }
-        json_decref(list);
-        return NULL;
+        return err.status != STATUS_PERMISSION_DENIED;
     }
     const Lightcone__V1__NodeListResponse *nodes = (const void *)message;
     for (size_t i = 0; i < nodes->n_nodes; i++) {
         const Lightcone__V1__Node *node = nodes->nodes[i];
         if (node->id != status->served_by && node->silent_ms == 0 &&
             node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
-            ask_node(node->rpc_address, addresses.certs, list);
+            ask_node(node, addresses.certs, object);
         }
     }
     protobuf_c_message_free_unpacked(message, NULL);
-    return list;
+    return true;
 }
 
 // Adds a row "2: shard 16, 18". The list holds numbers, or objects with the member `noun`.
@@ -120,6 +138,17 @@ static void print_ids(struct table *table, const char *title, const char *noun, 
     buf_deinit(&text);
 }
 
+static void print_verdict(struct table *table, const json_t *object) {
+    const json_t *findings = json_object_get(object, "findings");
+    table_cell(table, "health");
+    table_cell(table, "%s", findings_verdict(findings));
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const json_t *finding = json_array_get(findings, i);
+        table_cell(table, "%s", json_string_value(json_object_get(finding, "severity")));
+        table_cell(table, "%s", json_string_value(json_object_get(finding, "text")));
+    }
+}
+
 static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResponse *status,
                          const json_t *object) {
     static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
@@ -128,6 +157,7 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     table_init(&table, columns, 2);
     table_cell(&table, "cluster");
     table_cell(&table, "%s", json_string_value(json_object_get(object, "cluster_id")));
+    print_verdict(&table, object);
     table_cell(&table, "nodes live");
     table_cell(&table, "%" PRIu32 " of %" PRIu32, status->node_live_count, status->node_count);
     print_ids(&table, "away", "node", json_object_get(object, "away"),
@@ -209,10 +239,24 @@ static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
     return incomplete_count > 0 ? "not every replica has a whole copy" : NULL;
 }
 
+// Returns the worst fault, or NULL. A node of an older release, or without a cluster, has no findings,
+// so its figures count too.
+static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *status, json_t *object) {
+    json_t *findings = json_object_get(object, "findings");
+    const char *fault = fault_of(status, json_array_size(json_object_get(object, "incomplete")));
+    if (fault != NULL && (status->health[0] == '\0' || findings_fault(findings) == NULL)) {
+        const bool serves = status->node_count > 0 && status->shard_leaderless_count == 0;
+        findings_add(findings, "nodes", serves ? "warning" : "critical", fault, "cluster status");
+    }
+    cli_json_string(object, "health", findings_verdict(findings));
+    return findings_fault(findings);
+}
+
 // --- Waiting. One node's word is not enough: it takes a dead node for alive during two seconds.
 
 static enum status check_node(const struct session_addresses *addresses, struct err *err) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
     const struct lc_admin_call call = {
         .method = "ClusterStatus",
         .request = &request.base,
@@ -224,6 +268,11 @@ static enum status check_node(const struct session_addresses *addresses, struct 
     if (st != STATUS_OK) { return st; }
     const Lightcone__V1__ClusterStatusResponse *status = (const void *)message;
     const char *fault = fault_of(status, status->n_incomplete);
+    for (size_t i = 0; i < status->n_findings && fault == NULL; i++) {
+        if (strcmp(status->findings[i]->check, "disk") == 0) {
+            fault = "not every disk is able to take writes";
+        }
+    }
     protobuf_c_message_free_unpacked(message, NULL);
     return fault == NULL ? STATUS_OK : err_set(err, STATUS_UNAVAILABLE, "%s", fault);
 }
@@ -281,6 +330,7 @@ static enum cli_exit wait_healthy(struct cli *cli) {
 
 static enum cli_exit run_status(struct cli *cli) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER;
     struct lc_admin_call call = {
         .method = "ClusterStatus",
         .request = &request.base,
@@ -292,13 +342,13 @@ static enum cli_exit run_status(struct cli *cli) {
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ClusterStatusResponse *status = (void *)message;
-    json_t *incomplete = incomplete_json(cli, status);
-    if (incomplete == NULL) {
+    json_t *object = status_json(status);
+    if (!ask_all_nodes(cli, status, object)) {
+        json_decref(object);
         lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
         return CLI_FAILED;
     }
-    json_t *object = status_json(status);
-    (void)json_object_set_new(object, "incomplete", incomplete);
+    const char *fault = add_verdict(status, object);
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_incref(object));
     } else if (status->initialized == 0) {
@@ -309,9 +359,7 @@ static enum cli_exit run_status(struct cli *cli) {
     } else {
         print_status(cli, status, object);
     }
-    const size_t incomplete_count = json_array_size(json_object_get(object, "incomplete"));
-    const char *fault = args_flag(&cli->args, "check") ? fault_of(status, incomplete_count) : NULL;
-    if (exit == CLI_OK && fault != NULL) {
+    if (exit == CLI_OK && fault != NULL && args_flag(&cli->args, "check")) {
         exit = cli_fail(cli, &(struct cli_error){STATUS_UNAVAILABLE, .message = fault});
     }
     json_decref(object);
@@ -320,13 +368,12 @@ static enum cli_exit run_status(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "check",
-     .kind = ARGS_FLAG,
-     .help = "exit with 1 when a node is away, or a shard lacks a leader or a whole copy"},
+    {.name = "check", .kind = ARGS_FLAG, .help = "exit with 1 unless the cluster is healthy"},
     {.name = "wait-healthy",
      .kind = ARGS_FLAG,
-     .help = "wait until every node answers and finds none of these faults; with --timeout, "
-             "exit with 1 after that time"},
+     .help =
+         "wait until a node may be restarted: all answer, no disk is full or slow, and "
+         "every shard has a leader and complete replicas; with --timeout, exit with 1 after that time"},
 };
 
 const struct cli_command commands_cluster_status = {
@@ -335,8 +382,9 @@ const struct cli_command commands_cluster_status = {
     .operands = "",
     .summary = "nodes, shards and the catalogue at a glance",
     .details =
-        "WITHOUT A WHOLE COPY names shards of which a replica waits for a snapshot or is getting\n"
-        "one: until then one more loss weighs heavier. `shard show` tells how far it is.",
+        "HEALTH is `unavailable` with a critical finding, `degraded` with a warning, and else\n"
+        "`healthy`. WITHOUT A WHOLE COPY names shards with a replica that awaits a snapshot, so\n"
+        "they tolerate fewer failures. `shard show` has the progress.",
     .examples = "  lightcone cluster status\n"
                 "  lightcone cluster status --check\n"
                 "  lightcone cluster status --wait-healthy --timeout 300000\n"

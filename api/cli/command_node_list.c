@@ -16,9 +16,11 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         {.title = "REGION", .elastic = true},
         {.title = "ZONE", .elastic = true},
         {.title = "SILENT FOR"},
+        {.title = "DISK"},
+        {.title = "FREE", .right = true},
     };
     struct table table;
-    table_init(&table, columns, 7);
+    table_init(&table, columns, 9);
     for (size_t i = 0; i < list->n_nodes; i++) {
         const Lightcone__V1__Node *node = list->nodes[i];
         table_cell(&table, "%" PRIu32, node->id);
@@ -31,6 +33,13 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         table_cell(&table, "%s",
                    node->silent_ms == 0 ? "-"
                                         : text_format_duration(node->silent_ms * 1000000, silent));
+        if (node->disk_state[0] != '\0') {
+            table_cell(&table, "%s", node->disk_state);
+            table_cell(&table, "%" PRIu32 "%%", node->disk_free_percent);
+        } else {
+            table_cell(&table, "-");
+            table_cell(&table, "-");
+        }
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);

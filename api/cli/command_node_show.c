@@ -48,6 +48,15 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     table_cell(&table, "%s, last sync %.3f ms, longest %.3f ms%s", show->disk_state,
                (double)show->disk_last_sync_us / 1e3, (double)show->disk_worst_sync_us / 1e3,
                show->disk_pending_sync_us > 0 ? ", one under way" : "");
+    if (show->disk_free_bytes + show->disk_reserve_bytes > 0) {  // an older node does not tell
+        char reserve[TEXT_SIZE];
+        char stores[TEXT_SIZE];
+        table_cell(&table, "space");
+        table_cell(&table, "%s free, reserve %s, stores %s",
+                   text_format_size(show->disk_free_bytes, text),
+                   text_format_size(show->disk_reserve_bytes, reserve),
+                   text_format_size(show->store_bytes, stores));
+    }
     if (show->write_state[0] != '\0') {  // an older node does not tell
         table_cell(&table, "writes");
         table_cell(&table, "%s, debt %" PRIu32 " %%", show->write_state, show->debt_percent);
@@ -90,6 +99,9 @@ static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
     cli_json_u64(object, "disk_last_sync_us", show->disk_last_sync_us);
     cli_json_u64(object, "disk_worst_sync_us", show->disk_worst_sync_us);
     cli_json_u64(object, "disk_pending_sync_us", show->disk_pending_sync_us);
+    cli_json_u64(object, "disk_free_bytes", show->disk_free_bytes);
+    cli_json_u64(object, "disk_reserve_bytes", show->disk_reserve_bytes);
+    cli_json_u64(object, "store_bytes", show->store_bytes);
     cli_json_string(object, "write_state", show->write_state);
     cli_json_u64(object, "debt_percent", show->debt_percent);
     cli_json_string(object, "skew_state", admin_json_skew_state(show->skew_state));

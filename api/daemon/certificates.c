@@ -27,6 +27,13 @@ static void warn_of_end(const char *which, int64_t end_s) {
     }
 }
 
+static void log_if_expired(const char *which, int64_t end_s) {
+    char text[TLS_TIME_SIZE];
+    if (end_s >= now_s()) { return; }
+    LOG_ERROR("tls.expired", LOG_STR("certificate", which),
+              LOG_STR("at", tls_time_format(end_s, text)));
+}
+
 static void set_expiry(const char *which, int64_t end_s) {
     const int64_t most_s = INT64_MAX / SECOND_NS;  // certificates without an end name the year 9999
     metrics_set(METRIC_certificate_expiry_timestamp_seconds, which,
@@ -50,6 +57,8 @@ static void report(struct certificates *self, bool is_new) {
         warn_of_end("node", set->expires_s);
         warn_of_end("ca", set->ca_expires_s);
     }
+    log_if_expired("node", set->expires_s);
+    log_if_expired("ca", set->ca_expires_s);
     tls_set_unref(set);
 }
 

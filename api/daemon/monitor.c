@@ -6,6 +6,7 @@
 #include "api/http/http.h"
 #include "api/node/node_metrics.h"
 #include "api/node/node_ready.h"
+#include "api/node/node_verdict.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
@@ -57,6 +58,9 @@ static bool write_readiness(void *ctx, struct buf *body) {
     char text[80];
     if (self->stopping) { return answer(body, false, "the node is stopping\n"); }
     if (self->turned_ns == 0) { return answer(body, false, "the node opens its stores\n"); }
+    if (node_verdict_certificate_s(self->node) < 0) {
+        return answer(body, false, "the certificate of the node or of its CA has expired\n");
+    }
     switch (atomic_load(&self->step)) {
     case NODE_READY_IDENTITY:
         return answer(body, false, "the node waits for `cluster init`, or for a node of `join`\n");

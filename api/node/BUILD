@@ -151,10 +151,12 @@ lightcone_cc_library(
         "node_roster.c",
         "node_reads.c",
         "node_sweep.c",
+        "node_verdict.c",
     ],
     hdrs = [
         "node.h",
         "node_metrics.h",
+        "node_verdict.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -33,7 +33,10 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
     struct outbox_walk walk;
     outbox_walk_open(&walk, apply_effects(core->apply, shard->id), self->at);
     for (; *room > 0 && outbox_walk_next(&walk) == STATUS_OK; (*room)--) {
-        if (walk.at.topic >= COMMAND_TOPIC_DEAD) { continue; }
+        if (walk.at.topic >= COMMAND_TOPIC_DEAD) {
+            self->dead_count++;
+            continue;
+        }
         const struct hlc_ts commit = walk.at.position.commit;
         self->oldest = self->count++ == 0 ? commit : hlc_smaller(self->oldest, commit);
     }
@@ -46,6 +49,8 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
 
 static void publish(const struct node_backlog *self, struct node_core *core) {
     const int64_t age_us = (int64_t)node_core_wall_us(core) - (int64_t)hlc_wall_us(self->oldest);
+    core->dead_letters = self->dead_count;
+    metrics_set(METRIC_outbox_dead_letters, NULL, (int64_t)self->dead_count);
     metrics_set(METRIC_outbox_pending_messages, NULL, (int64_t)self->count);
     metrics_set(METRIC_outbox_oldest_seconds, NULL,
                 self->count > 0 && age_us > 0 ? age_us * 1000 : 0);
@@ -68,4 +73,9 @@ void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64
     self->due_ns += PASS_NS;
     self->position = 0;
     self->count = 0;
+    self->dead_count = 0;
+}
+
+uint64_t node_backlog_dead_letters(const struct node_core *core) {
+    return core->dead_letters;
 }

@@ -14,8 +14,11 @@ struct node_backlog {
     struct command_effect at;  // the record found last in it; an empty key = none yet
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint64_t count;
+    uint64_t dead_count;
     struct hlc_ts oldest;
 };
 
 // Goes on counting when it is due, and sets the gauges at the end of a pass.
 void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64_t now_ns);
+// Returns the dead letters that the latest complete pass has found.
+uint64_t node_backlog_dead_letters(const struct node_core *core);

@@ -4,6 +4,8 @@
 
 #include "api/node/node_internal.h"
 #include "api/node/node_skew.h"
+#include "api/node/node_verdict.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/obs/metrics.h"
 
 #include <stdio.h>
@@ -73,23 +75,56 @@ static void set_core(const struct node *node) {
     set(METRIC_log_sync_pending_seconds, NULL, disk.pending_ns);
     set(METRIC_disk_healthy, NULL, disk.state == NODE_DISK_OK);
     set(METRIC_cluster_version, NULL, node_core_cluster_version(node->core));
+}
+
+static void retire_peer(struct node_id id) {
+    char label[16];
+    (void)snprintf(label, sizeof(label), "%u", id.v);
+    metric_retire(metric_of(METRIC_peer_up, label, NULL));
+    metric_retire(metric_of(METRIC_peer_queue_bytes, label, NULL));
+    metric_retire(metric_of(METRIC_peer_round_trip_seconds, label, NULL));
+}
+
+static bool has_left(const struct catalog *catalog, struct node_id id) {
+    const struct catalog_node *known = catalog_node(catalog, id);
+    return known != NULL ? known->state == CATALOG_NODE_DECOMMISSIONED
+                         : catalog_node_is_removed(catalog, id);
+}
+
+static void set_peers(struct node_metrics *self, const struct node *node) {
     const struct catalog *catalog = node_core_catalog(node->core);
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        if (has_left(catalog, self->peers[i])) { retire_peer(self->peers[i]); }
+    }
+    self->peer_count = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id id = catalog_node_at(catalog, i)->id;
-        if (!node_id_equal(id, node->self.id)) { set_peer(node, id); }
+        if (node_id_equal(id, node->self.id) || has_left(catalog, id)) { continue; }
+        self->peers[self->peer_count++] = id;
+        set_peer(node, id);
     }
+}
+
+static void set_verdict(struct node *node, const struct node_survey *survey) {
+    struct node_verdict verdict = {.local = false};
+    node_verdict_check(&verdict, node, survey);
+    for (enum node_check check = 0; check < NODE_CHECK_COUNT; check++) {
+        set(METRIC_health_problems, node_check_name(check), verdict.problems[check]);
+    }
+    set(METRIC_health_status, NULL, verdict.worst);
 }
 
 void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns) {
     if (node->core == NULL) { return; }
     rocksdb_engine_count_blocks(loop_random(node->loop) % TURNS_A_COUNTED_ONE == 0);
-    node_survey_step(&self->survey, node->core, now_ns);
+    if (node_survey_step(&self->survey, node->core, now_ns)) { set_verdict(node, &self->survey); }
     node_backlog_step(&self->backlog, node->core, now_ns);
     if (now_ns < self->due_ns) { return; }
     self->due_ns = now_ns + GAUGES_NS;
     set_transport(node);
     set_clock(node, now_ns);
     set_core(node);
+    set_peers(self, node);
     const struct rocksdb_engine_blocks blocks = rocksdb_engine_blocks();
     set(METRIC_store_cache_requests_total, "hit",
         blocks.cached * TURNS_A_COUNTED_ONE + node->reads.cached);
@@ -117,4 +152,16 @@ void node_metrics_scrape(struct node *node) {
     node__reads_measure(node);
     set_store("data", node->data_engine);
     set_store("log", node->log_engine);
+}
+
+struct node_space node_metrics_space(const struct node *node) {
+    struct engine_pressure data;
+    struct engine_pressure log;
+    engine_pressure(node->data_engine, &data);
+    engine_pressure(node->log_engine, &log);
+    return (struct node_space){.free_size = data.disk_free_size < log.disk_free_size
+                                                ? data.disk_free_size
+                                                : log.disk_free_size,
+                               .reserve_size = node->options.disk_reserve_size,
+                               .stores_size = data.files_size + log.files_size};
 }

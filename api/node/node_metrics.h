@@ -14,9 +14,19 @@ struct node_metrics {
     uint64_t due_ns;
     struct node_survey survey;
     struct node_backlog backlog;
+    uint32_t peer_count;
+    struct node_id peers[CATALOG_NODES_MAX];  // that may have series
 };
 
 // The shard loop, at the end of each turn.
 void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns);
 // Any thread, before a scrape: sets what matters most while the loop hangs, its stores and queue.
 void node_metrics_scrape(struct node *node);
+
+struct node_space {
+    uint64_t free_size;  // of the fuller disk
+    uint64_t reserve_size;
+    uint64_t stores_size;
+};
+// Any thread.
+struct node_space node_metrics_space(const struct node *node);

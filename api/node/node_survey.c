@@ -4,6 +4,8 @@
 #include "api/node/node_survey.h"
 
 #include "api/node/node_core_internal.h"
+#include "api/node/node_operations.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/obs/metrics.h"
 
 #define PASS_NS UINT64_C(1000000000)
@@ -60,14 +62,68 @@ void node_survey_shard(struct node_core *core, const struct node_hearing *hearin
     }
 }
 
+static void note(struct node_shards *self, struct shard_id shard) {
+    if (self->count < NODE_SURVEY_NAMED) { self->first[self->count] = shard; }
+    self->count++;
+}
+
+struct disks {
+    uint32_t full_count;
+    uint32_t impaired_count;
+    struct node_id full[CATALOG_NODES_MAX];
+    struct node_id impaired[CATALOG_NODES_MAX];
+};
+
+static void find_disks(const struct node_core *core, struct disks *out) {
+    *out = (struct disks){0};
+    for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
+        const struct node_id node = catalog_node_at(core->catalog, i)->id;
+        const struct operations_health health = node_core_health_of(core, node);
+        if (operations_is_full(&health)) { out->full[out->full_count++] = node; }
+        if (operations_is_impaired(&health)) { out->impaired[out->impaired_count++] = node; }
+    }
+}
+
+// Returns 0 for the catalogue's shard, and for a deleted keyspace.
+static uint32_t voters_wanted(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    const struct slice start = bytes_slice(shard->start);
+    if (start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return 0; }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_shown(catalog, shard_keyspace_of(start));
+    return keyspace != NULL ? catalog_keyspace_voters(keyspace) : 0;
+}
+
+static void add_voters(struct node_survey *self, const struct shard_descriptor *shard,
+                       uint32_t wanted, const struct node_hearing *hearing,
+                       const struct disks *disks) {
+    uint32_t voters = 0;
+    uint32_t heard = 0;
+    uint32_t full = 0;
+    uint32_t impaired = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct node_id node = shard->replicas[i].node;
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        voters++;
+        if (!node_hearing_has(hearing, node)) { continue; }
+        heard++;
+        full += is_among(node, disks->full, disks->full_count);
+        impaired += is_among(node, disks->impaired, disks->impaired_count);
+    }
+    if (heard - impaired < larger(voters, wanted)) { note(&self->under_replicated, shard->id); }
+    if (wanted > 0 && full > 0 && full == heard) { note(&self->unwritable, shard->id); }
+}
+
 static void add(struct node_survey *self, const struct replica *replica,
                 const struct node_trouble *trouble) {
     if (replica != NULL && replica_is_leader(replica)) {
+        struct node_id nodes[RAFT_MEMBERS_MAX];
+        if (replica_incomplete(replica, nodes) > 0) {
+            note(&self->incomplete, replica_shard(replica));
+        }
         self->leaders++;
     } else if (replica != NULL) {
         self->followers++;
     }
-    self->leaderless += trouble->leaderless;
     self->short_of_voters += trouble->voters_short > 0;
     self->worst.replication_lag = larger(self->worst.replication_lag, trouble->replication_lag);
     self->worst.apply_lag = larger(self->worst.apply_lag, trouble->apply_lag);
@@ -77,7 +133,7 @@ static void add(struct node_survey *self, const struct replica *replica,
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
-    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless);
+    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count);
     metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
     metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
     metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
@@ -85,21 +141,37 @@ static void publish(const struct node_survey *self) {
                 (int64_t)self->worst.closed_age_us * 1000);
 }
 
-void node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
-    const uint32_t count = catalog_shard_count(core->catalog);
-    if (self->position == 0) {
-        if (now_ns < self->due_ns) { return; }
-        self->due_ns = now_ns + larger(PASS_NS, count * PASS_NS_A_SHARD);
-    }
+static void advance(struct node_survey *self, struct node_core *core, uint32_t end) {
     struct node_hearing hearing;
+    struct disks disks;
     node_health_hearing(core, &hearing);
-    for (uint32_t i = 0; i < NODE_SURVEY_STEP && self->position < count; i++) {
+    find_disks(core, &disks);
+    operations_audit(node_core__operations(core), self->position, end, &self->placement);
+    while (self->position < end) {
         const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
+        if (trouble.leaderless) { note(&self->leaderless, shard->id); }
         add(self, replica_table_find(core->table, shard->id), &trouble);
+        add_voters(self, shard, voters_wanted(core->catalog, shard), &hearing, &disks);
     }
-    if (self->position < count) { return; }
+}
+
+bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
+    const uint32_t count = catalog_shard_count(core->catalog);
+    if (self->position == 0) {
+        if (now_ns < self->due_ns) { return false; }
+        *self = (struct node_survey){.due_ns = now_ns + larger(PASS_NS, count * PASS_NS_A_SHARD)};
+    }
+    const uint32_t end = self->position + NODE_SURVEY_STEP;
+    advance(self, core, end < count ? end : count);
+    if (self->position < count) { return false; }
     publish(self);
-    *self = (struct node_survey){.due_ns = self->due_ns};
+    self->position = 0;
+    return true;
+}
+
+void node_survey_all(struct node_core *core, struct node_survey *out) {
+    *out = (struct node_survey){0};
+    advance(out, core, catalog_shard_count(core->catalog));
 }

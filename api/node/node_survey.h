@@ -8,8 +8,9 @@
 #pragma once
 
 #include "api/node/node_health.h"
+#include "controlplane/operations/operations_audit.h"
 
-enum { NODE_SURVEY_STEP = 1000 };
+enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
 
 // Zeros stand for all that is well, or that only another node can see.
 struct node_trouble {
@@ -23,14 +24,26 @@ struct node_trouble {
 void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
                        const struct shard_descriptor *shard, struct node_trouble *out);
 
+struct node_shards {
+    uint32_t count;
+    struct shard_id first[NODE_SURVEY_NAMED];
+};
+
 // A pass over all shards of the catalogue.
 struct node_survey {
     uint64_t due_ns;
     uint32_t position;
-    uint32_t leaders, followers, leaderless, short_of_voters;
+    uint32_t leaders, followers, short_of_voters;
+    struct node_shards leaderless;
+    struct node_shards unwritable;        // every voter that is heard has a full disk
+    struct node_shards under_replicated;  // fewer voters are heard and able than are wanted
+    struct node_shards incomplete;        // led here, with a replica that awaits a snapshot
+    struct operations_audit placement;
     struct node_trouble worst;
 };
 
 // Goes on with the pass, and sets the gauges at its end. One begins each second, or less often
-// beyond 2500 shards.
-void node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
+// beyond 2500 shards. Returns true at the end; the result stays until the next pass begins.
+bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
+// Makes a whole pass at once, and sets no gauge.
+void node_survey_all(struct node_core *core, struct node_survey *out);

@@ -35,6 +35,7 @@ struct metric {
     struct metric *_Atomic next;  // released when it is linked, acquired by each walk
     char labels[LABELS_MAX][LABEL_SIZE];
     _Atomic int64_t value;  // of a histogram: the sum
+    atomic_bool retired;
     uint32_t bucket_count;
     _Atomic uint64_t buckets[];
 };
@@ -103,6 +104,10 @@ int64_t metric_value(const struct metric *self) {
         count += atomic_load(&self->buckets[i]);
     }
     return (int64_t)count;
+}
+
+void metric_retire(struct metric *self) {
+    atomic_store(&self->retired, true);
 }
 
 // --- Export
@@ -179,6 +184,7 @@ static void put_family(struct writer *self, enum metric_name name) {
     put(self, "# HELP %s%s %s\n", self->prefix, family->name, family->help);
     put(self, "# TYPE %s%s %s\n", self->prefix, family->name, types[family->type]);
     for (; at != NULL; at = atomic_load(&at->next)) {
+        if (atomic_load(&at->retired)) { continue; }
         if (family->type == METRIC_HISTOGRAM) {
             put_histogram(self, at);
         } else {

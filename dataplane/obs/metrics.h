@@ -32,6 +32,9 @@ void metric_observe(struct metric *self, uint64_t ns);
 // Returns the value; of a histogram, the number of durations.
 int64_t metric_value(const struct metric *self);
 
+// Stops exporting the series, permanently. The pointer stays valid.
+void metric_retire(struct metric *self);
+
 // Shorthands for metrics with at most one label.
 static inline void metrics_count(enum metric_name name, const char *label) {
     metric_add(metric_of(name, label, NULL), 1);

@@ -63,6 +63,8 @@ X(GAUGE, read_waiting_jobs, "Reads and walks that wait for a thread.", "rank")  
 X(COUNTER, read_refused_total, "Reads and walks refused by read.waiting_max.", "rank")             \
 X(HISTOGRAM, loop_turn_duration_seconds, "Time that turns of the shard loop took.", NULL)          \
 X(GAUGE, loop_queue_tasks, "Tasks that wait for the shard loop.", NULL)                            \
+X(GAUGE, health_status, "The health verdict: 0 healthy, 1 degraded, 2 unavailable.", NULL)         \
+X(GAUGE, health_problems, "Warnings and critical findings of a health check.", "check")            \
 X(GAUGE, cluster_version, "Version of the formats that this node writes.", NULL)                   \
 X(COUNTER, log_lines_total, "Lines of the log.", "level")                                          \
 X(COUNTER, log_dropped_lines_total, "Lines that the reader of the log did not take.", NULL)        \
@@ -75,5 +77,6 @@ X(GAUGE, certificate_expiry_timestamp_seconds, "Its end, as Unix time.", "certif
 X(GAUGE, process_start_time_seconds, "Start of the process, as Unix time.", NULL)                  \
 X(GAUGE, outbox_pending_messages, "Effects that wait in the shards led here.", NULL)               \
 X(GAUGE, outbox_oldest_seconds, "Time since the commit of the oldest of them.", NULL)              \
+X(GAUGE, outbox_dead_letters, "Dead letters in the shards led here.", NULL)                        \
 X(COUNTER, outbox_deliveries_total, "Deliveries of effects, by their answer.", "result")
 // clang-format on

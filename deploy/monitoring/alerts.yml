@@ -3,6 +3,13 @@
 groups:
   - name: lightcone
     rules:
+      - alert: ClusterUnhealthy
+        expr: max(lightcone_health_status) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The health verdict is degraded or unavailable"
+          runbook: docs/OPERATIONS.md#clusterunhealthy
       - alert: NodeDown
         expr: up{job="lightcone"} == 0
         for: 2m

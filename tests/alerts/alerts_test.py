@@ -84,6 +84,8 @@ class IncidentTest(unittest.TestCase):
         self.nodes[2].kill()
         self.fires("NodeDown", self.nodes[2])
         self.fires("FewVoters", self.nodes[0])
+        self.fires("ClusterUnhealthy")
+        self.shows("ClusterUnhealthy", r"^health +degraded", r"^warning +node 3 is unreachable")
         self.shows("NodeDown", r"2 of 3", r"^ *3 +suspect")
         self.shows("FewVoters", r"^ *16 .*1 voter short", r"^ *3 +suspect")
         self.assertEqual(set(self.prometheus.firing()) & {"NoLeader", "Errors"}, set())
@@ -97,7 +99,7 @@ class IncidentTest(unittest.TestCase):
         self.shows("Errors", r"^ *16 .*no leader")
         for node in self.nodes[1:]:
             node.start()
-        self.ends("NodeDown", "FewVoters", "NoLeader")
+        self.ends("ClusterUnhealthy", "NodeDown", "FewVoters", "NoLeader")
 
     def test_disks_are_slow(self):
         library = slow_sync_library(self.enterContext(tempfile.TemporaryDirectory()))

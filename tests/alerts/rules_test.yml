@@ -3,6 +3,14 @@
 rule_files: [../../deploy/monitoring/alerts.yml]
 evaluation_interval: 30s
 tests:
+  - name: ClusterUnhealthy
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_health_status{instance="a"}', values: '0x9 1x40'}
+      - {series: 'lightcone_health_status{instance="b"}', values: '0x50'}
+    promql_expr_test:
+      - {expr: &ClusterUnhealthy 'count by (instance) (ALERTS{alertname="ClusterUnhealthy",alertstate="firing"})', eval_time: 19m, exp_samples: []}
+      - {expr: *ClusterUnhealthy, eval_time: 20m, exp_samples: [{labels: '{}', value: 1}]}
   - name: NodeDown
     interval: 30s
     input_series:

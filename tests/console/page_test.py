@@ -137,7 +137,7 @@ class DevelopmentClusterTest(PageCase):
         wait(lambda: cli("shard", "move", str(shard), "--from", str(other), "--to", "4", address=nodes[other], check=False).returncode == 0, 60,
              "the order")
         self.lightcone("dev", "kill", 4)
-        browser.shows(".verdict", "^Needs attention .*Node 4 is away")
+        browser.shows(".verdict", "^Needs attention .*Node 4 is unreachable")
         browser.shows(".figures", "Nodes live 3 of 4")
         browser.shows("[data-node='4']", r"^4 suspect .* no answer silent for \d+ s")
         browser.shows("#hot", "No answer from node 4")
@@ -188,10 +188,11 @@ class OtherClustersTest(PageCase):
         cluster.found().create("shop", 2)
         browser.shows("#verdict", "^Healthy$")
         browser.shows("[data-link='region1 region2']", r"no coordinates [\d.]+ ms")
+        browser.shows("[data-node='1'] .free", r"\d .iB")
         frozen, killed, _ = cluster.nodes  # the console asks the frozen one first
         number = next(number for number, node in cluster.node_ids().items() if node is frozen)
         frozen.pause()
-        browser.shows(".verdict", rf"^Needs attention Node {number} is away.* 3 shards short of a voter")
+        browser.shows(".verdict", rf"^Needs attention Node {number} is unreachable.* Region region1 is down.* 3 shards under-replicated")
         killed.kill()
         browser.shows(".verdict", r"^Shards are unavailable .*\d shards without a leader")
         browser.shows("#slow", "no leader answers")

@@ -68,6 +68,10 @@ SLOW = {
     ],
     "tls_client_test": ["ChangeTest"],
     "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
+    "verdict_test": [
+        "VerdictTest.test_a_certificate_expires",
+        "VerdictTest.test_a_wrong_clock_and_cluster_time_that_is_ahead",
+    ],
     "watch_test": ["WatchTest.test_a_history_beyond_one_walk_comes_in_order"],
 }
 

@@ -53,6 +53,7 @@ class SubscribeTest(TopicCase):
         letter, = json.loads(self.outbox("dead list", "--format", "json").stdout)["effects"]
         self.assertEqual((letter["payload"], letter["reason"], self.tally()["dead"]), ("bad", "x" + "ü" * 127, 1))
         self.assertRegex(self.outbox("dead list").stdout, r"BURIED +PAYLOAD +REASON\na .* bad +xü")
+        wait(lambda: "dead letter" in self.cli("cluster", "status").stdout, 60, "a notice of the dead letter")
         self.assertEqual(self.outbox("dead back", "a").stdout, "1 sent back\n")
         again, = consumer.take(done=True)
         self.assertEqual((again.id, again.effect, again.position > good.position), (first.id, first.effect, True))

@@ -1,64 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-// Judges the cluster. It is healthy only when every source of the verdict has answered lately and names no fault.
+// Shows the verdict of `cluster status`. It says "Healthy" only while the nodes, clocks and shards have recent figures too.
 import { h, show } from './dom.js';
 import { feed } from './feed.js';
-import { count, duration, largest, plain, plural, rate, some, span, sum } from './format.js';
+import { count, duration, largest, plain, plural, rate, span, sum } from './format.js';
 import { silentNodes } from './panel.js';
 
-// The thresholds of the alerts StuckLock and ReplicaBehind.
-const LOCK_US_MAX = 10e6;
-const LAG_MAX = 10000;
 const OUTBOX_LATE_US = 60e6;
 const FINDINGS_SHOWN = 8;
 const HISTORY = 60;
 const TITLES = { bad: 'Shards are unavailable', warn: 'Needs attention', unknown: 'Not all is known' };
+const LEVELS = { critical: 'bad', warning: 'warn', notice: 'note' };
 const JUDGED = { nodes: 'nodes', clocks: 'clocks', worst: 'shards' };
 
 const finding = (level, text, command) => ({ level, text, command });
+const sentence = text => text[0].toUpperCase() + text.slice(1);
 export const isLate = topic => topic.oldest_age_us > OUTBOX_LATE_US && topic.effects > 0 &&
   (topic.paused || topic.keys_ready + topic.keys_sent + topic.keys_parked > 0);
 
-function* ofShards(status) {
-  const worst = feed('worst').fresh?.shards ?? [];
-  const those = (level, ids, text, command, total = ids.length) =>
-    (total > 0 ? [finding(level, `${plural(total, 'shard')} ${text}: ${some(ids)}`, command)] : []);
-  const where = test => worst.filter(test).map(shard => shard.id);
-  yield* those('bad', status.leaderless, 'without a leader', 'shard list --worst', status.shard_leaderless_count);
-  if (!status.shard_leaderless_count) {
-    yield* those('warn', where(shard => !shard.leader), 'whose leader does not answer', 'shard list --worst');
-  }
-  yield* those('warn', where(shard => shard.voters_short), 'short of a voter', 'shard list --worst');
-  yield* those('warn', [...new Set(status.incomplete.map(it => it.shard))], 'with a replica that lacks a whole copy', 'cluster status');
-  yield* those('warn', where(shard => shard.lock_age_us > LOCK_US_MAX), 'with keys locked for over 10 s', 'txn list');
-  yield* those('warn', where(shard => Math.max(shard.replication_lag, shard.apply_lag) > LAG_MAX), 'with a replica far behind',
-    'shard list --worst');
-}
-
-function* ofNodes(status) {
-  const nodes = feed('nodes').fresh?.nodes ?? [];
-  const clocks = feed('clocks').fresh;
-  const gone = id => nodes.some(node => node.id === id && node.state === 'decommissioned');
-  for (const id of new Set([...status.away, ...silentNodes(clocks)].filter(it => !gone(it)))) {
-    const silent = nodes.find(node => node.id === id)?.silent_ms;
-    const text = status.away.includes(id) ? `is away${silent ? `, silent for ${span(silent)}` : ''}` : 'does not answer this console';
-    yield finding('warn', `Node ${id} ${text}`, 'node list');
-  }
-  for (const clock of clocks?.nodes ?? []) {
-    if (clock.error || clock.state === 'synced') continue;
-    yield finding('warn', `The clock of node ${clock.node} is ${clock.state}: ${clock.reason}`, `node skew ${clock.node}`);
-  }
-  for (const node of nodes.filter(it => it.alive)) {
-    const shown = feed(`node/${node.id}`).fresh;
-    if (shown && !shown.disk_healthy) yield finding('warn', `The disk of node ${node.id} is ${shown.disk_state}`, `node show ${node.id}`);
-  }
-}
-
 function* findings(status) {
-  if (!status.catalog_leader) yield finding('bad', `Node ${status.served_by} knows no leader of the catalogue`, 'cluster status');
-  yield* ofNodes(status);
-  yield* ofShards(status);
-  for (const remark of status.remarks.filter(it => !status.away.some(id => it.startsWith(`node ${id}, suspect:`)))) {
-    yield finding('warn', remark[0].toUpperCase() + remark.slice(1), 'op list');
+  // Dead letters are named by topic below.
+  for (const it of status.findings.filter(({ check }) => check !== 'dead_letters')) {
+    yield finding(LEVELS[it.severity] ?? 'warn', sentence(it.text), it.command);
+  }
+  for (const remark of status.remarks.filter(it => /^node \d+, (drained|leaving|dead|lost):/.test(it))) {
+    yield finding('note', sentence(remark), 'op list');
+  }
+  for (const id of silentNodes(feed('clocks').fresh).filter(it => !status.away.includes(it))) {
+    yield finding('unknown', `Node ${id} does not answer this console`, 'node list');
   }
   for (const [name, what] of Object.entries(JUDGED)) {
     if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is not known`);
@@ -92,7 +60,7 @@ function verdict() {
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
   if (judged.some(it => !it.data)) return only('unknown', 'Asking…');
-  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has its leader and voters.'), ...list] };
+  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has a leader.'), ...list] };
 }
 
 const history = [];

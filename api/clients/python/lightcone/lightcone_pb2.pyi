@@ -38,6 +38,9 @@ CONSISTENCY_STRICT: Consistency
 CONSISTENCY_STRONG: Consistency
 CONSISTENCY_STRONG_READ_INDEX: Consistency
 DESCRIPTOR: _descriptor.FileDescriptor
+HEALTH_SCOPE_CLUSTER: HealthScope
+HEALTH_SCOPE_NODE: HealthScope
+HEALTH_SCOPE_UNSPECIFIED: HealthScope
 LOCK_MODE_EFFECT: LockMode
 LOCK_MODE_MERGE: LockMode
 LOCK_MODE_READ: LockMode
@@ -256,16 +259,20 @@ class ClusterSettingsResponse(_message.Message):
     def __init__(self, settings: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
 
 class ClusterStatusRequest(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["health"]
+    HEALTH_FIELD_NUMBER: _ClassVar[int]
+    health: HealthScope
+    def __init__(self, health: _Optional[_Union[HealthScope, str]] = ...) -> None: ...
 
 class ClusterStatusResponse(_message.Message):
-    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "remarks", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
+    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "findings", "health", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "remarks", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
     AWAY_FIELD_NUMBER: _ClassVar[int]
     CATALOG_LEADER_FIELD_NUMBER: _ClassVar[int]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_FIELD_NUMBER: _ClassVar[int]
+    HEALTH_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     INITIALIZED_FIELD_NUMBER: _ClassVar[int]
@@ -284,6 +291,8 @@ class ClusterStatusResponse(_message.Message):
     catalog_version: int
     cluster_id: bytes
     cluster_version: int
+    findings: _containers.RepeatedCompositeFieldContainer[HealthFinding]
+    health: str
     hlc: int
     incomplete: _containers.RepeatedCompositeFieldContainer[IncompleteReplica]
     initialized: bool
@@ -297,7 +306,7 @@ class ClusterStatusResponse(_message.Message):
     shard_leaderless_count: int
     spoken_versions: _containers.RepeatedCompositeFieldContainer[SpokenVersion]
     version: str
-    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ..., health: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[HealthFinding, _Mapping]]] = ...) -> None: ...
 
 class ClusterUpgradeRequest(_message.Message):
     __slots__ = ["without"]
@@ -574,6 +583,18 @@ class GrantRemoveResponse(_message.Message):
     tokens_removed: int
     def __init__(self, grants_removed: _Optional[int] = ..., tokens_removed: _Optional[int] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
+class HealthFinding(_message.Message):
+    __slots__ = ["check", "command", "severity", "text"]
+    CHECK_FIELD_NUMBER: _ClassVar[int]
+    COMMAND_FIELD_NUMBER: _ClassVar[int]
+    SEVERITY_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    check: str
+    command: str
+    severity: str
+    text: str
+    def __init__(self, check: _Optional[str] = ..., severity: _Optional[str] = ..., text: _Optional[str] = ..., command: _Optional[str] = ...) -> None: ...
+
 class HeatSample(_message.Message):
     __slots__ = ["key", "key_count", "key_is_cut", "keyspace_id", "per_second", "shard", "writes"]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -823,7 +844,9 @@ class Mutation(_message.Message):
     def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ["id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    __slots__ = ["disk_free_percent", "disk_state", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    DISK_FREE_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    DISK_STATE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LATITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
     LONGITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
@@ -834,6 +857,8 @@ class Node(_message.Message):
     STATE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
+    disk_free_percent: int
+    disk_state: str
     id: int
     latitude_microdegrees: int
     longitude_microdegrees: int
@@ -844,7 +869,7 @@ class Node(_message.Message):
     state: NodeState
     version: int
     zone: str
-    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ..., disk_state: _Optional[str] = ..., disk_free_percent: _Optional[int] = ...) -> None: ...
 
 class NodeChangeRequest(_message.Message):
     __slots__ = ["action", "by", "nodes", "plan"]
@@ -885,13 +910,15 @@ class NodeShowRequest(_message.Message):
     def __init__(self, node: _Optional[int] = ...) -> None: ...
 
 class NodeShowResponse(_message.Message):
-    __slots__ = ["calls_in_flight", "calls_total", "debt_percent", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "uptime_ms", "version", "write_state"]
+    __slots__ = ["calls_in_flight", "calls_total", "debt_percent", "disk_free_bytes", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_reserve_bytes", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "store_bytes", "uptime_ms", "version", "write_state"]
     CALLS_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     CALLS_TOTAL_FIELD_NUMBER: _ClassVar[int]
     DEBT_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    DISK_FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
     DISK_HEALTHY_FIELD_NUMBER: _ClassVar[int]
     DISK_LAST_SYNC_US_FIELD_NUMBER: _ClassVar[int]
     DISK_PENDING_SYNC_US_FIELD_NUMBER: _ClassVar[int]
+    DISK_RESERVE_BYTES_FIELD_NUMBER: _ClassVar[int]
     DISK_STATE_FIELD_NUMBER: _ClassVar[int]
     DISK_WORST_SYNC_US_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
@@ -901,15 +928,18 @@ class NodeShowResponse(_message.Message):
     PEERS_FIELD_NUMBER: _ClassVar[int]
     REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
     SKEW_STATE_FIELD_NUMBER: _ClassVar[int]
+    STORE_BYTES_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     WRITE_STATE_FIELD_NUMBER: _ClassVar[int]
     calls_in_flight: int
     calls_total: int
     debt_percent: int
+    disk_free_bytes: int
     disk_healthy: bool
     disk_last_sync_us: int
     disk_pending_sync_us: int
+    disk_reserve_bytes: int
     disk_state: str
     disk_worst_sync_us: int
     hlc: int
@@ -919,10 +949,11 @@ class NodeShowResponse(_message.Message):
     peers: _containers.RepeatedCompositeFieldContainer[PeerLink]
     replica_count: int
     skew_state: SkewState
+    store_bytes: int
     uptime_ms: int
     version: str
     write_state: str
-    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ..., write_state: _Optional[str] = ..., debt_percent: _Optional[int] = ...) -> None: ...
+    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ..., write_state: _Optional[str] = ..., debt_percent: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., store_bytes: _Optional[int] = ...) -> None: ...
 
 class NodeSkewRequest(_message.Message):
     __slots__ = ["node"]
@@ -2337,6 +2368,9 @@ class NodeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ReplicaRole(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class HealthScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class NodeAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

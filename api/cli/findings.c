@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// The nodes decide what is wrong and how severe it is; this file only orders their findings.
+#include "api/cli/findings.h"
+
+#include "api/cli/cli.h"
+
+#include <string.h>
+
+enum rank { RANK_NOTICE, RANK_WARNING, RANK_CRITICAL, RANK_COUNT };
+
+// NULL, the first of no findings, counts as a notice. An unknown severity counts as a warning.
+static enum rank rank_of(const json_t *finding) {
+    const char *severity = json_string_value(json_object_get(finding, "severity"));
+    if (severity == NULL || strcmp(severity, "notice") == 0) { return RANK_NOTICE; }
+    return strcmp(severity, "critical") == 0 ? RANK_CRITICAL : RANK_WARNING;
+}
+
+void findings_add(json_t *list, const char *check, const char *severity, const char *text,
+                  const char *command) {
+    json_t *finding = json_object();
+    cli_json_string(finding, "check", check);
+    cli_json_string(finding, "severity", severity);
+    cli_json_string(finding, "text", text);
+    cli_json_string(finding, "command", command);
+    size_t at = 0;
+    for (; at < json_array_size(list) && rank_of(json_array_get(list, at)) >= rank_of(finding);
+         at++) {
+        if (json_equal(json_array_get(list, at), finding)) {
+            json_decref(finding);
+            return;
+        }
+    }
+    (void)json_array_insert_new(list, at, finding);
+}
+
+const char *findings_verdict(const json_t *list) {
+    static const char *const names[RANK_COUNT] = {"healthy", "degraded", "unavailable"};
+    return names[rank_of(json_array_get(list, 0))];
+}
+
+const char *findings_fault(const json_t *list) {
+    const json_t *worst = json_array_get(list, 0);
+    return rank_of(worst) == RANK_NOTICE ? NULL : json_string_value(json_object_get(worst, "text"));
+}

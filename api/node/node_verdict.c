@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+// Other nodes are checked by their heartbeats and shards by the catalogue, so every node reaches
+// nearly the same verdict. What only one node can know, such as its certificate, is in its own
+// verdict alone: the CLI and the alert take the worst of all nodes. A finding has the same text
+// wherever it is made, which lets the CLI drop duplicates.
+#include "api/node/node_verdict.h"
+
+#include "api/node/node_backlog.h"
+#include "api/node/node_internal.h"
+#include "api/node/node_operations.h"
+#include "api/node/node_skew.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/tls/tls_keeper.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    TEXT_SIZE = 320,
+    SECOND_US = 1000000,
+    TIME_AHEAD_US_MAX = 10 * SECOND_US,
+    // The thresholds of the alerts StuckLock, ReplicaBehind and CertificateExpires.
+    LOCK_US_MAX = 10 * SECOND_US,
+    LAG_MAX = 10000,
+    CERTIFICATE_S_MIN = 14 * 86400,
+};
+
+static const struct {
+    const char *name;
+    const char *command;
+} CHECKS[NODE_CHECK_COUNT] = {
+    [NODE_CHECK_NODES] = {"nodes", "node list"},
+    [NODE_CHECK_REGIONS] = {"regions", "node list"},
+    [NODE_CHECK_LEADERS] = {"leaders", "shard list --worst"},
+    [NODE_CHECK_REPLICATION] = {"replication", "shard list --worst"},
+    [NODE_CHECK_PLACEMENT] = {"placement", "op list"},
+    [NODE_CHECK_DISK] = {"disk", "node list"},
+    [NODE_CHECK_CAPACITY] = {"capacity", "node list"},
+    [NODE_CHECK_CLOCK] = {"clock", "node skew"},
+    [NODE_CHECK_CLUSTER_TIME] = {"cluster_time", "node skew"},
+    [NODE_CHECK_CERTIFICATE] = {"certificate", "cert show ADDRESS"},
+    [NODE_CHECK_LOCKS] = {"locks", "txn list"},
+    [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
+};
+
+const char *node_check_name(enum node_check check) {
+    return CHECKS[check].name;
+}
+
+const char *node_verdict_name(const struct node_verdict *self) {
+    static const char *const names[NODE_SEVERITY_COUNT] = {"healthy", "degraded", "unavailable"};
+    return names[self->worst];
+}
+
+// A connection that has closed shows a dead process sooner than its silence does.
+bool node_verdict_is_alive(struct node *node, struct node_id id) {
+    struct transport_peer_stats stats = {0};
+    if (node_id_equal(id, node->self.id)) { return true; }
+    return transport_peer_stats(node->transport, id, &stats) == STATUS_OK && stats.is_heard &&
+           node_health_hears(node->core, id);
+}
+
+int64_t node_verdict_certificate_s(const struct node *node) {
+    if (node->options.tls == NULL) { return INT64_MAX; }
+    uint64_t number = 0;
+    struct tls_set *set = tls_keeper_get(node->options.tls, &number);
+    const int64_t end_s = set->expires_s < set->ca_expires_s ? set->expires_s : set->ca_expires_s;
+    tls_set_unref(set);
+    return end_s - (int64_t)(loop_wall_us() / SECOND_US);
+}
+
+__attribute__((format(printf, 4, 5))) static void report(struct node_verdict *self,
+                                                         enum node_check check,
+                                                         enum node_severity severity,
+                                                         const char *format, ...) {
+    static const char *const names[NODE_SEVERITY_COUNT] = {"notice", "warning", "critical"};
+    if (severity > self->worst) { self->worst = severity; }
+    self->problems[check] += severity > NODE_NOTICE;
+    if (self->found == NULL) { return; }
+    char text[TEXT_SIZE];
+    va_list list;
+    va_start(list, format);
+    (void)vsnprintf(text, sizeof(text), format, list);
+    va_end(list);
+    self->found(self->ctx, &(struct node_finding){CHECKS[check].name, names[severity], text,
+                                                  CHECKS[check].command});
+}
+
+static const char *plural(uint64_t count) {
+    return count == 1 ? "" : "s";
+}
+
+static void report_shards(struct node_verdict *self, enum node_check check,
+                          enum node_severity severity, const struct node_shards *shards,
+                          const char *what) {
+    if (shards->count == 0) { return; }
+    char ids[TEXT_SIZE] = "";
+    size_t size = 0;
+    for (uint32_t i = 0; i < shards->count && i < NODE_SURVEY_NAMED; i++) {
+        size += (size_t)snprintf(ids + size, sizeof(ids) - size, "%s%" PRIu64, i > 0 ? ", " : "",
+                                 shards->first[i].v);
+    }
+    report(self, check, severity, "%" PRIu32 " shard%s %s: %s%s", shards->count,
+           plural(shards->count), what, ids, shards->count > NODE_SURVEY_NAMED ? ", ..." : "");
+}
+
+// --- Nodes and regions
+
+static void check_node(struct node_verdict *self, struct node_core *core, struct node_id id) {
+    const struct operations_health health = node_core_health_of(core, id);
+    const struct catalog *catalog = node_core_catalog(core);
+    if (health.boot == 0) { return; }
+    if (health.sickness == OPERATIONS_SICK_CLOCK) {
+        report(self, NODE_CHECK_CLOCK, NODE_WARNING,
+               "the clock of node %" PRIu32 " is quarantined or unconfirmed", id.v);
+    } else if (health.sickness == OPERATIONS_SICK_LOOP) {
+        report(self, NODE_CHECK_NODES, NODE_WARNING, "node %" PRIu32 " is overloaded", id.v);
+    }
+    if (operations_is_impaired(&health)) {
+        report(self, NODE_CHECK_DISK, NODE_WARNING, "the disk of node %" PRIu32 " is %s", id.v,
+               operations_is_full(&health) ? "full" : "slow or failing");
+    }
+    const bool low = health.free_percent < catalog_setting(catalog, CATALOG_KEY_DISKS_LOW_PERCENT);
+    const bool evicts =
+        health.free_percent < catalog_setting(catalog, CATALOG_KEY_DISKS_FULL_PERCENT);
+    if ((low || evicts) && !operations_is_full(&health)) {
+        report(self, NODE_CHECK_CAPACITY, evicts ? NODE_WARNING : NODE_NOTICE,
+               "node %" PRIu32 " has %" PRIu32 " %% free disk space", id.v, health.free_percent);
+    }
+}
+
+// Returns true only for the first node of a region in which none is alive.
+static bool opens_lost_region(struct node *node, uint32_t position) {
+    const struct catalog *catalog = node_core_catalog(node->core);
+    const char *region = catalog_node_at(catalog, position)->region;
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *other = catalog_node_at(catalog, i);
+        if (other->state == CATALOG_NODE_DECOMMISSIONED || strcmp(other->region, region) != 0) {
+            continue;
+        }
+        if (i < position || node_verdict_is_alive(node, other->id)) { return false; }
+    }
+    return region[0] != '\0';
+}
+
+static void check_peers(struct node_verdict *self, struct node *node) {
+    const struct catalog *catalog = node_core_catalog(node->core);
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *peer = catalog_node_at(catalog, i);
+        if (peer->state == CATALOG_NODE_DECOMMISSIONED || node_id_equal(peer->id, node->self.id)) {
+            continue;
+        }
+        if (node_verdict_is_alive(node, peer->id)) {
+            check_node(self, node->core, peer->id);
+            continue;
+        }
+        report(self, NODE_CHECK_NODES, NODE_WARNING, "node %" PRIu32 " is unreachable", peer->id.v);
+        if (opens_lost_region(node, i)) {
+            report(self, NODE_CHECK_REGIONS, NODE_WARNING, "region %s is down", peer->region);
+        }
+    }
+}
+
+// --- Shards
+
+static void check_policy(struct node_verdict *self, const struct catalog *catalog,
+                         const struct operations_violations *found, const char *option) {
+    if (found->count == 0) { return; }
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, found->keyspace);
+    report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
+           "%" PRIu32 " shard%s in violation of %s, for example in keyspace %s", found->count,
+           plural(found->count), option, keyspace != NULL ? keyspace->name : "?");
+}
+
+static void check_shards(struct node_verdict *self, const struct catalog *catalog,
+                         const struct node_survey *survey) {
+    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
+    report_shards(self, NODE_CHECK_DISK, NODE_CRITICAL, &survey->unwritable,
+                  "without disk space for writes");
+    // Keyspaces want three voters by default, also on a cluster that is meant to have one node.
+    report_shards(self, NODE_CHECK_REPLICATION,
+                  catalog_node_count(catalog) > 1 ? NODE_WARNING : NODE_NOTICE,
+                  &survey->under_replicated, "under-replicated");
+    check_policy(self, catalog, &survey->placement.survival, "--survive");
+    check_policy(self, catalog, &survey->placement.regions, "--regions");
+}
+
+// --- What only this node knows
+
+static void check_replicas(struct node_verdict *self, struct node *node,
+                           const struct node_survey *survey) {
+    const uint32_t id = node->self.id.v;
+    report_shards(self, NODE_CHECK_REPLICATION, NODE_WARNING, &survey->incomplete,
+                  "with a replica that awaits a snapshot");
+    if (survey->worst.replication_lag > LAG_MAX || survey->worst.apply_lag > LAG_MAX) {
+        report(self, NODE_CHECK_REPLICATION, NODE_WARNING,
+               "node %" PRIu32 " sees a replica over %d entries behind", id, LAG_MAX);
+    }
+    if (participant_stats(node_core_participant(node->core)).locks.oldest_age_us > LOCK_US_MAX) {
+        report(self, NODE_CHECK_LOCKS, NODE_WARNING,
+               "keys at node %" PRIu32 " have been locked for over %d s", id,
+               LOCK_US_MAX / SECOND_US);
+    }
+    const uint64_t dead = node_backlog_dead_letters(node->core);
+    if (dead > 0) {
+        report(self, NODE_CHECK_DEAD_LETTERS, NODE_NOTICE,
+               "%" PRIu64 " dead letter%s in the shards that node %" PRIu32 " leads", dead,
+               plural(dead), id);
+    }
+}
+
+static void check_time(struct node_verdict *self, struct node *node) {
+    const struct hlc_skew *skew = node_core_skew(node->core);
+    if (skew->state == HLC_SKEW_DEGRADED) {
+        report(self, NODE_CHECK_CLOCK, NODE_WARNING,
+               "the clock of node %" PRIu32 " does not agree closely with a majority",
+               node->self.id.v);
+    }
+    const struct hlc_clock *hlc = node_core_hlc(node->core);
+    const uint64_t limit_us =
+        node_core_wall_us(node->core) + TIME_AHEAD_US_MAX + 2 * hlc->lead_us_max;
+    if (!skew->verdict.majority || hlc_wall_us(hlc->last) <= limit_us) { return; }
+    char text[HLC_TEXT_SIZE];
+    const char *time_of_day = strchr(hlc_format(hlc->last, text), 'T') + 1;
+    report(self, NODE_CHECK_CLUSTER_TIME, NODE_WARNING,
+           "cluster time is ahead of the clocks: nothing expires until %.10s %.8s UTC", text,
+           time_of_day);
+}
+
+static void check_certificate(struct node_verdict *self, const struct node *node) {
+    const int64_t left_s = node_verdict_certificate_s(node);
+    if (left_s >= CERTIFICATE_S_MIN) { return; }
+    report(self, NODE_CHECK_CERTIFICATE, left_s < 0 ? NODE_WARNING : NODE_NOTICE,
+           "the certificate of node %" PRIu32 " or of its CA %s", node->self.id.v,
+           left_s < 0 ? "has expired" : "expires within 14 days");
+}
+
+void node_verdict_check(struct node_verdict *self, struct node *node,
+                        const struct node_survey *survey) {
+    const struct catalog *catalog = node_core_catalog(node->core);
+    if (catalog_node_count(catalog) == 0) {
+        report(self, NODE_CHECK_NODES, NODE_CRITICAL, "node %" PRIu32 " has no catalogue yet",
+               node->self.id.v);
+    }
+    if (!self->local) { check_peers(self, node); }
+    check_node(self, node->core, node->self.id);
+    if (!self->local) { check_shards(self, catalog, survey); }
+    check_replicas(self, node, survey);
+    check_time(self, node);
+    check_certificate(self, node);
+}
