@@ -239,8 +239,8 @@ static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
     return incomplete_count > 0 ? "not every replica has a whole copy" : NULL;
 }
 
-// Returns the worst fault, or NULL. A node of an older release, or without a cluster, has no findings,
-// so its figures count too.
+// Returns the worst fault, or NULL. A node of an older release, or without a cluster, has no
+// findings, so its figures count too.
 static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *status, json_t *object) {
     json_t *findings = json_object_get(object, "findings");
     const char *fault = fault_of(status, json_array_size(json_object_get(object, "incomplete")));
@@ -371,9 +371,9 @@ static const struct args_option options[] = {
     {.name = "check", .kind = ARGS_FLAG, .help = "exit with 1 unless the cluster is healthy"},
     {.name = "wait-healthy",
      .kind = ARGS_FLAG,
-     .help =
-         "wait until a node may be restarted: all answer, no disk is full or slow, and "
-         "every shard has a leader and complete replicas; with --timeout, exit with 1 after that time"},
+     .help = "wait until a node may be restarted: all answer, no disk is full or slow, and "
+             "every shard has a leader and complete replicas; with --timeout, exit with 1 "
+             "after that time"},
 };
 
 const struct cli_command commands_cluster_status = {

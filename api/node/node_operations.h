@@ -16,8 +16,8 @@ const struct operations *node_core_operations(struct node_core *self);
 // Tells whether every node that is heard has told its health; true while the operations do not
 // run.
 bool node_core_has_beats(const struct node_core *self);
-// Returns the sickness and free space of this node, or what another has last reported; all zero when
-// that is unknown.
+// Returns the sickness and free space of this node, or what another has last reported; all zero
+// when that is unknown.
 struct operations_health node_core_health_of(const struct node_core *self, struct node_id node);
 // Takes how much of the fuller disk is free; 100 until it is told.
 void node_core_set_free_percent(struct node_core *self, uint32_t percent);

@@ -214,11 +214,6 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
                                                    struct operations_plan *out);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
 
-// --- operations_audit.c ---
-// Returns whether these voters violate a survival goal that the shard's keyspace sets explicitly.
-bool operations__misses_goal(struct operations_survey *survey, const struct shard_descriptor *shard,
-                             uint64_t voters);
-
 // --- operations_driver.c ---
 // Returns for how long a node may be silent before it is dead.
 int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node);

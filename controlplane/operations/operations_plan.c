@@ -52,7 +52,8 @@ static struct choice best_addition(const struct planner *self, uint64_t voters, 
     return best;
 }
 
-// Drops a silent voter first, then an impaired one, else the one without which the rest is best, else the fullest.
+// Drops a silent voter first, then an impaired one, else the one without which the rest is best,
+// else the fullest.
 static uint64_t without_worst(const struct planner *self, uint64_t voters) {
     struct choice best = {0};
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {

@@ -45,6 +45,18 @@ static void preview_drain(struct operations_survey *survey, uint64_t nodes,
     }
 }
 
+static bool would_violate_goal(struct operations_survey *survey,
+                               const struct shard_descriptor *shard, uint64_t voters) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    if (keyspace == NULL || catalog_keyspace_is_deleted(keyspace) ||
+        keyspace->policy.survive == CATALOG_SURVIVE_AUTO) {
+        return false;
+    }
+    struct operations_wish wish;
+    operations__wish(survey, shard, &wish);
+    return operations__score(survey, &wish, voters).exposed > 0;
+}
+
 static void preview_decommission(struct operations_survey *survey, uint64_t nodes,
                                  const struct operations_listener *to) {
     const struct operations *self = survey->operations;
@@ -70,8 +82,7 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
             operations__say(to->blocker, to->ctx, "shard %" PRIu64 ": %s", shard->id.v,
                             plan.blocked ? plan.why : "too few nodes can take its replicas");
         }
-        if (!stays && operations__misses_goal(survey, shard, plan.voters) &&
-            exposed++ < NAMED_MAX) {
+        if (!stays && would_violate_goal(survey, shard, plan.voters) && exposed++ < NAMED_MAX) {
             const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
             operations__say(to->fact, to->ctx,
                             "warning: shard %" PRIu64 " of keyspace %s would violate --survive %s",

@@ -394,7 +394,6 @@ bool replica__drops_snapshot(const struct replica_table *table);
 
 // replica_resign.c
 void replica__resign_all(struct replica_table *self, bool sick);
-enum replica_fitness replica__fitness(const struct replica_table *table, struct node_id node);
 void replica__resign_on_time(struct replica_table *table, uint64_t now_ns);
 
 // replica_members.c: the membership in use is another; replica_descriptor follows it.

@@ -20,6 +20,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_resign.h"
 #include "dataplane/shard/shard_margin.h"
 
 #include <assert.h>
@@ -319,7 +320,7 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     out->lag = match == 0 ? UINT64_MAX : raft_lag(self->raft, node);
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
-    const enum replica_fitness fitness = replica__fitness(self->table, node);
+    const enum replica_fitness fitness = replica_table_fitness(self->table, node);
     out->unfit = fitness != REPLICA_FIT;
     out->impaired = fitness == REPLICA_IMPAIRED;
 }
@@ -418,7 +419,8 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
         .waited_ns =
             same && progress->step == REPLICA_MEMBERS_TRANSFER ? now - progress->since_ns : 0,
         .offered = progress->offered,
-        .impaired = replica__fitness(self->table, self->table->config.self) == REPLICA_IMPAIRED,
+        .impaired =
+            replica_table_fitness(self->table, self->table->config.self) == REPLICA_IMPAIRED,
         .look = look_at,
         .ctx = self,
     };

@@ -31,7 +31,7 @@ static uint32_t voters_of(const struct replica *self) {
     return count;
 }
 
-enum replica_fitness replica__fitness(const struct replica_table *table, struct node_id node) {
+enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node) {
     const struct replica_table_config *config = &table->config;
     return config->fitness != NULL ? config->fitness(config->ctx, node) : REPLICA_FIT;
 }
@@ -45,7 +45,8 @@ static bool offer_up_to(struct replica *self, enum replica_fitness worst, uint64
         uint64_t at = (hash64_u64(self->descriptor.id.v) + i) % members->count;
         struct node_id node = members->members[at].node;
         if (node_id_equal(node, self->table->config.self) ||
-            !raft_is_ready(self->raft, node, lag) || replica__fitness(self->table, node) > worst ||
+            !raft_is_ready(self->raft, node, lag) ||
+            replica_table_fitness(self->table, node) > worst ||
             (spares_burdened && replica__is_burdened(self->table, node))) {
             continue;
         }
@@ -70,7 +71,7 @@ static bool has_burdened_voter(const struct replica *self) {
             continue;
         }
         if (replica__is_burdened(self->table, member->node) ||
-            replica__fitness(self->table, member->node) != REPLICA_FIT) {
+            replica_table_fitness(self->table, member->node) != REPLICA_FIT) {
             return true;
         }
     }

@@ -20,3 +20,5 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
 void replica_table_offer(struct replica_table *self, enum raft_reason reason);
 // Sick: asks for no support and never campaigns, until it is told that all is well again.
 void replica_table_set_sick(struct replica_table *self, bool sick);
+// Returns what the node has last reported of itself.
+enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node);

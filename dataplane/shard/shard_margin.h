@@ -23,8 +23,8 @@ static inline int64_t shard_margin(struct shard_tally tally) {
     return (int64_t)tally.alive - (int64_t)(tally.voters / 2 + 1);
 }
 
-// Returns the margin without the impaired voters. They still vote, so a shard whose safety margin is
-// negative may yet be able to replace them.
+// Returns the margin without the impaired voters. They still vote, so a shard whose safety margin
+// is negative may yet be able to replace them.
 static inline int64_t shard_safety_margin(struct shard_tally tally) {
     return shard_margin(tally) - (MUTANT(IMPAIRED_COUNTS) ? 0 : (int64_t)tally.impaired);
 }

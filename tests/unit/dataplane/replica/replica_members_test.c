@@ -242,7 +242,7 @@ static void test_members_leaving_leader_asks_each_fit_voter_once(void **state) {
     assert_int_equal(plan.decision.transfer.v, 0);
 }
 
-// Goal: no able voter is given up for an impaired one, but even a majority of those can be replaced.
+// Goal: no able voter is given up for an impaired one, but a majority of those can be replaced.
 static void test_members_impaired_voters_add_no_margin(void **state) {
     (void)state;
     struct plan plan;
