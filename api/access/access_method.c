@@ -97,6 +97,7 @@ static const struct access_method METHODS[] = {
     {ADMIN "GrantRemove", ACCESS_ADMIN, .change = REQUEST(grant_remove)},
     {ADMIN "TokenCreate", ACCESS_ADMIN, .change = REQUEST(token_create)},
     {ADMIN "TokenRevoke", ACCESS_ADMIN, .change = REQUEST(token_revoke)},
+    {ADMIN "NodeTrustClock", ACCESS_ADMIN, .change = REQUEST(node_trust_clock)},
     {ADMIN "DevBlock", ACCESS_ADMIN, .change = REQUEST(dev_block)},
     {ADMIN "DevClock", ACCESS_ADMIN, .change = REQUEST(dev_clock)},
 };

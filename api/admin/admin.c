@@ -31,6 +31,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__node_show, false},
     {"/lightcone.v1.Admin/NodeSkew", &lightcone__v1__node_skew_request__descriptor,
      admin__node_skew, false},
+    {"/lightcone.v1.Admin/NodeTrustClock", &lightcone__v1__node_trust_clock_request__descriptor,
+     admin__node_trust_clock, false},
     {"/lightcone.v1.Admin/NodeChange", &lightcone__v1__node_change_request__descriptor,
      admin__node_change, false},
     {"/lightcone.v1.Admin/OpList", &lightcone__v1__op_list_request__descriptor, admin__op_list,

@@ -187,6 +187,7 @@ void admin__shard_retain(struct admin_call *call);
 void admin__shard_split(struct admin_call *call);
 // admin_skew.c
 void admin__node_skew(struct admin_call *call);
+void admin__node_trust_clock(struct admin_call *call);
 void admin__dev_clock(struct admin_call *call);
 Lightcone__V1__SkewState admin__skew_state(const struct node_core *core);
 // admin_txn.c

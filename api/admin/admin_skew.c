@@ -3,6 +3,7 @@
 // to shift it.
 
 #include "api/admin/admin_internal.h"
+#include "api/node/node_clock.h"
 #include "api/node/node_skew.h"
 #include "dataplane/loop/clock.h"
 
@@ -84,6 +85,8 @@ void admin__node_skew(struct admin_call *call) {
     response.outside_us = verdict->outside_us;
     response.error_us = verdict->error_us;
     response.may_coordinate = node_core_may_coordinate(core, NULL);
+    response.unconfirmed = !node_core_clock_status(core).confirmed;
+    response.in_doubt = node_core_clock_status(core).in_doubt;
     response.dev_offset_ms = node_dev_clock(call->admin->node);
     response.clock_mark = node_core_clock_mark(core).v;
     response.peers = admin__alloc(call, skew->peer_count * sizeof(*response.peers));
@@ -92,6 +95,21 @@ void admin__node_skew(struct admin_call *call) {
         response.peers[response.n_peers++] = peer_of(call, skew, &skew->peers[i]);
     }
     add_kernel(&response);
+    admin__reply(call, &response.base);
+}
+
+void admin__node_trust_clock(struct admin_call *call) {
+    const Lightcone__V1__NodeTrustClockRequest *request = (const void *)call->request;
+    if (request->node != node_self(call->admin->node)->id.v) {
+        admin__fail(call, STATUS_NOT_FOUND, "node", "ask that node at its own address");
+        return;
+    }
+    if (!node_core_clock_trust(admin__core(call))) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
+                    "a quarantined clock cannot be trusted");
+        return;
+    }
+    Lightcone__V1__NodeTrustClockResponse response = LIGHTCONE__V1__NODE_TRUST_CLOCK_RESPONSE__INIT;
     admin__reply(call, &response.base);
 }
 

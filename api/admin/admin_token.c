@@ -57,6 +57,9 @@ static enum status take_times(struct admin_call *call, struct catalog_token *out
     if (request->never_expires && request->ttl_ms != 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: a token that never expires has none");
     }
+    if (node_core_hlc(admin__core(call))->in_doubt && !request->never_expires) {
+        return err_set(err, STATUS_UNAVAILABLE, "no majority has confirmed this node's clock yet");
+    }
     const uint64_t ttl_ms = request->ttl_ms != 0 ? request->ttl_ms : TTL_DEFAULT_MS;
     out->at = hlc_from_wall(now_us);
     if (!request->never_expires) { out->expires = hlc_from_wall(now_us + ttl_ms * 1000); }

@@ -12,6 +12,11 @@ static double ms(int64_t us) {
     return (double)us / 1e3;
 }
 
+static const char *time_state(const Lightcone__V1__NodeSkewResponse *skew) {
+    if (skew->in_doubt != 0) { return "in doubt"; }
+    return skew->unconfirmed != 0 ? "unconfirmed" : "confirmed";
+}
+
 // --- One node
 
 static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
@@ -40,6 +45,8 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     }
     table_cell(&table, "coordinates");
     table_cell(&table, "%s", skew->may_coordinate != 0 ? "yes" : "no");
+    table_cell(&table, "time");
+    table_cell(&table, "%s", time_state(skew));
     table_cell(&table, "kernel");
     if (skew->kernel_known != 0) {
         table_cell(&table, "%ssynchronized, offset %+.3f ms, error %.3f ms, at most %.3f ms",
@@ -128,6 +135,8 @@ static json_t *skew_json(const Lightcone__V1__NodeSkewResponse *skew) {
     cli_json_u64(object, "outside_us", skew->outside_us);
     cli_json_u64(object, "error_us", skew->error_us);
     cli_json_bool(object, "may_coordinate", skew->may_coordinate != 0);
+    cli_json_bool(object, "unconfirmed", skew->unconfirmed != 0);
+    cli_json_bool(object, "in_doubt", skew->in_doubt != 0);
     cli_json_timestamp(object, "clock_mark", skew->clock_mark);
     (void)json_object_set_new(object, "dev_offset_ms", json_integer(skew->dev_offset_ms));
     (void)json_object_set_new(object, "kernel", kernel_json(skew));
@@ -196,7 +205,7 @@ static void add_row(struct table *table, const Lightcone__V1__NodeSkewResponse *
                : skew->kernel_synchronized != 0 ? "synchronized"
                                                 : "not synchronized");
     table_cell(table, "%" PRIu64, violations_of(skew));
-    table_cell(table, "%s", skew->reason);
+    table_cell(table, "%s%s", skew->in_doubt != 0 ? "in doubt: " : "", skew->reason);
 }
 
 static void add_silent(struct overview *all, uint32_t node, const struct err *err) {
@@ -258,19 +267,44 @@ static enum cli_exit show_all(struct cli *cli, struct session *session) {
     return CLI_OK;
 }
 
+static enum cli_exit trust(struct cli *cli, struct session *session, uint32_t node) {
+    Lightcone__V1__NodeTrustClockRequest request = LIGHTCONE__V1__NODE_TRUST_CLOCK_REQUEST__INIT;
+    Lightcone__V1__NodeTrustClockResponse *response = NULL;
+    struct err err = {0};
+    request.node = node;
+    if (lc_admin_node_trust_clock(session->client, node, &request, &response, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "lightcone node skew");
+    }
+    lightcone__v1__node_trust_clock_response__free_unpacked(response, NULL);
+    return show_one(cli, session, node);
+}
+
 static enum cli_exit run_skew(struct cli *cli) {
     uint64_t node = 0;
     if (cli->args.operand_count > 0) {
         enum cli_exit exit = session_number(cli, 0, "NODE", UINT32_MAX, &node);
         if (exit != CLI_OK) { return exit; }
     }
+    const bool trusts = args_flag(&cli->args, "trust");
+    if (trusts && node == 0) { return cli_usage(cli, "--trust needs a NODE"); }
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    exit = node != 0 ? show_one(cli, &session, (uint32_t)node) : show_all(cli, &session);
+    if (trusts) {
+        exit = trust(cli, &session, (uint32_t)node);
+    } else {
+        exit = node != 0 ? show_one(cli, &session, (uint32_t)node) : show_all(cli, &session);
+    }
     session_close(&session);
     return exit;
 }
+
+static const struct args_option options[] = {
+    {.name = "trust",
+     .kind = ARGS_FLAG,
+     .help = "confirm NODE's clock without a majority. Check it first: a clock that is ahead "
+             "expires data for good"},
+};
 
 const struct cli_command commands_node_skew = {
     .noun = "node",
@@ -286,5 +320,6 @@ const struct cli_command commands_node_skew = {
                 "  lightcone node skew 2 --format json\n",
     .operand_min = 0,
     .operand_max = 1,
+    .options = {options, 1},
     .run = run_skew,
 };

@@ -48,6 +48,7 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     X(TxnTrace, txn_trace)                        \
     X(KeyHistory, key_history)                    \
     X(MapGet, map_get)                            \
+    X(NodeTrustClock, node_trust_clock)           \
     X(DevBlock, dev_block)                        \
     X(DevClock, dev_clock)
 

@@ -123,6 +123,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                 .support_duration_ms = config->support_duration_ms,
                 .election_ms_min = config->election_timeout_ms,
                 .clock_lead_ms_max = config->clock_max_lead_ms,
+                .clock_doubt_us = config->clock_doubt_ms * 1000,
                 .disk = {.slow_ns = config->disk_slow_ms * 1000000,
                          .sick_ns = config->disk_sick_ms * 1000000,
                          .fail_ns = config->disk_stop_ms * 1000000,

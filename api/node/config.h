@@ -77,6 +77,8 @@ struct node_config {
     uint64_t election_timeout_ms;
     // clock.max_lead_ms: timestamps further ahead of the local clock are refused, 1000.
     uint64_t clock_max_lead_ms;
+    // clock.doubt_ms: a node whose time may lag by more refuses commits, 600000.
+    uint64_t clock_doubt_ms;
     // disk.slow_ms: a sync that takes so long makes the node give its leaderships away, 500.
     uint64_t disk_slow_ms;
     // disk.sick_ms: a sync this slow ends all leading and all requests for support, 3000.

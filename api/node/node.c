@@ -55,6 +55,11 @@ static uint64_t env_wall(void *ctx) {
     return self->core != NULL ? node_core_wall_us(self->core) : machine_wall(ctx);
 }
 
+static uint64_t certificate_time(void *ctx) {
+    struct node *self = ctx;
+    return self->core != NULL ? node_core_certificate_time_us(self->core) : machine_wall(ctx);
+}
+
 static uint64_t env_bits(void *ctx) {
     return loop_random(((struct node *)ctx)->loop);
 }
@@ -327,6 +332,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     if (self->options.clock_lead_ms_max != 0) {
         config.clock_lead_us_max = self->options.clock_lead_ms_max * 1000;
     }
+    if (self->options.clock_doubt_us != 0) { config.clock_doubt_us = self->options.clock_doubt_us; }
     if (self->options.shard_bytes_max != 0) {
         config.shard_pending_size_max = self->options.shard_bytes_max;
     }
@@ -437,7 +443,7 @@ static enum status open_transport(struct node *self, struct err *err) {
         .tls = self->options.tls,
         .plain_peers = self->options.plain_peers,
         .spoken_version = node_spoken_version(self),
-        .wall_us = env_wall,
+        .wall_us = certificate_time,
     };
     return transport_create(&config, &self->transport, err);
 }

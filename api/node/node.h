@@ -36,6 +36,7 @@ struct node_options {
     uint64_t support_duration_ms;
     uint64_t election_ms_min;
     uint64_t clock_lead_ms_max;
+    uint64_t clock_doubt_us;
     uint32_t calls_max;
     uint32_t read_threads;
     uint32_t read_waiting_max;

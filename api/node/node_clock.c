@@ -1,18 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_clock.c - the wall clock that a node goes by, and the mark that its successor starts at.
 //
-// A wall clock that is stepped by hours would be in every timestamp before anybody has noticed, and
-// log entries carry it to all replicas. So what the core reads is the machine's clock with two
-// exceptions. After a step the time goes on as before, at the pace of the monotonic clock, until a
-// majority has agreed: one round trip, or as long as this node is cut off. And while a majority
-// says that this clock is wrong, the time is kept at the edge of what the majority agrees on, or
-// agreed on when it was heard last: what the node still has to say then harms nobody. In the
-// exchanges the clock stands as it is, lest a node took its own correction for health.
+// The core never reads the machine's wall clock, only confirmed time (hlc_time.h). The support
+// exchanges carry the machine's clock, or nodes would confirm each other's corrections.
 //
 // The mark: timestamps that were given out (tokens, begins of transactions) must not come after
 // those that a restart gives out, when the clock was set back in between. What leaders assign and
 // serve is covered by the ceilings in their logs; the mark is for the rest. It is kept a part of
 // the permitted lead ahead of what was used, so that a node that starts at it is believed at once.
+// A mark far ahead of the time may stem from a wrong clock, so it is withheld from the HLC. The
+// stored mark still only grows: peers take a lower one for an old copy of the data directory.
 //
 // LIMIT: the mark is made durable beside the work, not before it. A timestamp that was given out
 // right after a long silence, within the few milliseconds that the first mark takes, is forgotten
@@ -23,9 +20,11 @@
 #include "api/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
 
-#define STEP_US UINT64_C(250000)
-enum { RATE_SLACK = 8, MARK_PART = 4, MARK_OF = 5, STAMP_NEAR_US = 16 };
+#define IDLE_MARK_US UINT64_C(60000000)
+enum { MARK_PART = 4, MARK_OF = 5, STAMP_NEAR_US = 16 };
 
 static uint64_t outer_now(const struct node_core *self) {
     return self->outer->monotonic_ns(self->outer->ctx);
@@ -51,51 +50,73 @@ static bool core_crowded(void *ctx, struct node_id peer) {
 
 static void note_step(struct node_core *self, uint64_t now_ns) {
     MARK("node.clock.stepped");
-    self->clock.stepped = true;
-    self->clock.kept_us = 0;
     hlc_skew_forget(&self->skew, now_ns);
     self->skew_dirty = true;
     if (self->support.next_request_ns > now_ns) { self->support.next_request_ns = now_ns; }
 }
 
-static bool is_step(const struct node_clock *clock, uint64_t raw_us, uint64_t elapsed_us) {
-    const uint64_t expected_us = clock->raw_us + elapsed_us;
-    const uint64_t apart_us = raw_us < expected_us ? expected_us - raw_us : raw_us - expected_us;
-    return apart_us > STEP_US + elapsed_us / RATE_SLACK;
-}
-
-// The machine's clock, moved to the edge of the majority's span if it is outside; by as much as
-// before when the majority is not heard any more.
-static uint64_t kept_inside(struct node_core *self, uint64_t raw_us) {
-    const struct hlc_skew_verdict *verdict = &self->skew.verdict;
-    int64_t *kept_us = &self->clock.kept_us;
-    if (self->skew.state != HLC_SKEW_QUARANTINED) {
-        *kept_us = 0;
-    } else if (verdict->majority) {
-        *kept_us = verdict->low_us > 0 ? verdict->low_us : verdict->high_us;
-        if (verdict->low_us <= 0 && verdict->high_us >= 0) { *kept_us = 0; }
-    }
-    if (*kept_us < 0 && raw_us <= (uint64_t) - *kept_us) { return raw_us; }
-    return raw_us + (uint64_t)*kept_us;
+static void publish_time(struct node_core *self) {
+    self->support.wall_shift_us = (int64_t)(self->time.time_us - self->time.wall_us);
+    self->hlc.lag_us = hlc_time_lag_us(&self->time);
+    // Until the peers had time to answer, any of their clocks may be far ahead.
+    self->hlc.in_doubt =
+        !self->time.was_confirmed &&
+        (!self->skew.settled || hlc_time_doubt_us(&self->time) > self->config.clock_doubt_us);
 }
 
 static uint64_t core_wall(void *ctx) {
     struct node_core *self = ctx;
-    struct node_clock *clock = &self->clock;
     const uint64_t now_ns = outer_now(self);
-    const uint64_t raw_us = env_wall_us(self->outer);
-    ASSERT(now_ns >= clock->read_ns);
-    const uint64_t elapsed_us = (now_ns - clock->read_ns) / 1000;
-    if (clock->raw_us != 0 && is_step(clock, raw_us, elapsed_us)) { note_step(self, now_ns); }
-    if (self->skew.settled && self->skew.verdict.majority) { clock->stepped = false; }
-    const uint64_t wall_us =
-        clock->stepped ? clock->wall_us + elapsed_us : kept_inside(self, raw_us);
-    // Whole microseconds only: what is left counts next time.
-    clock->read_ns += elapsed_us * 1000;
-    clock->raw_us = raw_us;
-    clock->wall_us = wall_us;
-    self->support.wall_shift_us = (int64_t)(wall_us - raw_us);
-    return wall_us;
+    const bool stepped = hlc_time_read(&self->time, now_ns, env_wall_us(self->outer));
+    if (stepped) { note_step(self, now_ns); }
+    if (!self->time.confirmed) { publish_time(self); }
+    return self->time.time_us;
+}
+
+static uint64_t mark_margin_us(const struct node_core *self) {
+    return self->config.clock_lead_us_max / MARK_OF * MARK_PART;
+}
+
+static void release_mark(struct node_core *self) {
+    struct node_clock_mark *mark = &self->mark;
+    const struct hlc_ts now = hlc_peek(&self->hlc, self->time.time_us);
+    const bool reached = hlc_wall_us(mark->withheld) <= hlc_wall_us(now) + mark_margin_us(self);
+    const bool alone = self->time.confirmed && self->skew.verdict.node_count == 1;
+    if (!reached && !alone && !MUTANT(MARK_UNCHECKED)) { return; }
+    hlc_adopt(&self->hlc, mark->withheld);
+    mark->covered = hlc_larger(mark->covered, mark->withheld);
+    mark->withheld = HLC_ZERO;
+}
+
+void node_core__clock_judge(struct node_core *self) {
+    const uint64_t before_us = core_wall(self);  // first, since a step voids the measurements
+    const uint64_t now_ns = outer_now(self);
+    self->skew_state = hlc_skew_judge(&self->skew, now_ns);
+    hlc_time_judge(&self->time, &self->skew, now_ns);
+    publish_time(self);
+    if (self->mark.withheld.v != 0) { release_mark(self); }
+    if (self->mark.stored.v != 0 && self->time.time_us > before_us + self->config.clock_doubt_us) {
+        LOG_WARN("node.clock.advanced", LOG_U64("by_s", (self->time.time_us - before_us) / 1000000),
+                 LOG_U64("clocks", self->skew.verdict.measured_count));
+    }
+}
+
+struct node_clock_status node_core_clock_status(const struct node_core *self) {
+    return (struct node_clock_status){.confirmed = self->time.confirmed,
+                                      .in_doubt = self->hlc.in_doubt && self->skew.settled};
+}
+
+bool node_core_clock_trust(struct node_core *self) {
+    node_core__skew_turn(self, true);
+    if (self->skew_state == HLC_SKEW_QUARANTINED) { return false; }
+    hlc_time_trust(&self->time);
+    node_core__skew_turn(self, true);
+    return true;
+}
+
+uint64_t node_core_certificate_time_us(struct node_core *self) {
+    (void)core_wall(self);
+    return self->time.was_confirmed ? self->time.time_us : self->time.wall_us;
 }
 
 void node_core__clock_init(struct node_core *self) {
@@ -103,9 +124,12 @@ void node_core__clock_init(struct node_core *self) {
     self->env = (struct env){
         self, core_now, core_wall, core_random, core_send, &self->cluster_version, core_crowded};
     self->config.env = &self->env;
-    self->clock = (struct node_clock){.read_ns = outer_now(self)};
-    self->clock_mark = self->config.clock_floor;
-    if (hlc_before(self->hlc.last, self->clock_mark)) { hlc_adopt(&self->hlc, self->clock_mark); }
+    const struct hlc_ts found = self->config.clock_floor;
+    const uint64_t margin_us = mark_margin_us(self);
+    self->mark = (struct node_clock_mark){.stored = found, .withheld = found};
+    hlc_time_init(&self->time, outer_now(self), env_wall_us(self->outer),
+                  hlc_wall_us(found) > margin_us ? hlc_wall_us(found) - margin_us : 0);
+    release_mark(self);
 }
 
 // Reads on from where the wall clock was read last, since reading it again may take note of a step.
@@ -113,10 +137,10 @@ void node_core__clock_init(struct node_core *self) {
 // will carry.
 static struct hlc_ts trace_now(void *ctx) {
     const struct node_core *self = ctx;
-    const struct node_clock *clock = &self->clock;
+    const struct hlc_time *clock = &self->time;
     const uint64_t now_ns = outer_now(self);
     const uint64_t elapsed_us = now_ns > clock->read_ns ? (now_ns - clock->read_ns) / 1000 : 0;
-    const uint64_t wall_us = clock->wall_us + elapsed_us;
+    const uint64_t wall_us = clock->time_us + elapsed_us;
     return hlc_larger(self->hlc.last, hlc_from_wall(wall_us > 0 ? wall_us - 1 : 0));
 }
 
@@ -140,24 +164,31 @@ uint64_t node_core_wall_us(struct node_core *self) {
 }
 
 struct hlc_ts node_core_clock_mark(const struct node_core *self) {
-    return self->clock_mark;
+    return self->mark.stored;
 }
 
 bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
     // A clock that is wrong must not be remembered.
     if (self->skew.state == HLC_SKEW_QUARANTINED) { return false; }
+    struct node_clock_mark *mark = &self->mark;
     const uint64_t calls = router_stats(self->router).calls;
+    // Without a mark now and then, the next boot would take idleness for downtime.
+    const bool stale =
+        self->time.time_us > hlc_wall_us(mark->covered) + IDLE_MARK_US && !MUTANT(IDLE_MARK);
     struct hlc_ts used = self->hlc.last;
-    if (calls != self->clock_calls) {
+    if (calls != mark->calls || stale) {
         used = hlc_peek(&self->hlc, env_wall_us(&self->env));
-        self->clock_calls = calls;
+        mark->calls = calls;
     }
-    const uint64_t ahead_us = self->config.clock_lead_us_max / MARK_OF * MARK_PART;
-    if (!hlc_before(self->clock_mark, hlc_add_us(used, ahead_us / 2))) { return false; }
-    *out_mark = hlc_add_us(used, ahead_us);
+    const uint64_t margin_us = mark_margin_us(self);
+    if (!hlc_before(mark->covered, hlc_add_us(used, margin_us / 2))) { return false; }
+    mark->covering = hlc_add_us(used, margin_us);
+    *out_mark = hlc_larger(mark->covering, (struct hlc_ts){mark->stored.v + 1});
+    if (MUTANT(MARK_LOWERED)) { *out_mark = mark->covering; }
     return hlc_before(*out_mark, HLC_MAX);
 }
 
 void node_core_clock_kept(struct node_core *self, struct hlc_ts mark) {
-    self->clock_mark = hlc_larger(self->clock_mark, mark);
+    self->mark.stored = hlc_larger(self->mark.stored, mark);
+    self->mark.covered = hlc_larger(self->mark.covered, self->mark.covering);
 }

@@ -34,6 +34,7 @@ void node_core_config_defaults(struct node_core_config *config) {
         .election_ns_min = 150000000,
         .resend_ns = 100000000,
         .clock_lead_us_max = 1000000,
+        .clock_doubt_us = 600000000,
         .ceiling_window_us = 400000,
         .frontier_interval_ns = 20000000,
         .gossip_interval_ns = 100000000,
@@ -425,6 +426,7 @@ void node_core_turn(struct node_core *self) {
     for (uint32_t pass = 0; again; pass++) {
         take_catalog(self);
         replica_table_turn(self->table);
+        node_core__skew_complete(self);
         const bool woke = pass == 0 && wake_requests(self);
         const bool fired =
             self->timers.count > 0 &&

@@ -48,6 +48,7 @@ struct node_core_config {
     uint64_t election_ns_min;
     uint64_t resend_ns;
     uint64_t clock_lead_us_max;
+    uint64_t clock_doubt_us;
     uint64_t ceiling_window_us;
     uint64_t frontier_interval_ns;
     uint64_t gossip_interval_ns;
@@ -108,8 +109,7 @@ struct node_disk_status {
 };
 void node_core_disk(const struct node_core *self, struct node_disk_status *out);
 
-// The wall clock that the node goes by: the machine's, but for a while after a step of it, and
-// while a majority of the nodes says that it is wrong. Timestamps come from this one.
+// The node's confirmed time (hlc_time.h). Timestamps come from it.
 uint64_t node_core_wall_us(struct node_core *self);
 // Whoever runs the core makes the mark durable when one is wanted, tells when it is, and gives the
 // latest as clock_floor to the next start.

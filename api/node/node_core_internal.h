@@ -8,6 +8,7 @@
 
 #include "api/node/node_core.h"
 #include "api/node/node_skew.h"
+#include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
 
 #include <stddef.h>
@@ -29,13 +30,13 @@ struct node_watch {
     uint64_t report_due_ns;  // when the catalogue may be told (again)
 };
 
-// Latest reading of the wall clock.
-struct node_clock {
-    uint64_t read_ns;
-    uint64_t raw_us;   // the machine's; 0 = none yet
-    uint64_t wall_us;  // what it was taken for
-    bool stepped;      // the machine's was stepped, and the peers have not been asked since
-    int64_t kept_us;   // what the latest majority moved it by, while it is quarantined
+// The durable clock mark.
+struct node_clock_mark {
+    struct hlc_ts stored;
+    struct hlc_ts withheld;  // found at boot, and too far ahead to enter the HLC; zero = none
+    struct hlc_ts covered;   // what `stored` would be without a withheld mark
+    struct hlc_ts covering;  // likewise, of the write under way
+    uint64_t calls;          // of clients, at the latest check
 };
 
 // How far the sweep for erased keyspaces is.
@@ -65,9 +66,8 @@ struct node_core {
     struct router_call upgrade_call;
     struct buf upgrade_payload;
     uint64_t upgrade_due_ns;
-    struct node_clock clock;
-    struct hlc_ts clock_mark;  // durable
-    uint64_t clock_calls;      // calls of clients when it was looked at last
+    struct hlc_time time;
+    struct node_clock_mark mark;
     struct support support;
     struct hlc_clock hlc;
     struct catalog *catalog;
@@ -189,6 +189,8 @@ void node_core__disk_turn(struct node_core *self);
 // node_clock.c
 // The clock's HLC must be initialized.
 void node_core__clock_init(struct node_core *self);
+// Judges the clocks, and moves the time accordingly.
+void node_core__clock_judge(struct node_core *self);
 void node_core__trace_init(struct node_core *self);
 
 // node_skew.c
@@ -198,6 +200,8 @@ void node_core__skew_init(struct node_core *self);
 void node_core__skew_peers(struct node_core *self);
 // As the latest exchanges show it.
 enum router_wall node_core__wall_of(void *ctx, struct node_id node);
+// After a boot: lets majorities count once the catalogue has told which nodes there are.
+void node_core__skew_complete(struct node_core *self);
 // Judges when an answer came or `due`, and acts on it.
 void node_core__skew_turn(struct node_core *self, bool due);
 

@@ -92,7 +92,9 @@ static void note_wake(struct node_operations *self, uint64_t now_ns) {
 
 static enum operations_sickness sickness_of(const struct node_operations *self, uint64_t now_ns) {
     const struct node_core *core = self->core;
-    if (core->skew_state == HLC_SKEW_QUARANTINED) { return OPERATIONS_SICK_CLOCK; }
+    if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
+        return OPERATIONS_SICK_CLOCK;
+    }
     if (core->disk != NODE_DISK_OK) { return OPERATIONS_SICK_DISK; }
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < SLOW_SECONDS; i++) {

@@ -10,13 +10,15 @@
 // without a leader would serve nobody. Such leaderships are offered again every few seconds.
 //
 // LIMIT: clocks are compared among the nodes that exchange support: the members of the control
-// plane and those that share a shard. In a cluster in which not all nodes do, each judges by its
-// neighbours.
+// plane, those that share a shard, and others up to WITNESSES_MIN. In a larger cluster each node
+// judges by its neighbours.
 
 #include "api/node/node_skew.h"
 
+#include "api/node/node_clock.h"
 #include "api/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_resign.h"
 
@@ -24,6 +26,7 @@
 #include <stdio.h>
 
 #define OFFER_NS UINT64_C(5000000000)
+enum { WITNESSES_MIN = 6 };
 
 static void on_measured(void *ctx, struct node_id peer, const struct support_exchange *exchange) {
     struct node_core *self = ctx;
@@ -49,8 +52,29 @@ static bool counts(const struct node_core *self, struct node_id node) {
     return node_core__is_member(self, node);
 }
 
+static uint32_t witness_count(const struct node_core *self) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        count += counts(self, self->support.peers[i].node);
+    }
+    return count;
+}
+
+// A node that shares few shards would otherwise take a few wrong clocks for a majority.
+static void add_witnesses(struct node_core *self) {
+    const struct node_id me = self->config.self.id;
+    const uint32_t count = catalog_node_count(self->catalog);
+    for (uint32_t i = 0; i < count && witness_count(self) < WITNESSES_MIN; i++) {
+        const struct node_id node = catalog_node_at(self->catalog, (me.v + i) % count)->id;
+        if (!node_id_equal(node, me) && counts(self, node)) {
+            replica_table_add_peer(self->table, node);
+        }
+    }
+}
+
 void node_core__skew_peers(struct node_core *self) {
     const struct catalog_node *me = &self->config.self;
+    add_witnesses(self);
     for (uint32_t i = 0; i < self->support.peer_count; i++) {
         const struct node_id node = self->support.peers[i].node;
         const struct catalog_node *peer = catalog_node(self->catalog, node);
@@ -73,8 +97,19 @@ void node_core__skew_init(struct node_core *self) {
         (void)hlc_skew_set_peer(&self->skew, self->support.peers[i].node.v, true, 0);
     }
     self->skew_dirty = true;
-    self->skew_state = hlc_skew_judge(&self->skew, config.now_ns);
+    self->skew.incomplete = !MUTANT(ALONE_AT_BOOT);
+    node_core__clock_judge(self);
     self->support.reluctant = self->skew_state == HLC_SKEW_QUARANTINED;
+}
+
+// The stored catalogue of a sole founder may lack nodes that its log still holds.
+void node_core__skew_complete(struct node_core *self) {
+    if (!self->skew.incomplete || self->catalog_dirty || catalog_version(self->catalog) == 0) {
+        return;
+    }
+    if (witness_count(self) == 0 && !node_core_is_current(self)) { return; }
+    self->skew.incomplete = false;
+    node_core__skew_turn(self, true);
 }
 
 enum router_wall node_core__wall_of(void *ctx, struct node_id node) {
@@ -104,10 +139,14 @@ void node_core__skew_turn(struct node_core *self, bool due) {
     if (self->skew.peer_count != self->support.peer_count) { node_core__skew_peers(self); }
     self->skew_dirty = false;
     const enum hlc_skew_state before = self->skew_state;
-    self->skew_state = hlc_skew_judge(&self->skew, now_ns);
-    const bool isolated = self->skew_state == HLC_SKEW_QUARANTINED;
+    const bool was_in_doubt = node_core_clock_status(self).in_doubt;
+    node_core__clock_judge(self);
+    const bool isolated = self->skew_state == HLC_SKEW_QUARANTINED || self->hlc.in_doubt;
     self->support.reluctant = isolated;
-    if (self->skew_state != before) { tell(self, before); }
+    if (self->skew_state != before && self->skew.peer_count > 0) { tell(self, before); }
+    if (node_core_clock_status(self).in_doubt && !was_in_doubt) {
+        LOG_WARN("node.clock.in_doubt", LOG_U64("lag_s", hlc_time_doubt_us(&self->time) / 1000000));
+    }
     if (!isolated) { self->gave_away = false; }
     // Unsure after a step of the clock: the answer is a round trip away.
     if (!isolated || !self->skew.settled) { return; }

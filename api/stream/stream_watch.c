@@ -72,9 +72,13 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     }
     if (st != STATUS_OK) { return st; }
     const struct hlc_clock *hlc = node_core_hlc(stream->core);
-    if (hlc_before(hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max),
-                   config->after)) {
+    const struct hlc_ts limit =
+        hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max);
+    if (hlc_before(hlc_add_us(limit, hlc->lag_us), config->after)) {
         return err_set(err, STATUS_CLOCK_AHEAD, "after: the timestamp lies in this node's future");
+    }
+    if (hlc_before(limit, config->after)) {
+        return err_set(err, STATUS_UNAVAILABLE, "no majority has confirmed this node's clock yet");
     }
     uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
     config->start = full_key(keyspace->id, config->start, bounds[0]);

@@ -113,6 +113,16 @@
     X(PREPARED_TS_LOST, 30, "a version forgets when it was prepared here")                     \
     X(FORGOTTEN_EARLY, 40, "a record is dropped before every participant has resolved")        \
     X(CLOSED_ABOVE_IN_FLIGHT, 27, "the closed timestamp passes entries that are in flight")    \
+    X(BOOT_TRUSTED, 29, "a node trusts its wall clock at boot")                                \
+    X(MAJORITY_OF_HEARD, 29, "a majority of the clocks heard moves the time")                  \
+    X(TIME_NOT_RAISED, 29, "time lags until a majority of clocks agrees")                      \
+    X(ALONE_AT_BOOT, 29, "a sole founder is a majority before it has its catalogue")           \
+    X(COMMITS_IN_DOUBT, 29, "a leader commits although its time may lag by days")              \
+    X(IDLE_MARK, 29, "an idle node does not record its time")                                  \
+    X(BOUNDED_LAGS, 29, "a lagging node serves old data to a bounded read")                    \
+    X(CLIENT_BY_WALL, 29, "an unconfirmed clock admits a client's timestamp")                  \
+    X(MARK_UNCHECKED, 29, "a boot adopts a mark from the future")                              \
+    X(MARK_LOWERED, 29, "a mark from the future is replaced by a lower one")                   \
     X(LEAD_UNCHECKED, 29, "a clock follows another one however far it is ahead")               \
     X(DECIDED_EARLY, 36, "a commit is decided before the last participant has prepared")       \
     X(NO_RECOVERY, 39, "nobody resolves what a dead coordinator has left prepared")            \

@@ -6,10 +6,12 @@ lightcone_cc_library(
     srcs = [
         "hlc.c",
         "hlc_skew.c",
+        "hlc_time.c",
     ],
     hdrs = [
         "hlc.h",
         "hlc_skew.h",
+        "hlc_time.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

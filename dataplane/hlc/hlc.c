@@ -18,8 +18,7 @@ static_assert(HLC_TEXT_SIZE >= CIVIL_TEXT_SIZE + sizeof("+4095"), "the longest t
 
 enum {
     LOGICAL_MAX = (1 << HLC_LOGICAL_BITS) - 1,
-    // What the counters of nodes that hear of each other's entries may differ by: 65 536 events. At
-    // so many steps in a second no client moves a clock faster than time does.
+    // What the counters of nodes that hear of each other's entries may differ by: 65 536 events.
     NEAR_US = 16,
 };
 
@@ -51,26 +50,50 @@ struct hlc_ts hlc_peek(const struct hlc_clock *self, uint64_t wall_us) {
     return hlc_larger(self->last, hlc_from_wall(wall_us));
 }
 
-static enum status observe(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us,
-                           uint64_t near_us) {
+// A lead so wide that it admits the end of time would leave hlc_now nothing to give.
+static bool is_ahead(const struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
+    const uint64_t remote_us = hlc_wall_us(remote);
+    if (hlc_equal(remote, HLC_MAX)) { return true; }
+    return remote_us > wall_us && remote_us - wall_us > self->lead_us_max &&
+           !MUTANT(LEAD_UNCHECKED);
+}
+
+static bool is_near(const struct hlc_clock *self, struct hlc_ts remote, uint64_t near_us) {
+    return !hlc_before(hlc_add_us(self->last, near_us), remote) && !hlc_equal(remote, HLC_MAX);
+}
+
+// A token bucket, so that many small leads cannot move the clock faster than time.
+static bool take_allowance(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
+    if (!is_near(self, remote, NEAR_US)) { return false; }
+    const struct hlc_ts now = hlc_from_wall(wall_us);
+    const struct hlc_ts limit = hlc_add_us(now, NEAR_US);
+    const uint64_t lead = remote.v - self->last.v;
+    self->allowance_spent = hlc_smaller(hlc_larger(self->allowance_spent, now), limit);
+    if (lead > limit.v - self->allowance_spent.v) { return false; }
+    self->allowance_spent.v += lead;
+    return true;
+}
+
+enum status hlc_observe(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
     ASSERT(wall_us < HLC_WALL_US_END);
     if (!hlc_before(self->last, remote)) { return STATUS_OK; }
-    const uint64_t remote_us = hlc_wall_us(remote);
-    const bool near = !hlc_before(hlc_add_us(self->last, near_us), remote);
-    const bool ahead = remote_us > wall_us && remote_us - wall_us > self->lead_us_max;
-    if (ahead && !near && !MUTANT(LEAD_UNCHECKED)) { return STATUS_CLOCK_AHEAD; }
-    // A lead so wide that it admits the end of time would leave hlc_now nothing to give.
-    if (hlc_equal(remote, HLC_MAX)) { return STATUS_CLOCK_AHEAD; }
+    if (is_ahead(self, remote, wall_us) && !take_allowance(self, remote, wall_us)) {
+        if (is_ahead(self, remote, wall_us + self->lag_us)) { return STATUS_CLOCK_AHEAD; }
+        if (!MUTANT(CLIENT_BY_WALL)) { return STATUS_UNAVAILABLE; }
+    }
     self->last = remote;
     return STATUS_OK;
 }
 
-enum status hlc_observe(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
-    return observe(self, remote, wall_us, NEAR_US);
-}
-
 enum status hlc_observe_peer(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
-    return observe(self, remote, wall_us, self->lead_us_max);
+    ASSERT(wall_us < HLC_WALL_US_END);
+    if (!hlc_before(self->last, remote)) { return STATUS_OK; }
+    if (is_ahead(self, remote, wall_us + self->lag_us) &&
+        !is_near(self, remote, self->lead_us_max)) {
+        return STATUS_CLOCK_AHEAD;
+    }
+    self->last = remote;
+    return STATUS_OK;
 }
 
 void hlc_adopt(struct hlc_clock *self, struct hlc_ts decided) {

@@ -51,6 +51,11 @@ struct hlc_ts hlc_add_us(struct hlc_ts ts, uint64_t us);
 struct hlc_clock {
     struct hlc_ts last;    // read-only: largest timestamp given or observed
     uint64_t lead_us_max;  // observations further ahead of the wall clock are refused
+    // Set by the owner while its time is unconfirmed (hlc_time.h):
+    uint64_t lag_us;  // how far the wall clock that it passes in may be behind
+    bool in_doubt;    // it may lag too far to stamp anything that expires
+    // Private: clients have used up their allowance until the wall clock reaches this.
+    struct hlc_ts allowance_spent;
 };
 
 // lead_us_max: see max_clock_lead in docs (default 1 000 000).
@@ -64,11 +69,13 @@ struct hlc_ts hlc_peek(const struct hlc_clock *self, uint64_t wall_us);
 // last = max(last, remote), or STATUS_CLOCK_AHEAD, and no change, when remote is news (beyond last)
 // and leads the wall clock by more than lead_us_max. What the clock has reached already is never
 // refused: it drags nothing, and after a backward jump of the wall clock our own tokens come back.
-// Nor is what lies a few steps of the counter beyond (16 us).
+// Nor is what lies a few steps of the counter beyond (16 us), an allowance that refills as time
+// passes. STATUS_UNAVAILABLE, and no change, when only lag_us explains the lead.
 NODISCARD enum status hlc_observe(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us);
 // The same of a peer's clock, which is refused when it leads the wall clock *and* what this clock
 // has reached by more than lead_us_max: peers that have adopted timestamps far above all walls
 // stand there together, each a little apart, until the walls have caught up (decisions/0011).
+// The wall clock counts with lag_us added, so that lagging nodes accept each other.
 NODISCARD enum status hlc_observe_peer(struct hlc_clock *self, struct hlc_ts remote,
                                        uint64_t wall_us);
 // For timestamps that are already decided (log entries, ceilings, commits): always taken. Not

@@ -31,6 +31,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
@@ -307,7 +308,7 @@ static void judge(struct hlc_skew *self, uint64_t now_ns) {
     const uint32_t count = gather(self, now_ns, claims);
     struct hlc_skew_verdict *verdict = &self->verdict;
     const int64_t point_us = best_point(claims, count, &verdict->agreeing_count);
-    verdict->majority = verdict->agreeing_count > verdict->node_count / 2;
+    verdict->majority = !self->incomplete && verdict->agreeing_count > verdict->node_count / 2;
     if (!verdict->majority) { return; }
     verdict->inside = holds(&claims[0], point_us);
     verdict->close = verdict->inside;
@@ -349,7 +350,8 @@ enum hlc_skew_state hlc_skew_judge(struct hlc_skew *self, uint64_t now_ns) {
     judge(self, now_ns);
     const struct hlc_skew_verdict *verdict = &self->verdict;
     // Two that contradict one another settle nothing while a third has not been heard.
-    const bool heard = verdict->majority || verdict->measured_count == verdict->node_count;
+    const bool heard =
+        verdict->majority || (!self->incomplete && verdict->measured_count == verdict->node_count);
     const bool waited = now_ns - self->config.now_ns >= self->config.startup_ns;
     self->settled = self->settled || heard || waited;
     if (verdict->majority) { self->outcast = verdict->outside_us > verdict->outside_us_max; }
@@ -362,6 +364,34 @@ enum hlc_skew_state hlc_skew_judge(struct hlc_skew *self, uint64_t now_ns) {
     const enum hlc_skew_state recent = worst_recent(self, now_ns);
     self->state = recent > now ? recent : now;
     return self->state;
+}
+
+struct hlc_skew_bounds hlc_skew_bounds(const struct hlc_skew *self, uint64_t now_ns) {
+    struct hlc_skew_bounds bounds = HLC_SKEW_UNBOUNDED;
+    struct claim claims[HLC_SKEW_PEERS_MAX + 1] = {{0}};  // the first is this node's
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        struct hlc_skew_sample best;
+        if (!self->peers[i].counts || !hlc_skew_best(self, &self->peers[i], now_ns, &best)) {
+            continue;
+        }
+        claims[count++] = (struct claim){.low_us = best.offset_us - (int64_t)best.error_us,
+                                         .high_us = best.offset_us + (int64_t)best.error_us};
+        if (best.offset_us > bounds.latest_us) { bounds.latest_us = best.offset_us; }
+    }
+    const uint32_t half = (MUTANT(MAJORITY_OF_HEARD) ? count : self->verdict.node_count) / 2;
+    for (uint32_t i = 0; i < count && !self->incomplete; i++) {
+        const struct claim *claim = &claims[i];
+        uint32_t reached = 0;
+        uint32_t not_past = 0;
+        for (uint32_t k = 0; k < count; k++) {
+            reached += claims[k].low_us >= claim->low_us && !MUTANT(TIME_NOT_RAISED);
+            not_past += claims[k].high_us <= claim->high_us;
+        }
+        if (reached > half && claim->low_us > bounds.low_us) { bounds.low_us = claim->low_us; }
+        if (not_past > half && claim->high_us < bounds.high_us) { bounds.high_us = claim->high_us; }
+    }
+    return bounds;
 }
 
 // --- For people

@@ -88,11 +88,21 @@ struct hlc_skew_verdict {
     uint64_t outside_us_max;  // further outside than this: quarantined
 };
 
+// Offsets from this node's clock. While a majority of clocks is right, true time lies between
+// low_us and high_us, whether or not any clocks agree.
+struct hlc_skew_bounds {
+    int64_t low_us;     // a majority has reached this
+    int64_t high_us;    // a majority has not passed this
+    int64_t latest_us;  // the latest known clock
+};
+#define HLC_SKEW_UNBOUNDED ((struct hlc_skew_bounds){INT64_MIN, INT64_MAX, 0})
+
 struct hlc_skew {
     struct hlc_skew_config config;
     enum hlc_skew_state state;  // read-only, of the latest judgement
-    bool settled;  // read-only: a majority agreed or all were heard, or startup_ns passed
-    bool outcast;  // private: the latest majority found this clock wrong
+    bool settled;     // read-only: a majority agreed or all were heard, or startup_ns passed
+    bool incomplete;  // set by the owner: peers may be missing, so there is no majority yet
+    bool outcast;     // private: the latest majority found this clock wrong
     struct hlc_skew_verdict verdict;         // read-only, likewise
     uint64_t seen_ns[HLC_SKEW_STATE_COUNT];  // private: when it was last as bad, plus 1; 0 = never
     uint32_t peer_count;
@@ -116,6 +126,8 @@ bool hlc_skew_on_exchange(struct hlc_skew *self, uint32_t node,
 void hlc_skew_forget(struct hlc_skew *self, uint64_t now_ns);
 // Judges anew; call it after exchanges, and a few times a second without any.
 enum hlc_skew_state hlc_skew_judge(struct hlc_skew *self, uint64_t now_ns);
+
+struct hlc_skew_bounds hlc_skew_bounds(const struct hlc_skew *self, uint64_t now_ns);
 
 // The best that is known of a peer: the sample whose error, grown with its age, is smallest. False
 // when there is none that is fresh. out->error_us is as of now.

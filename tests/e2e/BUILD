@@ -16,6 +16,7 @@ lightcone_cc_binary(
 
 # What a test reads besides the harness.
 DATA = {
+    "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "distance_test": ["//tests/bench:load"],
     "everyday_test": [
         "//:README.md",

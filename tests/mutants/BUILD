@@ -26,6 +26,7 @@ TABLE = [
     "//tests/e2e:backup_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/harness",
+    "//tests/sim:confirmed_time_test",
     "//tests/sim:fleet_test",
     "//tests/unit/api/client:liveness_test",
     "//tests/unit/api/node:identity_test",

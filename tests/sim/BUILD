@@ -332,6 +332,18 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "confirmed_time_test",
+    srcs = ["confirmed_time_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//api/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",

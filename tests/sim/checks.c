@@ -133,6 +133,7 @@ void sim_checks_sent(struct sim_checks *self, const struct sim_node *node, struc
 static void first_applied(struct sim_checks *self, struct sim_shard_record *record,
                           const struct log_entry *entry) {
     bool writes = entry->timestamp.v != 0;
+    sim_wall_clocks_entry(self->node, record->id, entry);
     if (writes && !hlc_before(record->closed, entry->timestamp)) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": entry %" PRIu64 " commits at %" PRIu64 ", but %" PRIu64

@@ -253,10 +253,13 @@ static void pause_node(struct sim_faults *self) {
 // The error hits a running node, or one that reboots, alone or with all others.
 static void break_clock(struct sim_faults *self, struct sim_node *node) {
     const uint64_t way = prng_below(&self->prng, 4);
-    sim_wall_clocks_break(node, &self->prng);
+    if (!sim_wall_clocks_break(node, &self->prng)) { return; }
     self->world->seen.faults[SIM_FAULT_CLOCK_LARGE] |= node->up && way > 1;
     if (way == 0) { crash(self, node); }
-    if (way == 1) { crash_all(self); }
+    if (way == 1) {
+        crash_all(self);
+        sim_wall_clocks_outage(self->world, &self->prng);
+    }
 }
 
 static void clock_jump(struct sim_faults *self) {

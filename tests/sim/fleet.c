@@ -27,8 +27,13 @@ static uint64_t env_clock(void *ctx) {
     return ((struct fleet_node *)ctx)->fleet->now_ns;
 }
 
+uint64_t fleet_true_time_us(const struct fleet *self) {
+    return UINT64_C(1795000000000000) + self->now_ns / 1000;
+}
+
 static uint64_t env_wall(void *ctx) {
-    return UINT64_C(1795000000000000) + env_clock(ctx) / 1000;
+    const struct fleet_node *self = ctx;
+    return fleet_true_time_us(self->fleet) + (uint64_t)self->wall_offset_us;
 }
 
 static uint64_t env_bits(void *ctx) {
@@ -88,6 +93,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     }
     config.founded_version = config.cluster_version = CLUSTER_VERSION_MAX;
     config.env = &at->env;
+    config.clock_floor = at->mark;
     config.data = at->data_engine;
     config.log = at->log;
     config.operates = true;
@@ -185,6 +191,9 @@ static void turn(struct fleet *self, struct fleet_node *node) {
     }
     const bool due = node_core_deadline_ns(node->core) <= self->now_ns;
     if (due) { node_core_on_time(node->core); }
+    if (due && node_core_clock_wanted(node->core, &node->mark)) {
+        node_core_clock_kept(node->core, node->mark);
+    }
     if (due || node->touched) {
         node->touched = false;
         node_core_turn(node->core);
@@ -278,10 +287,15 @@ enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, ui
 }
 
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key) {
+    return fleet_get_at(self, through, key,
+                        (struct command_snapshot){.consistency = COMMAND_STRONG});
+}
+
+uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
+                      struct command_snapshot snapshot) {
     struct codec_writer w = fleet_writer(self);
-    command_read_encode(&w, &(struct command_read){.snapshot = {.consistency = COMMAND_STRONG},
-                                                   .key_count = 1,
-                                                   .keys = &key});
+    command_read_encode(&w,
+                        &(struct command_read){.snapshot = snapshot, .key_count = 1, .keys = &key});
     if (call(self, through, COMMAND_READ, key) != STATUS_OK) { return UINT64_MAX; }
     struct codec_reader r;
     struct command_row row = {0};

@@ -18,6 +18,8 @@ struct fleet_node {
     uint32_t side;  // it hears the nodes of its own side
     bool flushes;   // its data store is flushed each second
     bool touched;
+    int64_t wall_offset_us;  // from true time
+    struct hlc_ts mark;      // its durable clock mark
     struct engine *log_engine;
     struct engine *data_engine;
     struct raftlog *log;
@@ -49,6 +51,7 @@ uint32_t fleet_join(struct fleet *self, uint32_t through);
 void fleet_stop(struct fleet *self, uint32_t node);
 void fleet_start(struct fleet *self, uint32_t node);
 void fleet_run(struct fleet *self, uint32_t ms);
+uint64_t fleet_true_time_us(const struct fleet *self);
 struct catalog *fleet_catalog(struct fleet *self, uint32_t node);
 // Returns NULL when the node is down or has none.
 struct replica *fleet_replica(struct fleet *self, uint32_t node, uint64_t shard);
@@ -63,3 +66,5 @@ enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards
 enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value);
 // Returns 0 when the key is absent, UINT64_MAX when the read fails.
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key);
+uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
+                      struct command_snapshot snapshot);

@@ -46,13 +46,13 @@ static uint64_t world_time_of(struct sim_node *self, uint64_t mono_ns) {
 }
 
 uint64_t sim_true_wall_us(const struct sim_world *world) {
-    return WALL_BASE_US + world->now_ns / 1000;
+    return WALL_BASE_US + world->wall_clocks.outage_us + world->now_ns / 1000;
 }
 
 uint64_t sim_node_wall_us(const struct sim_node *self) {
     int64_t elapsed = (int64_t)(self->world->now_ns / 1000);
     int64_t drift = elapsed / PPM * self->wall_ppm + elapsed % PPM * self->wall_ppm / PPM;
-    return WALL_BASE_US + (uint64_t)(elapsed + drift + self->wall_offset_us);
+    return sim_true_wall_us(self->world) + (uint64_t)(drift + self->wall_offset_us);
 }
 
 static uint64_t env_monotonic(void *ctx) {
@@ -244,6 +244,9 @@ static void on_timer(struct sim_world *world, struct sim_event *event) {
     SIM_NOTE(world, self, SIM_TRACE_TIMER, "", 0, 0, 0);
     node_core_on_time(self->core);
     record_support(self);
+    if (node_core_clock_wanted(self->core, &self->clock_mark)) {
+        node_core_clock_kept(self->core, self->clock_mark);
+    }
     sim_node_touch(self);
 }
 
@@ -407,6 +410,7 @@ void sim_node_replace(struct sim_node *self) {
     self->boot = 0;
     self->versions = (struct node_versions){0, 0};
     self->record_ns = 0;
+    self->clock_mark = HLC_ZERO;
     self->damaged = false;
     self->group_sequence = 0;
     self->flush_sequence = 0;
@@ -446,6 +450,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->needed_version = self->versions.needed;
     config->spoken_version = self->spoken;
     config->env = &self->env;
+    config->clock_floor = self->clock_mark;
     config->data = self->data_engine;
     config->log = self->log;
     config->log_engine = self->log_engine;

@@ -45,6 +45,7 @@ struct sim_node {
     uint64_t read_at_ns;  // world's time of the last reading, many of which come at one instant
     uint64_t read_mono_ns;
     int64_t wall_offset_us;
+    struct hlc_ts clock_mark;  // durable
     int64_t wall_ppm;
 
     // Disks.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// wall_clocks.h - wall clocks that are wrong by hours or days, and how they are healed.
-// Invariants: clocks heal to true time, unless such an error has reached an HLC.
+// wall_clocks.h - wall clocks that are wrong by hours or days, and the checker of true time.
+// Invariants: while most clocks are right, no HLC or mark leads true time by a minute, and no
+//             commit lags it by more than clock.doubt_ms and a minute.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md "Large clock errors"
@@ -10,10 +11,17 @@
 
 struct sim_wall_clocks {
     int64_t healed_offset_us;  // from true time
+    uint64_t outage_us;        // true time that passed at once, while all nodes were down
+    uint32_t wrong;            // bit set of the nodes whose clock was ever wrong
 };
 
-// Sets the node's wall clock ahead or back by at least an hour.
-void sim_wall_clocks_break(struct sim_node *node, struct prng *prng);
+// Sets the node's wall clock ahead or back by at least an hour. False if too many are wrong.
+bool sim_wall_clocks_break(struct sim_node *node, struct prng *prng);
+// Lets 15 to 45 minutes pass, once per run. All nodes must be down.
+void sim_wall_clocks_outage(struct sim_world *world, struct prng *prng);
+// Called when a node is the first to apply an entry.
+void sim_wall_clocks_entry(const struct sim_node *node, struct shard_id shard,
+                           const struct log_entry *entry);
 // Called when a node has created its core.
 void sim_wall_clocks_boot(struct sim_node *node);
 // Called after each turn of a node.

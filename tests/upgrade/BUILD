@@ -17,6 +17,7 @@ cc_binary(
     srcs = ["clock_shim.c"],
     copts = COPTS,
     linkshared = True,
+    visibility = ["//tests/e2e:__pkg__"],
 )
 
 VERSIONS = [

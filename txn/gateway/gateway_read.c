@@ -469,6 +469,11 @@ static void begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
     self->stats.reads_many++;
     read->r = gateway__clock(self);
+    // A gateway whose time may lag cannot tell how old a snapshot is.
+    if (read->snapshot.consistency == COMMAND_BOUNDED && read->snapshot.at.v == 0 &&
+        self->config.hlc->lag_us > 0) {
+        read->snapshot.consistency = COMMAND_STRONG;
+    }
     switch (read->snapshot.consistency) {
     case COMMAND_STRONG:
     case COMMAND_STRONG_READ_INDEX:

@@ -29,6 +29,8 @@ enum {
     PARTICIPANT_PAUSE_NS = 100000000
 };
 
+#define PARTICIPANT_IN_DOUBT_TEXT "no majority has confirmed the leader's clock; see `node skew`"
+
 struct participant_config {
     struct node_id self;
     const struct env *env;

@@ -5,6 +5,7 @@
 // What goes through the log is in participant_propose.c, reads are in participant_read.c. Either
 // may find that it has to wait (participant_park.c), and then begins anew.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
 #define AGAIN_NS UINT64_C(1000000)   // the leader cannot serve yet: look again after this
@@ -140,6 +141,18 @@ static bool clock_leads(const struct participant_exec *self,
                       hlc_peek(hlc, participant__wall(participant)));
 }
 
+// TTLs, outcomes and pins count from their entry's timestamp. If that lags, they expire early.
+static bool needs_confirmed_time(const struct participant_exec *self) {
+    if (!self->participant->config.hlc->in_doubt || MUTANT(COMMITS_IN_DOUBT)) { return false; }
+    const struct replica *replica = participant__replica(self);
+    struct command_retain retain;
+    const bool pins = self->kind == COMMAND_RETAIN &&
+                      command_retain_decode(self->payload, &retain) == STATUS_OK &&
+                      retain.action == COMMAND_RETAIN_PIN;
+    return replica != NULL && replica_is_leader(replica) &&
+           (pins || self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE);
+}
+
 // When a request gives up waiting. Who asks for an outcome shall hear in time that there is none.
 static uint64_t patience(const struct participant_exec *self, uint64_t budget_us) {
     uint64_t budget_ns = budget_us < UINT64_MAX / 1000 ? budget_us * 1000 : UINT64_MAX / 2;
@@ -178,6 +191,11 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->met_expired = false;
     self->waiter.txn = (struct txn_id){{0}};
     self->waiter.attempt = (struct txn_attempt){0};
+    if (needs_confirmed_time(self)) {
+        *out = (struct command_response){0};
+        participant__refuse(out, STATUS_UNAVAILABLE, PARTICIPANT_IN_DOUBT_TEXT);
+        return true;
+    }
     if (clock_leads(self, request)) {
         *out = (struct command_response){0};
         participant__refuse(

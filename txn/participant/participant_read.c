@@ -47,7 +47,8 @@ static bool refuses_clock(struct participant_exec *self, struct hlc_ts ts, const
 
 // The oldest snapshot that a bounded read may be served at.
 static struct hlc_ts bounded_floor(const struct participant_exec *self) {
-    const uint64_t wall = participant__wall(self->participant);
+    uint64_t wall = participant__wall(self->participant);
+    if (!MUTANT(BOUNDED_LAGS)) { wall += self->participant->config.hlc->lag_us; }
     const uint64_t staleness = self->snapshot.staleness_us;
     return hlc_from_wall(wall > staleness ? wall - staleness : 0);
 }

@@ -183,6 +183,8 @@ void router__give_up(struct router_slot *slot, enum status otherwise) {
     char detail[DETAIL_SIZE];
     if (slot->attempts == 0 && slot->shard.v == 0) {
         (void)snprintf(detail, sizeof(detail), "no shard is known that holds the key");
+    } else if (slot->leader_in_doubt) {
+        (void)snprintf(detail, sizeof(detail), PARTICIPANT_IN_DOUBT_TEXT);
     } else {
         (void)snprintf(detail, sizeof(detail),
                        "%u attempts at shard %llu; last asked: node %u; last answer: %s",
@@ -335,6 +337,10 @@ static bool on_answer(struct router_slot *slot, struct node_id from,
     participant_finish(&slot->exec);
     slot->maybe_applied = verdict.maybe_applied;
     slot->last_status = response->status;
+    if (response->status != STATUS_NOT_LEADER) {
+        slot->leader_in_doubt =
+            slice_equal(response->detail, SLICE_LITERAL(PARTICIPANT_IN_DOUBT_TEXT));
+    }
     slot->anywhere = false;
     if (waits_for_lock(from, response)) {
         // It is the right one to ask, and has waited already.

@@ -962,11 +962,12 @@ class NodeSkewRequest(_message.Message):
     def __init__(self, node: _Optional[int] = ...) -> None: ...
 
 class NodeSkewResponse(_message.Message):
-    __slots__ = ["agreeing_count", "clock_mark", "dev_offset_ms", "error_us", "kernel_error_max_us", "kernel_error_us", "kernel_known", "kernel_offset_us", "kernel_synchronized", "majority", "majority_high_us", "majority_low_us", "may_coordinate", "node", "node_count", "outside_us", "peers", "reason", "state"]
+    __slots__ = ["agreeing_count", "clock_mark", "dev_offset_ms", "error_us", "in_doubt", "kernel_error_max_us", "kernel_error_us", "kernel_known", "kernel_offset_us", "kernel_synchronized", "majority", "majority_high_us", "majority_low_us", "may_coordinate", "node", "node_count", "outside_us", "peers", "reason", "state", "unconfirmed"]
     AGREEING_COUNT_FIELD_NUMBER: _ClassVar[int]
     CLOCK_MARK_FIELD_NUMBER: _ClassVar[int]
     DEV_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
     ERROR_US_FIELD_NUMBER: _ClassVar[int]
+    IN_DOUBT_FIELD_NUMBER: _ClassVar[int]
     KERNEL_ERROR_MAX_US_FIELD_NUMBER: _ClassVar[int]
     KERNEL_ERROR_US_FIELD_NUMBER: _ClassVar[int]
     KERNEL_KNOWN_FIELD_NUMBER: _ClassVar[int]
@@ -982,10 +983,12 @@ class NodeSkewResponse(_message.Message):
     PEERS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    UNCONFIRMED_FIELD_NUMBER: _ClassVar[int]
     agreeing_count: int
     clock_mark: int
     dev_offset_ms: int
     error_us: int
+    in_doubt: bool
     kernel_error_max_us: int
     kernel_error_us: int
     kernel_known: bool
@@ -1001,7 +1004,18 @@ class NodeSkewResponse(_message.Message):
     peers: _containers.RepeatedCompositeFieldContainer[SkewPeer]
     reason: str
     state: SkewState
-    def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ...) -> None: ...
+    unconfirmed: bool
+    def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ..., unconfirmed: bool = ..., in_doubt: bool = ...) -> None: ...
+
+class NodeTrustClockRequest(_message.Message):
+    __slots__ = ["node"]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    def __init__(self, node: _Optional[int] = ...) -> None: ...
+
+class NodeTrustClockResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
 
 class OpListRequest(_message.Message):
     __slots__ = ["id", "name", "subject"]

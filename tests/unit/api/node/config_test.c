@@ -250,6 +250,7 @@ static const struct {
     {"", "support_duration_ms", 50, 60000},
     {"", "election_timeout_ms", 10, 60000},
     {"clock", "max_lead_ms", 1, 60000},
+    {"clock", "doubt_ms", 1000, 86400000},
     {"disk", "recover_ms", 10, 3600000},
     {"disk", "reserve_mb", 0, 1 << 20},
 };

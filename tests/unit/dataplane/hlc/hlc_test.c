@@ -119,6 +119,28 @@ static void test_hlc_observe_accepts_what_is_already_reached(void **state) {
     assert_true(hlc_equal(clock.last, token));
 }
 
+static void test_hlc_small_leads_do_not_outrun_time(void **state) {
+    (void)state;
+    struct hlc_clock clock = clock_new();
+    hlc_adopt(&clock, hlc_from_wall(WALL + 2 * LEAD_US));
+    uint32_t accepted = 0;
+    for (uint64_t us = 0; us < 1000; us++) {
+        accepted += hlc_observe(&clock, hlc_add_us(clock.last, 10), WALL + us) == STATUS_OK;
+    }
+    assert_int_equal(accepted, 101);
+}
+
+static void test_hlc_lag_admits_peers_and_delays_clients(void **state) {
+    (void)state;
+    struct hlc_clock clock = clock_new();
+    clock.lag_us = 10 * LEAD_US;
+    const struct hlc_ts edge = hlc_from_wall(WALL + 11 * LEAD_US);
+    assert_int_equal(hlc_observe(&clock, hlc_add_us(edge, 1), WALL), STATUS_CLOCK_AHEAD);
+    assert_int_equal(hlc_observe(&clock, edge, WALL), STATUS_UNAVAILABLE);
+    assert_int_equal(hlc_observe_peer(&clock, hlc_add_us(edge, 1), WALL), STATUS_CLOCK_AHEAD);
+    assert_int_equal(hlc_observe_peer(&clock, edge, WALL), STATUS_OK);
+}
+
 // Goal: clocks that stand far above their walls, because all have adopted what was decided there,
 // go on hearing each other; one that is far ahead of those is refused still.
 static void test_hlc_observe_far_above_the_wall(void **state) {
@@ -318,6 +340,8 @@ int main(void) {
         cmocka_unit_test(test_hlc_observe_never_takes_the_end_of_time),
         cmocka_unit_test(test_hlc_observe_accepts_what_is_already_reached),
         cmocka_unit_test(test_hlc_observe_far_above_the_wall),
+        cmocka_unit_test(test_hlc_small_leads_do_not_outrun_time),
+        cmocka_unit_test(test_hlc_lag_admits_peers_and_delays_clients),
         cmocka_unit_test(test_hlc_adopt_takes_any_lead),
         cmocka_unit_test(test_hlc_add_saturates),
         cmocka_unit_test(test_hlc_misuse_is_asserted),

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rules of confirmed time (docs/protocols/time.md), on node cores that boot with wrong clocks.
+#include "api/node/node_clock.h"
+#include "controlplane/catalog/catalog.h"
+#include "dataplane/obs/log.h"
+#include "tests/sim/fleet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define KEY       SLICE_LITERAL("\0\0\0\1key")
+#define SECOND_US INT64_C(1000000)
+#define DAY_US    (86400 * SECOND_US)
+enum { SETTLE_MS = 15000 };
+
+static struct fleet *fleet;
+
+static int setup(void **state) {
+    (void)state;
+    fleet = fleet_create(3);
+    assert_int_equal(fleet_keyspace(fleet, "t", 1), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 1), STATUS_OK);
+    fleet_run(fleet, 2000);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+static struct node_core *core(uint32_t node) {
+    return fleet->nodes[node].core;
+}
+
+static void power_cut(int64_t days) {
+    for (uint32_t node = 1; node <= fleet->count; node++) {
+        if (core(node) != NULL) { fleet_stop(fleet, node); }
+    }
+    fleet_run(fleet, FLEET_STEP_MS);
+    fleet->now_ns += (uint64_t)(days * DAY_US) * 1000;
+}
+
+static void boot(uint32_t node, int64_t wall_offset_us) {
+    fleet->nodes[node].wall_offset_us = wall_offset_us;
+    fleet_start(fleet, node);
+}
+
+static void assert_true_time(uint32_t node) {
+    const struct hlc_ts now = hlc_peek(node_core_hlc(core(node)), node_core_wall_us(core(node)));
+    const uint64_t true_us = fleet_true_time_us(fleet);
+    assert_in_range(hlc_wall_us(now), true_us - 5 * SECOND_US, true_us + 2 * SECOND_US);
+}
+
+static void test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp(void **state) {
+    (void)state;
+    power_cut(0);
+    boot(3, 2 * DAY_US);
+    fleet_run(fleet, SETTLE_MS);
+    const struct hlc_ts token = hlc_from_wall(fleet_true_time_us(fleet) + DAY_US);
+    assert_int_equal(hlc_observe(node_core_hlc(core(3)), token, node_core_wall_us(core(3))),
+                     STATUS_UNAVAILABLE);
+    assert_int_equal(fleet_get(fleet, 3, KEY), UINT64_MAX);
+    assert_true_time(3);
+    assert_true(hlc_before(fleet->nodes[3].mark, token));
+    boot(1, 0);
+    boot(2, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_false(node_core_clock_trust(core(3)));
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    for (uint32_t node = 1; node <= 3; node++) {
+        assert_true_time(node);
+    }
+}
+
+static void test_the_confirmed_one_of_two_nodes_leads(void **state) {
+    (void)state;
+    fleet_stop(fleet, 2);
+    for (int64_t days = -2; days <= 2; days += 4) {
+        fleet_stop(fleet, 3);
+        boot(3, days * DAY_US);
+        fleet_run(fleet, SETTLE_MS);
+        assert_true(node_core_clock_status(core(3)).in_doubt);
+        assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+        assert_true_time(1);
+    }
+}
+
+static void test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted(void **state) {
+    (void)state;
+    power_cut(7);
+    boot(1, 0);
+    boot(3, -7 * DAY_US);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_not_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    assert_int_equal(node_core_certificate_time_us(core(1)), fleet_true_time_us(fleet));
+    assert_true(node_core_clock_trust(core(1)));
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 3), STATUS_OK);
+    assert_true_time(1);
+}
+
+static void test_clocks_that_disagree_take_the_median_after_an_outage(void **state) {
+    (void)state;
+    power_cut(7);
+    boot(1, -DAY_US);
+    boot(2, 0);
+    boot(3, DAY_US);
+    fleet_run(fleet, SETTLE_MS);
+    for (uint32_t node = 1; node <= 3; node++) {
+        assert_false(node_core_clock_status(core(node)).confirmed);
+        assert_true_time(node);
+        assert_int_equal(fleet_put(fleet, node, KEY, node), STATUS_OK);
+    }
+}
+
+static void test_a_sole_founder_waits_for_the_nodes_that_joined(void **state) {
+    (void)state;
+    fleet = fleet_create(1);
+    fleet->nodes[1].flushes = false;  // only its log knows of the other node
+    assert_int_equal(fleet_join(fleet, 1), 2);
+    fleet_run(fleet, 500);
+    power_cut(0);
+    boot(1, 2 * DAY_US);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(1);
+}
+
+static void test_idleness_does_not_look_like_downtime(void **state) {
+    (void)state;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet_run(fleet, 1000);
+    fleet->nodes[4].side = 1;
+    fleet_run(fleet, 11 * 60 * 1000);
+    power_cut(0);
+    boot(4, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_false(node_core_clock_status(core(4)).in_doubt);
+}
+
+static void test_a_lagging_node_does_not_call_old_data_fresh(void **state) {
+    (void)state;
+    const struct command_snapshot any = {.consistency = COMMAND_ANY};
+    const struct command_snapshot bounded = {.consistency = COMMAND_BOUNDED,
+                                             .staleness_us = DAY_US};
+    power_cut(7);
+    boot(1, 0);
+    boot(3, -7 * DAY_US);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    fleet_run(fleet, 1000);
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_get_at(fleet, 1, KEY, any), 1);
+    assert_int_equal(fleet_get_at(fleet, 1, KEY, bounded), UINT64_MAX);
+}
+
+static void test_a_mark_from_the_future_is_neither_adopted_nor_lowered(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    const struct hlc_ts future = hlc_add_us(fleet->nodes[3].mark, 2 * DAY_US);
+    fleet->nodes[3].mark = future;
+    boot(3, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(3);
+    assert_int_equal(fleet_put(fleet, 3, KEY, 2), STATUS_OK);
+    assert_in_range(fleet->nodes[3].mark.v, future.v + 1, future.v + 100);
+}
+
+int main(void) {
+#define CLOCK_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        CLOCK_TEST(test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp),
+        CLOCK_TEST(test_the_confirmed_one_of_two_nodes_leads),
+        CLOCK_TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted),
+        CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
+        cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
+        CLOCK_TEST(test_idleness_does_not_look_like_downtime),
+        CLOCK_TEST(test_a_lagging_node_does_not_call_old_data_fresh),
+        CLOCK_TEST(test_a_mark_from_the_future_is_neither_adopted_nor_lowered),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
