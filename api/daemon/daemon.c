@@ -79,6 +79,7 @@ static void publish_directory(struct daemon *self) {
         add_topics(directory, keyspace);
         directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
     }
+    if (!self->confirmed) { directory_set_stale(directory); }
     data_set_directory(self->data, directory);
     mem_free(entries);
 }

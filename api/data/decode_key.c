@@ -106,6 +106,10 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
     if (found == 0 || (name.size == 0 && !directory_has(scratch->directory, id))) {
+        if (directory_is_stale(scratch->directory)) {
+            return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
+                                "the keyspace is unknown here, and the catalogue may be outdated");
+        }
         return data__refuse(refusal, STATUS_NOT_FOUND, field, 0, "there is no such keyspace");
     }
     *out_id = found;

@@ -17,6 +17,7 @@ struct directory {
     uint8_t *text;
     struct directory **topics;  // as ids; NULL = none
     uint64_t *ttls_ms;          // as ids
+    bool stale;
 };
 
 static int directory_compare_names(const void *a, const void *b) {
@@ -109,6 +110,14 @@ void directory_set_topics(struct directory *self, uint32_t keyspace, struct dire
     const uint32_t *id = directory_id(self, keyspace);
     ASSERT(id != NULL && self->topics[id - self->ids] == NULL);
     self->topics[id - self->ids] = topics;
+}
+
+void directory_set_stale(struct directory *self) {
+    self->stale = true;
+}
+
+bool directory_is_stale(const struct directory *self) {
+    return self->stale;
 }
 
 void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms) {

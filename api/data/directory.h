@@ -31,6 +31,9 @@ bool directory_has(const struct directory *self, uint32_t id);
 struct slice directory_name(const struct directory *self, uint32_t id);
 // Gives a keyspace its topics, before the directory is shared. Takes the caller's reference.
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics);
+// Marks it as possibly lacking keyspaces, before it is shared.
+void directory_set_stale(struct directory *self);
+bool directory_is_stale(const struct directory *self);
 // Gives a keyspace its default ttl, before the directory is shared.
 void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms);
 // 0 = none, or no such keyspace.

@@ -58,6 +58,17 @@ class BootClockTest(unittest.TestCase):
         put(wrong, "t", b"other", b"1")
         self.assert_nothing_expired(wrong)
 
+    def test_a_node_that_boots_alone_cannot_tell_that_a_keyspace_is_missing(self):
+        alone = self.cluster.nodes[0]
+        boot(alone, 0)
+
+        def refusal():
+            with self.assertRaises(grpc.RpcError) as raised:
+                get(alone, "unknown", b"key")
+            self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
+            return raised.exception.details()
+        wait(lambda: "the catalogue may be outdated" in refusal(), 30, "an answer from the stored catalogue")
+
     def test_one_clock_against_one_stops_writes_until_one_is_trusted(self):
         right, _, wrong = self.cluster.nodes
         boot(wrong, 2)
