@@ -46,18 +46,19 @@ bool hlc_time_read(struct hlc_time *self, uint64_t now_ns, uint64_t wall_us) {
     ASSERT(now_ns >= self->read_ns);
     const uint64_t elapsed_us = (now_ns - self->read_ns) / 1000;
     const bool stepped = is_step(self, wall_us, elapsed_us);
-    const bool was_behind = offset_us(self) <= 0;
     self->read_ns += elapsed_us * 1000;  // the remainder counts next time
     self->wall_us = wall_us;
     self->time_us += elapsed_us;
     if (stepped) {
         self->confirmed = false;
         self->shift_us = 0;
+        self->lead_us_max = larger(offset_us(self), 0);
         self->bounds = HLC_SKEW_UNBOUNDED;
     } else if (self->confirmed) {
         set_offset(self, self->shift_us);
-    } else if (was_behind && offset_us(self) > 0) {
-        set_offset(self, 0);  // a fast monotonic clock does not overtake a steady wall clock
+    } else if (offset_us(self) > self->lead_us_max) {
+        // A fast monotonic clock does not run away from a steady wall clock.
+        set_offset(self, self->lead_us_max);
     }
     return stepped;
 }
@@ -69,6 +70,7 @@ void hlc_time_judge(struct hlc_time *self, const struct hlc_skew *skew, uint64_t
         self->bounds = hlc_skew_bounds(skew, now_ns);
         set_offset(self,
                    smaller(larger(offset_us(self), self->bounds.low_us), self->bounds.high_us));
+        self->lead_us_max = larger(self->lead_us_max, offset_us(self));
         return;
     }
     // A wrong clock is moved to the nearest edge of the majority's span. The shift stays when the

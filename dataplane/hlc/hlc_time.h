@@ -12,11 +12,12 @@
 
 // All fields are read-only.
 struct hlc_time {
-    uint64_t read_ns;    // monotonic clock at the latest reading
-    uint64_t wall_us;    // wall clock at that reading
-    uint64_t time_us;    // its result
-    uint64_t marked_us;  // the time that the previous boot recorded
-    int64_t shift_us;    // added to the wall clock while a majority says that it is wrong
+    uint64_t read_ns;     // monotonic clock at the latest reading
+    uint64_t wall_us;     // wall clock at that reading
+    uint64_t time_us;     // its result
+    uint64_t marked_us;   // the time that the previous boot recorded
+    int64_t shift_us;     // added to the wall clock while a majority says that it is wrong
+    int64_t lead_us_max;  // of unconfirmed time over the wall clock; set by steps and majorities
     bool confirmed;
     bool was_confirmed;  // at some moment since the boot
     struct hlc_skew_bounds bounds;
