@@ -44,7 +44,7 @@
 #include "dataplane/replica/replica_split_internal.h"
 
 // A sender gives up after ten seconds; what is silent for longer than that is not coming back.
-#define SILENCE_NS UINT64_C(20000000000)
+#define SILENCE_NS UINT64_C(12000000000)
 #define CROWDED_NS UINT64_C(10000000)  // until the store is asked again whether it has room
 
 const struct replica_incoming *replica__incoming_of(const struct replica *self) {

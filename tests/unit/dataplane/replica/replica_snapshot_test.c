@@ -705,9 +705,9 @@ static void test_snapshot_place_of_a_silent_sender_is_free_again(void **state) {
     assert_true(world_run_until(world, 3000, third_hears));
     world_crash(world, 1, true);
     world_crash(world, 2, true);
-    world_run(world, 15000);
+    world_run(world, 11000);
     assert_true(third_hears(world));
-    world_run(world, 7000);
+    world_run(world, 2000);
     assert_false(third_hears(world));
     assert_true(mark_count("replica.snapshot.sender_silent") > 0);
     world_start(world, 1, false);
