@@ -239,8 +239,8 @@ void sim_effects_start(struct sim_world *world) {
 
 bool sim_effects_are_resolved(struct sim_world *world) {
     const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
-    const bool needed =
-        world->plan.effects || world->plan.streams || world->plan.counts || world->plan.merges;
+    const bool needed = world->plan.effects || world->plan.streams || world->plan.counts ||
+                        world->plan.merges || world->plan.expiry;
     for (const struct shard_descriptor *shard = NULL;
          needed && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
         struct shard_id id;
