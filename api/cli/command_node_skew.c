@@ -13,7 +13,7 @@ static double ms(int64_t us) {
 }
 
 static const char *time_state(const Lightcone__V1__NodeSkewResponse *skew) {
-    if (skew->in_doubt != 0) { return "in doubt"; }
+    if (skew->in_doubt != 0) { return "in doubt: the shards that it leads refuse commits"; }
     return skew->unconfirmed != 0 ? "unconfirmed" : "confirmed";
 }
 
@@ -276,6 +276,9 @@ static enum cli_exit trust(struct cli *cli, struct session *session, uint32_t no
         return cli_fail_err(cli, &err, "lightcone node skew");
     }
     lightcone__v1__node_trust_clock_response__free_unpacked(response, NULL);
+    if (cli->format != CLI_JSON) {
+        (void)fprintf(cli->out, "node %" PRIu32 " now trusts its clock\n\n", node);
+    }
     return show_one(cli, session, node);
 }
 
@@ -314,8 +317,8 @@ const struct cli_command commands_node_skew = {
     .details =
         "OFFSET is the peer's wall clock minus this node's, ERROR how wrong that may be. Who is\n"
         "far outside of what a majority agrees on is quarantined: it leads nothing and takes no\n"
-        "commits. PHYSICS counts messages that seemed faster than light. KERNEL is what\n"
-        "adjtimex believes of the clock.",
+        "commits. PHYSICS counts messages that seemed faster than light, as they do in a\n"
+        "development cluster without --distance. KERNEL is what adjtimex believes of the clock.",
     .examples = "  lightcone node skew\n"
                 "  lightcone node skew 2 --format json\n",
     .operand_min = 0,

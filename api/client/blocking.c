@@ -223,6 +223,7 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
+    if (call->node != 0) { st = err_set(err, st, "node %u does not answer", call->node); }
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
     const bool only_reads = call->only_reads || lc_only_reads(call->method);
     struct lc_link *links[LC_NODES_MAX];

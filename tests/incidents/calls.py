@@ -143,6 +143,7 @@ def admin(side: Side, method: str) -> str:
     fields: dict[str, dict[str, Any]] = {
         "ClusterSettings": {"set": [{"name": "splits", "value": "off"}]},
         "NodeChange": {"nodes": [3], "action": "NODE_ACTION_DECOMMISSION"},
+        "NodeTrustClock": {"node": side.node.number},
         "KeyspaceCreate": {"name": "fresh", "replicas": 1},
         "KeyspaceAlter": {"keyspace": "notes", "retention_ms": 86400000},
         "KeyspaceDelete": {"keyspace": "to-delete"},
