@@ -109,7 +109,7 @@ static const struct admin_method ADMIN_METHODS[] = {
     {"/lightcone.v1.Admin/DevBlock", &lightcone__v1__dev_block_request__descriptor,
      admin__dev_block, false},
     {"/lightcone.v1.Admin/DevClock", &lightcone__v1__dev_clock_request__descriptor,
-     admin__dev_clock, false},
+     admin__dev_clock, true},
 };
 enum { ADMIN_METHOD_COUNT = sizeof(ADMIN_METHODS) / sizeof(ADMIN_METHODS[0]) };
 
@@ -128,6 +128,12 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
     struct rpc_error error = {.status = st, .field = field, .message = slice_from_string(message)};
     if (st == STATUS_OVERLOADED) { error.retry_after_ms = ADMIN_RETRY_MS; }
     rpc_fail(call->call, &error);
+}
+
+void admin__not_found(struct admin_call *call, const char *field, const char *what) {
+    struct err err = {0};
+    const enum status st = node_core_not_found(admin__core(call), what, &err);
+    admin__fail(call, st, st == STATUS_NOT_FOUND ? field : NULL, err.message);
 }
 
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response) {

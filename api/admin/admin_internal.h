@@ -53,6 +53,8 @@ struct admin {
 // Answers with a packed message.
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response);
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message);
+// Fails the call because the catalogue lacks what `field` names; see node_core_not_found.
+void admin__not_found(struct admin_call *call, const char *field, const char *what);
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));

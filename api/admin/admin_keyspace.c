@@ -235,7 +235,7 @@ const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const
     const struct catalog_keyspace *keyspace =
         name[0] == '\0' ? catalog_keyspace_shown(catalog, id)
                         : catalog_keyspace_by_name(catalog, slice_from_string(name));
-    if (keyspace == NULL) { admin__fail(call, STATUS_NOT_FOUND, "keyspace", "no such keyspace"); }
+    if (keyspace == NULL) { admin__not_found(call, "keyspace", "keyspace"); }
     return keyspace;
 }
 

@@ -304,7 +304,7 @@ void admin__shard_cancel(struct admin_call *call) {
     call->place.shard = cancel.shard;
     const struct shard_descriptor *shard = shard_here(call);
     if (shard == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "shard", "no such shard");
+        admin__not_found(call, "shard", "shard");
         return;
     }
     call->version = shard->map_version;

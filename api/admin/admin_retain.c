@@ -23,9 +23,7 @@ static const struct catalog_keyspace *keyspace_of(struct admin_call *call) {
     const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
         catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id);
-    if (keyspace == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "keyspace_id", "no such keyspace");
-    }
+    if (keyspace == NULL) { admin__not_found(call, "keyspace_id", "keyspace"); }
     return keyspace;
 }
 

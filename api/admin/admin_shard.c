@@ -187,7 +187,7 @@ static void shown(struct node_status_call *status, const struct node_replica_sta
     const struct shard_descriptor *shard =
         catalog_shard(node_core_catalog(admin__core(call)), status->shard);
     if (shard == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "shard", "no such shard");
+        admin__not_found(call, "shard", "shard");
         return;
     }
     Lightcone__V1__ShardShowResponse response = LIGHTCONE__V1__SHARD_SHOW_RESPONSE__INIT;
@@ -213,7 +213,7 @@ void admin__shard_show(struct admin_call *call) {
     const Lightcone__V1__ShardShowRequest *request = (const void *)call->request;
     call->status = (struct node_status_call){.shard = {request->shard}, .done = shown};
     if (node_core_shard_status(admin__core(call), &call->status) != STATUS_OK) {
-        admin__fail(call, STATUS_NOT_FOUND, "shard", "no such shard");
+        admin__not_found(call, "shard", "shard");
     }
 }
 
@@ -266,7 +266,7 @@ void admin__shard_transfer_leader(struct admin_call *call) {
     const Lightcone__V1__ShardTransferLeaderRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     if (catalog_shard(catalog, (struct shard_id){request->shard}) == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "shard", "no such shard");
+        admin__not_found(call, "shard", "shard");
         return;
     }
     if (transfer_is_settled(call)) {

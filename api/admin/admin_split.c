@@ -70,7 +70,7 @@ void admin__shard_split(struct admin_call *call) {
     const Lightcone__V1__ShardSplitRequest *request = (const void *)call->request;
     const struct shard_descriptor *shard = shard_asked(call);
     if (shard == NULL) {
-        admin__fail(call, STATUS_NOT_FOUND, "shard", "no such shard");
+        admin__not_found(call, "shard", "shard");
         return;
     }
     if (shard_descriptor_is_empty(shard)) {

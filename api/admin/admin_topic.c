@@ -21,7 +21,7 @@ static Lightcone__V1__Topic *topic_of(struct admin_call *call,
 uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
                          const char *name) {
     const uint32_t id = catalog_topic(keyspace, slice_from_string(name));
-    if (id == 0) { admin__fail(call, STATUS_NOT_FOUND, "topic", "no such topic"); }
+    if (id == 0) { admin__not_found(call, "topic", "topic"); }
     return id;
 }
 

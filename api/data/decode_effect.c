@@ -108,6 +108,10 @@ static enum status decode(struct effect *self, struct data_scratch *scratch, uin
         return data__check_key(mutation->key, field_of(self, "key"), refusal);
     }
     self->emit.topic = directory_find_topic(scratch->directory, keyspace, self->topic);
+    if (self->emit.topic == 0 && directory_is_stale(scratch->directory)) {
+        return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
+                            "the topic is unknown here, and the catalogue may be outdated");
+    }
     if (self->emit.topic == 0) {
         return data__refuse(refusal, STATUS_NOT_FOUND, field_of(self, "topic"), 0,
                             "there is no such topic; `lightcone outbox topics create` makes one");

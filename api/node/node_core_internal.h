@@ -116,7 +116,8 @@ struct node_core {
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
     uint64_t started_ns;
-    bool current;  // the catalogue is as new as others say
+    bool current;        // the catalogue is as new as others say
+    bool was_confirmed;  // and a quorum has said so since the start
 
     // Registration.
     struct router_call register_call;

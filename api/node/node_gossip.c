@@ -126,7 +126,17 @@ static bool members_agree(const struct node_core *self) {
 }
 
 bool node_core_is_confirmed_current(struct node_core *self) {
-    return leads_catalog(self) || members_agree(self);
+    const bool confirmed = leads_catalog(self) || members_agree(self);
+    self->was_confirmed |= confirmed;
+    return confirmed;
+}
+
+enum status node_core_not_found(struct node_core *self, const char *what, struct err *err) {
+    if (self->was_confirmed || node_core_is_confirmed_current(self)) {
+        return err_set(err, STATUS_NOT_FOUND, "no such %s", what);
+    }
+    return err_set(err, STATUS_UNAVAILABLE,
+                   "the %s is unknown here, and the catalogue may be outdated", what);
 }
 
 bool node_core_is_current(struct node_core *self) {

@@ -118,7 +118,7 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     const enum status st = access_need_keyspace(&view, id, err);
     access_view_close(&view);
     if (st != STATUS_OK) { return st; }
-    if (*out == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
+    if (*out == NULL) { return node_core_not_found(self->core, "keyspace", err); }
     self->keyspace = id;
     return STATUS_OK;
 }

@@ -60,7 +60,7 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
                                            config->room_size != 0 ? config->room_size : ROOM_SIZE,
                                            deliver,
                                            self};
-    if (config->topic == 0) { return err_set(err, STATUS_NOT_FOUND, "no such topic"); }
+    if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", err); }
     memcpy(self->topic, keyspace->topics[config->topic - 1], sizeof(self->topic));
     self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);
     return STATUS_OK;

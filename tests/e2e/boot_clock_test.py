@@ -68,6 +68,17 @@ class BootClockTest(unittest.TestCase):
             self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
             return raised.exception.details()
         wait(lambda: "the catalogue may be outdated" in refusal(), 30, "an answer from the stored catalogue")
+        emit = pb.Mutation(emit=pb.Effect(topic="unknown", key=b"key"))
+        for name, call in {
+            "watch": lambda: next(alone.data_service.Watch(pb.WatchRequest(keyspace="unknown"), timeout=30)),
+            "emit": lambda: alone.data_service.Commit(pb.CommitRequest(keyspace="t", txn_id=bytes(range(16)), mutations=[emit]), timeout=30),
+            "topics": lambda: alone.admin.TopicList(pb.TopicListRequest(keyspace="unknown"), timeout=30),
+            "shard": lambda: alone.admin.ShardShow(pb.ShardShowRequest(shard=999), timeout=30),
+        }.items():
+            with self.subTest(name):
+                with self.assertRaisesRegex(grpc.RpcError, "the catalogue may be outdated") as raised:
+                    call()
+                self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
 
     def test_one_clock_against_one_stops_writes_until_one_is_trusted(self):
         right, _, wrong = self.cluster.nodes

@@ -614,7 +614,11 @@ class PartitionTest(Case):
         self.node.start()
         stale, root, lasting = read(b"k", consistency=pb.CONSISTENCY_ANY), self.caller(self.cluster.root), self.user("lasting")
         try:
-            wait(lambda: root.status(DATA + "Read", read(b"k", keyspace="absent")) == "NOT_FOUND", 60, "an answer to root")
+            def refusal_for_root():
+                stream = Stream(root, DATA + "Read", read(b"k", keyspace="absent"))
+                self.assertEqual(stream.end()[0], "UNAVAILABLE")
+                return stream.call.details()
+            wait(lambda: "the catalogue may be outdated" in refusal_for_root(), 60, "an answer to root")
             for caller in app, lasting:
                 grpc.channel_ready_future(caller.channel).result(60)
                 stream = Stream(caller, DATA + "Read", stale)
