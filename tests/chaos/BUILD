@@ -11,7 +11,7 @@ filegroup(
             "BUILD",
             "README.md",
         ],
-    ),
+    ) + ["//tests/upgrade:clock_shim.c"],
     visibility = ["//tests:__subpackages__"],
 )
 
@@ -24,7 +24,45 @@ filegroup(
         "//tests/data/histories",
         "//tests/sim:list_append",
     ],
-) for file in glob(["*_test.py"])]
+) for file in glob(
+    ["*_test.py"],
+    exclude = ["all_workload_test.py"],
+)]
+
+cluster_test(
+    name = "all_workload_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "all_features_test",
+    src = "run",
+    args = [
+        "--all",
+        "--nemesis=kill-one,pause",
+    ],
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "all_features_nemeses_test",
+    src = "run",
+    args = ["--all"],
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "all_features_distance_test",
+    src = "run",
+    args = [
+        "--all",
+        "--distance",
+        "--nemesis=kill-one,partition,clock",
+    ],
+    data = [":fixtures"],
+    tags = ["full"],
+)
 
 cluster_test(
     name = "bank_under_kills_test",

@@ -126,10 +126,10 @@ class Pause(Nemesis):
 
 # --- Disks
 
-def build_shim(directory):
-    library = os.path.join(directory, "sync_shim.so")
+def build_shim(directory, source=HERE / "sync_shim.c"):
+    library = os.path.join(directory, f"{source.stem}.so")
     subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", "-std=c17", "-shared", "-fPIC", "-O1", "-o", library,
-                    str(HERE / "sync_shim.c"), "-ldl"], check=True)
+                    str(source), "-ldl"], check=True)
     return library
 
 

@@ -2,6 +2,11 @@
 load("//deploy/bazel:defs.bzl", "COPTS")
 load("//tests/harness:defs.bzl", "cluster_test")
 
+exports_files(
+    ["clock_shim.c"],
+    visibility = ["//tests/chaos:__pkg__"],
+)
+
 filegroup(
     name = "former_files",
     srcs = [

@@ -1,0 +1,316 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The features that run together. They only act and record; all_checkers.py decides what is right."""
+import json
+import pathlib
+import random
+import time
+from typing import Any
+
+import lightcone
+
+from all_checkers import FENCED
+from all_client import Part, rows_of
+from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
+from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
+from cluster import Node, cli
+from stubs import pb, rpc
+
+TOPIC = "jobs"
+
+
+def unique(chance: random.Random) -> bytes:
+    return b"%016x" % chance.getrandbits(64)
+
+
+def scan(node: Node, keyspace: str, prefix: bytes, **options: int) -> tuple[View, int]:
+    request = pb.ScanRequest(keyspace=keyspace, start=prefix, end=prefix + b"\xff", one_snapshot=True, **options)
+    pages = list(node.data_service.Scan(request, timeout=TIMEOUT if prefix else 5 * TIMEOUT))
+    rows = [row for page in pages for row in page.rows]
+    assert [row.key for row in rows] == sorted({row.key for row in rows}), f"a scan is out of order: {rows}"
+    return View(prefix, rows_of(rows)), pages[0].header.certificate.timestamp
+
+
+def command(load: Workload, *words: object) -> Any:
+    done = cli("--format", "json", *map(str, words), address=load.cluster.addresses, check=False, timeout=600)
+    if done.returncode == 0:
+        load.note(f"{words}: done")
+        return json.loads(done.stdout)
+    text = f"{words}: exit code {done.returncode}: {done.stderr}"
+    assert done.returncode in (1, 3) and not any(word in done.stderr for word in ("other rows", "rows differ", "damaged")), text
+    raise CommandFailed(text)
+
+
+class Registers(Feature):
+    goals, keys = ("registers",), (b"register0", b"register1")
+
+    def parts(self, chance: random.Random, group: bytes) -> list[Part]:
+        key = group + chance.choice(self.keys)
+        return [lightcone.delete(key) if chance.random() < 0.2 else lightcone.put(key, unique(chance))]
+
+
+class Counters(Feature):
+    """The bounds are tight, and its own clients crowd one counter, so that results often depend on undecided merges."""
+    goals, keys, clients, pause = ("counters", "refusals"), (b"counter",), 2, 0.5
+
+    def parts(self, chance: random.Random, group: bytes) -> list[Part]:
+        return [lightcone.add(group + b"counter", chance.choice((-3, -2, -1, 1, 2, 3)), min=0, max=9)]
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        key, amount = GROUPS[-1] + b"counter", chance.choice((-5, 5))
+        db.commit(*self.parts(chance, chance.choice(GROUPS[:-1])), lightcone.add(key, amount, min=0, max=9))
+        db.add(key, -amount, min=0, max=9)
+
+
+class Sets(Feature):
+    goals, keys = ("sets",), (b"set",)
+
+    def parts(self, chance: random.Random, group: bytes) -> list[Part]:
+        merge = {"key": group + b"set", "type": pb.MERGE_TYPE_SET, "element": b"%d" % chance.randrange(12), "remove": chance.random() < 0.4}
+        return [lightcone.Mutation(merge=merge)]
+
+
+class Ttls(Feature):
+    """Most keys expire before their next write. Those with a TTL of 30 minutes or a day are there for wrong clocks to expire."""
+    goals, keys = ("ttls", "expiries"), tuple(b"ttl%d" % number for number in range(6))
+
+    def parts(self, chance: random.Random, group: bytes) -> list[Part]:
+        key = group + chance.choice(self.keys)
+        put = lightcone.put(key, unique(chance), ttl=chance.choice((0.05, 0.3, 1, 3, 6, 1800, 86400)))
+        return [put, lightcone.absent(key)] if chance.random() < 0.2 else [put]
+
+
+class Commits(Feature):
+    goals, clients, pause = ("commits", "conditions"), 3, 0.25
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        if chance.random() < 0.6:
+            self.load.commit(chance, db)
+            self.load.count("commits")
+            return
+        key = chance.choice(GROUPS) + chance.choice(Registers.keys + Ttls.keys[:2])
+        value = db.get(key)
+        time.sleep(chance.uniform(0, 0.1))
+        self.load.commit(chance, db, lightcone.absent(key) if value is None else lightcone.equals(key, value))
+        self.load.count("conditions")
+
+
+class Transactions(Feature):
+    goals, clients, pause = ("transactions",), 2, 0.45
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        def read(txn: lightcone.Transaction) -> list[View]:
+            keys, prefix = chance.sample(self.load.keys, 3), chance.choice(self.load.keys)[:-1]
+            views = [View(keys, rows_of(txn.get_rows(keys))), View(prefix, rows_of(txn.scan(prefix)))]
+            time.sleep(chance.uniform(0, 0.1))
+            return views
+        with self.load.mix(chance) as parts:
+            self.load.recorder.transact(db, read, parts)
+        self.load.count("transactions")
+
+
+class Retries(Feature):
+    """Sends a recent or an old commit again under its id."""
+    goals, clients, pause = ("retries",), 1, 0.5
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        if answered := self.load.recorder.answered:
+            request = chance.choice((answered[-1], chance.choice(answered)))
+            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id)
+            self.load.count("retries")
+
+
+class Reads(Feature):
+    """Asks single nodes, without the client's failover and timestamp, which would hide a stale node."""
+    goals, clients, pause = ("strong reads", "follower reads"), 4, 0.22
+    STRONG = (pb.CONSISTENCY_STRONG, pb.CONSISTENCY_STRONG_READ_INDEX, pb.CONSISTENCY_STRICT)
+
+    def read(self, node: Node, span: list[bytes] | bytes, **options: int) -> None:
+        start, is_strong = time.time(), options["consistency"] in self.STRONG
+        if isinstance(span, bytes):
+            view, timestamp = scan(node, KEYSPACE, span, **options)
+        else:
+            answer = node.data_service.Read(pb.ReadRequest(keyspace=KEYSPACE, keys=span, **options), timeout=TIMEOUT)
+            view = View(span, {key: Row(row.value, row.expires_at) for key, row in zip(span, answer.rows) if row.found})
+            timestamp = answer.header.certificate.timestamp
+            if any(key.endswith(Ttls.keys) and row.version and not row.found for key, row in zip(span, answer.rows)):
+                self.load.count("expiries")
+        self.load.history.append(Read(view, options.get("at", timestamp), start, time.time(), is_strong, options.get("at_least", 0), node.number))
+        self.load.count("strong reads" if is_strong else "follower reads")
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        modes = [{"consistency": mode} for mode in (*self.STRONG, pb.CONSISTENCY_STRONG, pb.CONSISTENCY_ANY)]
+        if past := self.load.recorder.timestamps[-2000:]:
+            modes += [{"consistency": pb.CONSISTENCY_AT, "at": chance.choice(past)}, {"consistency": pb.CONSISTENCY_SESSION, "at_least": past[-1]}]
+        mode = chance.choice(modes)
+        is_scan = mode["consistency"] != pb.CONSISTENCY_STRICT and chance.random() < 0.3
+        span: list[bytes] | bytes = chance.choice(GROUPS) if is_scan else chance.sample(self.load.keys, chance.choice((1, 4, 24)))
+        self.read(chance.choice(self.load.cluster.nodes), span, **mode)
+
+    def is_finished(self) -> bool:
+        for node in self.load.cluster.nodes:
+            self.read(node, b"", consistency=pb.CONSISTENCY_STRONG)
+            self.read(node, b"", consistency=pb.CONSISTENCY_ANY)
+        return True
+
+
+class Locks(Feature):
+    """A holder releases its lock or abandons it, and then writes on until it is fenced off."""
+    goals, keys, clients, pause = ("fenced writes", "stale holders"), (b"lock",), 2, 0.5
+
+    def write(self, chance: random.Random, db: lightcone.Database, lock: lightcone.Lock) -> bool:
+        try:
+            self.load.commit(chance, db, lock.condition, lightcone.put(b"g" + FENCED, str(lock.token)))
+            self.load.count("fenced writes")
+        except lightcone.ConditionFailed as error:
+            if error.key == lock.key:
+                self.load.count("stale holders")
+                return False
+        time.sleep(chance.uniform(0, 0.5))
+        return True
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        with self.load.connect(chance) as own:
+            lock = own.lock(b"b/lock", ttl=3, wait=1)
+            start = time.time()
+            for _ in range(chance.randint(1, 4)):
+                self.write(chance, db, lock)
+            end = time.time()
+            if lock.held:
+                self.load.history.append(Hold(lock.key, lock.value, lock.token, start, end))
+            if chance.random() < 0.7:
+                lock.release()
+        for _ in range(20):
+            if not self.write(chance, db, lock):
+                break
+
+
+class Outbox(Feature):
+    """Consumers postpone an effect, acknowledge it, or consume it in a commit, sometimes twice."""
+    goals, keys, clients, drains = ("outbox", "deliveries", "consumes"), (b"consumed",), 2, True
+
+    def __init__(self, load: Workload) -> None:
+        super().__init__(load)
+        admin = load.cluster.nodes[0].admin
+        admin.TopicCreate(pb.TopicCreateRequest(keyspace=KEYSPACE, name=TOPIC), timeout=60)
+        admin.TopicAlter(pb.TopicAlterRequest(keyspace=KEYSPACE, name=TOPIC, visibility_ms=5000), timeout=60)
+
+    def parts(self, chance: random.Random, group: bytes) -> list[Part]:
+        return [lightcone.emit(TOPIC, group + chance.choice((b"order", b"user")), unique(chance))]
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        for effect in db.consume(TOPIC, room=4):
+            self.load.history.append(Delivery(Emit(effect.key, effect.payload), effect.id, effect.position, effect.timestamp, time.time()))
+            self.load.count("deliveries")
+            if chance.random() < 0.1:
+                effect.later(0.2)
+                continue
+            with self.load.tolerating_faults():
+                for _ in range(chance.choices((0, 1, 2), (16, 3, 1))[0]):
+                    db.commit(lightcone.consume(effect), lightcone.add(chance.choice(GROUPS) + b"consumed", 1))
+                    self.load.count("consumes")
+            self.load.history.append(Done(Consume(effect.key, effect.position), time.time()))
+            effect.done()
+
+    def is_finished(self) -> bool:
+        shown = rpc.OutboxStub(self.load.cluster.nodes[0].channel).Show(pb.OutboxShowRequest(keyspace=KEYSPACE, topic=TOPIC), timeout=5 * TIMEOUT)
+        return not shown.effects and not shown.resume
+
+
+class Settling(Feature):
+    clients, drains = 1, True
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        self.load.recorder.settle(db)
+
+    def is_finished(self) -> bool:
+        return not self.load.recorder.unsettled
+
+
+class Watches(Feature):
+    """Follows the whole keyspace from the first commit to the last."""
+    goals, clients, drains = ("watch batches",), 1, True
+    resolved = 1
+
+    def follow(self, db: lightcone.Database, prefix: bytes, until: int) -> None:
+        for changes, resolved in db.watch(prefix, after=self.resolved).batches():
+            found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at)) for it in changes]
+            self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found))
+            self.resolved = resolved
+            if changes:
+                self.load.count(self.goals[0])
+            if resolved >= until:
+                break
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        self.follow(db, b"", 2**64)
+
+    def is_finished(self) -> bool:
+        return all(commit.timestamp <= self.resolved for commit in self.load.history.of(Commit))
+
+
+class Replays(Watches):
+    """Watches one group from a timestamp in the past."""
+    goals, pause = ("replayed batches",), 1
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        if past := self.load.recorder.timestamps[-500:]:
+            self.resolved = chance.choice(past)
+            self.follow(db, chance.choice(GROUPS), past[-1])
+
+    def is_finished(self) -> bool:
+        return True
+
+
+class Splits(Feature):
+    goals, clients, pause = ("splits",), 1, 1.0
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        key, self.pause = chance.choice(self.load.keys) + chance.choice((b"", unique(chance))), 1
+        for shard in self.load.cluster.shards(KEYSPACE, chance.choice(self.load.cluster.nodes)):
+            if shard.start[4:] < key < (shard.end[4:] or b"\xff"):
+                command(self.load, "shard", "split", shard.id, key.decode())
+                self.load.count("splits")
+                self.pause = min(30, 2 * self.load.counts["splits"])  # Shards never merge, so a long run slows down.
+
+
+class Moves(Feature):
+    goals, clients, pause = ("moves",), 1, 1.5
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        node = chance.choice(self.load.cluster.nodes)
+        if shards := [shard for shard in self.load.cluster.shards(KEYSPACE, node) if not shard.targets]:
+            shard = chance.choice(shards)
+            members = [replica.node for replica in shard.replicas]
+            if others := sorted(self.load.cluster.node_ids(node).keys() - members):
+                command(self.load, "shard", "move", shard.id, "--from", chance.choice(members), "--to", others[0], "--wait", "--wait-seconds", 30)
+                self.load.count("moves")
+
+
+class Backups(Feature):
+    """Takes a full or an incremental backup, and no other until that one has been restored and read."""
+    goals, clients, pause = ("restores",), 1, 1.0
+    backup: Any = None
+    start = 0.0
+
+    def erase_copies(self, node: Node) -> None:
+        for deleted in (False, True):
+            for keyspace in node.admin.KeyspaceList(pb.KeyspaceListRequest(deleted=deleted), timeout=TIMEOUT).keyspaces:
+                if keyspace.name != KEYSPACE:
+                    command(self.load, "keyspace", "erase" if deleted else "delete", keyspace.name)
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        directory, name = pathlib.Path(self.load.cluster.directory.name) / "backups", f"copy-{unique(chance).decode()}"
+        node, self.pause = chance.choice(self.load.cluster.nodes), 1
+        self.erase_copies(node)
+        if self.backup is None:
+            self.start = time.time()
+            self.backup = command(self.load, "backup", "create", KEYSPACE, "--to", directory, *chance.choice(((), ("--since", "last"))))["backup"]
+        command(self.load, "backup", "restore", directory, "--backup", self.backup["id"], "--into", name)
+        view, read_at = scan(node, name, b"")
+        self.load.history.append(Restore(self.start, int(self.backup["timestamp"]), read_at, view.rows))
+        self.load.count("restores")
+        self.backup, self.pause = None, 5
+
+
+# Features finish in this order.
+ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, Splits, Moves, Backups)

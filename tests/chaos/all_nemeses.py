@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The nemeses that take turns on one cluster. It has four nodes, so that three replicas can move."""
+import contextlib
+import math
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import nemeses
+import txn_nemeses
+from apart import start_relay
+from cluster import ROOT, Cluster, Node, free_ports, wait
+from stubs import pb
+
+REGIONS = ("us-east", "us-west", "eu-west", "ap-south")
+RESERVE_MB = 512
+
+
+@contextlib.contextmanager
+def make_cluster(distance: bool) -> Iterator[Cluster]:
+    """Yields nodes that have both shims, and are not started yet."""
+    ports = free_ports(len(REGIONS)) if distance else []
+    cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}",
+                      advertise=[(f"127.0.0.1:{port}", None) for port in ports])
+    with contextlib.ExitStack() as stack:
+        directory = stack.enter_context(cluster.directory)
+        shims = [nemeses.build_shim(directory), nemeses.build_shim(directory, ROOT / "tests/upgrade/clock_shim.c")]
+        for node in cluster.nodes:
+            node.environment = {"LD_PRELOAD": ":".join(shims)}
+            stack.callback(node.close)
+        if distance:
+            wires = []
+            for node, port, region in zip(cluster.nodes, ports, REGIONS):
+                node.config.write_text(node.config.read_text().replace(f"region: region{node.number}", f"region: {region}"))
+                wires.append(f"{port}={node.peer.split(':')[1]}@{region}")
+            stack.callback(stack.enter_context(start_relay(*wires)).kill)
+        yield cluster
+
+
+class Halves(txn_nemeses.Cut):
+    """Two and two: each shard has a majority on one side, and no side has a majority of clocks."""
+    name = "partition-halves"
+
+    def round(self, cluster: Cluster, loads: list[Any]) -> None:
+        nodes = cluster.node_ids()
+        order = self.chance.sample(sorted(nodes), len(nodes))
+        for number in order[:2]:
+            self._block(nodes[number], order[2:])
+        time.sleep(self.chance.uniform(3, 5))
+        self.heal(cluster)
+        cluster.wait_until_whole()
+        nemeses.progress(loads)
+
+
+class BootAhead(nemeses.Nemesis):
+    """One node boots two days off: beside the others, or first after a power cut."""
+    name, days = "boot-ahead", 2
+
+    def round(self, cluster: Cluster, loads: list[Any]) -> None:
+        victims = self.chance.sample(cluster.nodes, self.chance.choice((1, len(cluster.nodes), len(cluster.nodes))))
+        for node in victims:
+            node.kill()
+        wrong = victims[0]
+        wrong.environment["CLOCK_SHIM_OFFSET_S"] = str(self.days * 86400)
+        wrong.start()
+        del wrong.environment["CLOCK_SHIM_OFFSET_S"]
+        time.sleep(self.chance.uniform(1, 5))
+        for node in victims[1:]:
+            node.start()
+        wait(lambda: wrong.admin.NodeSkew(pb.NodeSkewRequest(), timeout=60, wait_for_ready=True).state == pb.SKEW_STATE_QUARANTINED, 60,
+             "a quarantine")
+        nemeses.progress(loads)
+        wrong.kill()
+        wrong.start()
+        cluster.wait_until_whole()
+        nemeses.progress(loads)
+
+
+class BootBehind(BootAhead):
+    name, days = "boot-behind", -2
+
+
+class SyncHang(nemeses.SyncHang):
+    GOAL = math.inf  # The handover is timed by `run --nemesis sync-hang`, in one region.
+
+
+class FullDisks(nemeses.Nemesis):
+    """Two nodes have a tmpfs each. One or both shrink until the free space is below the reserve, or below a quarter of it."""
+    name = "full-disk"
+    SIZE_MB = 4096
+
+    def mount(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        self.disks = self.chance.sample(cluster.nodes, 2)
+        for node in self.disks:
+            node.data.mkdir()
+            done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={self.SIZE_MB}m,mode=700", "tmpfs", node.data], capture_output=True)
+            if done.returncode != 0:
+                raise nemeses.NotHere(f"cannot mount a tmpfs: {done.stderr.decode().strip()}")
+            stack.callback(subprocess.run, ["umount", "-l", node.data], text=True)
+
+    @staticmethod
+    def resize(node: Node, megabytes: int) -> None:
+        subprocess.run(["mount", "-o", f"remount,size={megabytes}m", node.data], check=True)
+
+    def round(self, cluster: Cluster, loads: list[Any]) -> None:
+        victims = self.chance.sample(self.disks, self.chance.choice((1, 2)))
+        for node in victims:
+            self.resize(node, (shutil.disk_usage(node.data).used >> 20) + RESERVE_MB // self.chance.choice((2, 5)))
+        time.sleep(self.chance.uniform(3, 5))
+        if len(victims) == 1:
+            nemeses.progress(loads)
+        self.heal(cluster)
+        nemeses.progress(loads)
+
+    def heal(self, cluster: Cluster) -> None:
+        for node in self.disks:
+            self.resize(node, self.SIZE_MB)
+
+
+ALL = {kind.name: kind for kind in (txn_nemeses.Nothing, nemeses.KillOne, txn_nemeses.KillMost, nemeses.KillAll, nemeses.Pause, txn_nemeses.Cut,
+                                    Halves, txn_nemeses.Clocks, BootAhead, BootBehind, FullDisks, nemeses.SyncError, SyncHang)}
