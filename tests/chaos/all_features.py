@@ -13,7 +13,7 @@ from all_client import Part, rows_of
 from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
 from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
 from cluster import Node, cli
-from stubs import pb, rpc
+from stubs import pb
 
 TOPIC = "jobs"
 
@@ -32,10 +32,10 @@ def scan(node: Node, keyspace: str, prefix: bytes, **options: int) -> tuple[View
 
 def command(load: Workload, *words: object) -> Any:
     done = cli("--format", "json", *map(str, words), address=load.cluster.addresses, check=False, timeout=600)
+    text = f"{' '.join(map(str, words))}: exit code {done.returncode} {' '.join(done.stderr.split())}"
     if done.returncode == 0:
-        load.note(f"{words}: done")
+        load.note(text)
         return json.loads(done.stdout)
-    text = f"{words}: exit code {done.returncode}: {done.stderr}"
     assert done.returncode in (1, 3) and not any(word in done.stderr for word in ("other rows", "rows differ", "damaged")), text
     raise CommandFailed(text)
 
@@ -212,8 +212,7 @@ class Outbox(Feature):
             effect.done()
 
     def is_finished(self) -> bool:
-        shown = rpc.OutboxStub(self.load.cluster.nodes[0].channel).Show(pb.OutboxShowRequest(keyspace=KEYSPACE, topic=TOPIC), timeout=5 * TIMEOUT)
-        return not shown.effects and not shown.resume
+        return not command(self.load, "outbox", "show", KEYSPACE, TOPIC, "--timeout", 60000)["effects"]
 
 
 class Settling(Feature):

@@ -101,6 +101,7 @@ class Workload:
         except grpc.RpcError as error:
             if (reason := detail(error)) and reason.status not in TRANSIENT:
                 raise
+            self.note(f"{error.code().name}: {error.details()}")
         except CommandFailed as error:
             self.note(str(error))
 
