@@ -4,6 +4,8 @@
 #include "api/cli/text.h"
 #include "api/cli/write.h"
 
+#include <inttypes.h>
+
 static enum cli_exit take_number(struct cli *cli, const char *what, const char *text,
                                  int64_t *out) {
     if (text_parse_i64(text, out) == STATUS_OK) { return CLI_OK; }
@@ -26,12 +28,23 @@ static enum cli_exit take_merge(struct cli *cli, struct lc_merge *out) {
     return exit;
 }
 
+static void describe_refusal(const char *key, const struct lc_merge *merge, char *out,
+                             size_t size) {
+    char min[TEXT_SIZE] = "";
+    char max[TEXT_SIZE] = "";
+    if (merge->has_min) { (void)snprintf(min, sizeof(min), "--min %" PRId64, merge->min); }
+    if (merge->has_max) { (void)snprintf(max, sizeof(max), "--max %" PRId64, merge->max); }
+    (void)snprintf(out, size, "adding %" PRId64 " to '%.100s' would leave its bounds (%s%s%s)",
+                   merge->amount, key, min, merge->has_min && merge->has_max ? " " : "", max);
+}
+
 static enum cli_exit run(struct cli *cli) {
-    struct write write = {.mutation = {.kind = LC_MERGE},
-                          .refusal = "the number would leave its bounds",
-                          .shows_value = true};
+    char refusal[2 * ERR_MESSAGE_SIZE] = "";
+    struct write write = {.mutation = {.kind = LC_MERGE}, .refusal = refusal, .shows_value = true};
     const enum cli_exit exit = take_merge(cli, &write.mutation.merge);
-    return exit == CLI_OK ? write_run(cli, write) : exit;
+    if (exit != CLI_OK) { return exit; }
+    describe_refusal(args_operand(&cli->args, 1), &write.mutation.merge, refusal, sizeof(refusal));
+    return write_run(cli, write);
 }
 
 static const struct args_option options[] = {

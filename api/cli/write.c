@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { WRITE_HINT_SIZE = 512 };
+enum { WRITE_HINT_SIZE = 512, WRITE_VALUE_SHOWN = 40 };
 
 static enum cli_exit unknown(struct cli *cli, const struct write *write,
                              const struct lc_result *result, const char *txn) {
@@ -96,6 +96,37 @@ static const char *refusal(const struct write *write) {
                                               : "the key has no value";
 }
 
+// A refusal carries no value, so this reads the current one. It adds nothing if the read fails.
+static void add_current_value(const struct session *session, struct slice key, struct buf *out) {
+    const struct lc_read read = {.keyspace = session->keyspace, .keys = &key, .key_count = 1};
+    struct lc_reply reply = {0};
+    if (lc_read_wait(session->client, &read, 0, &reply) == STATUS_OK) {
+        const struct lc_row *row = &reply.result.rows[0];
+        if (!row->found) {
+            text_add_string(out, "; it has no value now");
+        } else if (row->value.size <= WRITE_VALUE_SHOWN) {
+            text_add_string(out, "; its value is now ");
+            text_escape(out, row->value, TEXT_LINE);
+        }
+    }
+    lc_reply_free(&reply);
+}
+
+static enum cli_exit refused(struct cli *cli, const struct session *session,
+                             const struct write *write) {
+    struct buf message;
+    buf_init(&message, TEXT_BUF_MAX);
+    text_add_string(&message, refusal(write));
+    if (write->shows_value) { add_current_value(session, write->mutation.key, &message); }
+    text_add(&message, slice_make("", 1));
+    const enum cli_exit exit =
+        cli_fail(cli, &(struct cli_error){.status = STATUS_CONDITION_FAILED,
+                                          .message = (const char *)message.data,
+                                          .hint = "nothing was changed; lightcone kv get"});
+    buf_deinit(&message);
+    return exit;
+}
+
 static enum cli_exit commit(struct cli *cli, const struct write *write, const uint8_t *txn) {
     char txn_text[2 * LC_TXN_ID_SIZE + 1];
     struct session session;
@@ -118,9 +149,7 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     } else if (reply.result.outcome == LC_UNKNOWN) {
         exit = unknown(cli, write, &reply.result, txn_text);
     } else if (st == STATUS_CONDITION_FAILED) {
-        exit = cli_fail(cli, &(struct cli_error){.status = st,
-                                                 .message = refusal(write),
-                                                 .hint = "nothing was changed; lightcone kv get"});
+        exit = refused(cli, &session, write);
     } else {
         exit = session_fail(cli, &reply.result, NULL);
     }
