@@ -6,9 +6,9 @@ const { setTimeout: sleep } = require('node:timers/promises');
 // Waits are counted in ticks, so a blocked event loop counts as one tick.
 const TICK_MS = 100;
 const PAUSE_TICKS = 3; // between probes
-const SUSPECT_TICKS = 2; // until other nodes are asked
+const SUSPECT_TICKS = 2; // until other nodes are asked, plus ROUND_TRIPS
 const GRACE_TICKS = 4; // after another node has answered, plus ROUND_TRIPS
-const ROUND_TRIPS = 4;
+const ROUND_TRIPS = 2;
 const ROUND_TRIP_MAX_MS = 5000;
 const WITNESS_TICKS = 30; // until the other nodes are dialled again
 
@@ -73,20 +73,27 @@ async function findWitness(nodes, probe) {
 async function check(nodes, link) {
   const roundTripMs = nodes.roundTripsMs.get(link.address) ?? 0;
   const doubledMs = Math.min(2 * roundTripMs + TICK_MS, ROUND_TRIP_MAX_MS);
+  const distanceTicks = Math.floor(ROUND_TRIPS * roundTripMs / TICK_MS);
+  const isConnected = link.answers > 0; // Otherwise the probe also measures the handshake.
   const began = performance.now();
   const probe = new Probe(link);
-  while (!await probe.endsWithin(SUSPECT_TICKS)) {
+  while (!await probe.endsWithin(SUSPECT_TICKS + distanceTicks)) {
     const { answers } = link; // The probe may be queued behind other calls.
     const witness = await findWitness(nodes, probe);
-    const grace = GRACE_TICKS + Math.floor(ROUND_TRIPS * roundTripMs / TICK_MS);
-    if (witness && !await probe.endsWithin(grace) && link.answers === answers) {
+    if (witness && !await probe.endsWithin(GRACE_TICKS + distanceTicks) && link.answers === answers) {
       nodes.roundTripsMs.set(link.address, doubledMs); // If the node was only slow, it gets longer next time.
       probe.cancel();
       nodes.abandon(link, witness);
       return;
     }
   }
-  nodes.roundTripsMs.set(link.address, Math.min((roundTripMs + performance.now() - began) / 2, doubledMs));
+  if (isConnected && probe.isAnswered) nodes.roundTripsMs.set(link.address, Math.min((roundTripMs + performance.now() - began) / 2, doubledMs));
+}
+
+// Records how long a call took. Fast calls cause no probes, so nothing else would lower an estimate that a freeze has raised.
+function answered(nodes, link, ms) {
+  link.answers += 1;
+  if (ms < (nodes.roundTripsMs.get(link.address) ?? 0)) nodes.roundTripsMs.set(link.address, ms);
 }
 
 // Checks the node for as long as calls use the link.
@@ -101,4 +108,4 @@ async function monitor(nodes, link) {
   link.isMonitored = false;
 }
 
-module.exports = { monitor };
+module.exports = { answered, monitor };

@@ -6,6 +6,7 @@ const liveness = require('./liveness.js');
 const probe = require('./probe.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
+const { secureCredentials } = require('./handshake.js');
 
 const OPTIONS = {
   'grpc.max_receive_message_length': 20 << 20,
@@ -16,7 +17,7 @@ const OPTIONS = {
 
 // Returns a connection to one node; without files a plain one.
 function makeLink(address, files, token) {
-  const shown = files ? grpc.credentials.createFromSecureContext(files.context, { rejectUnauthorized: true }) : grpc.credentials.createInsecure();
+  const shown = files ? secureCredentials(files.context) : grpc.credentials.createInsecure();
   const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
   const state = { calls: new Set(), hasAnswered: false, answers: 0, isMonitored: false, isFrozen: false };
   return { address, files, token: files && !files.hasPair ? token : '', client, ...state };

@@ -4,6 +4,7 @@
 const path = require('node:path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
+const liveness = require('./liveness.js');
 const { Cancelled, DeadlineExceeded, InvalidArgument, Unavailable, fromDetail } = require('./errors.js');
 
 const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
@@ -41,6 +42,7 @@ function settings(link, { timeoutMs, headers = {} }) {
 
 async function unary(nodes, link, method, request, options) {
   const { path: name, responseDeserialize } = METHODS[method];
+  const began = performance.now();
   let call;
   try {
     const answer = await new Promise((resolve, reject) => {
@@ -48,7 +50,7 @@ async function unary(nodes, link, method, request, options) {
       link.calls.add(call);
     });
     link.hasAnswered = true;
-    link.answers += 1;
+    liveness.answered(nodes, link, performance.now() - began);
     return answer;
   } catch (error) {
     throw translate(nodes, link, error);

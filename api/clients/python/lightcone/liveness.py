@@ -13,9 +13,9 @@ if TYPE_CHECKING:
 # Waits are counted in ticks, so a stall of this process counts as one tick.
 _TICK = 0.1
 _PAUSE_TICKS = 3  # between probes
-_SUSPECT_TICKS = 2  # until other nodes are asked
+_SUSPECT_TICKS = 2  # until other nodes are asked, plus _ROUND_TRIPS
 _GRACE_TICKS = 4  # after another node has answered, plus _ROUND_TRIPS
-_ROUND_TRIPS = 4
+_ROUND_TRIPS = 2
 _ROUND_TRIP_MAX = 5.0
 _WITNESS_TICKS = 30  # until the other nodes are dialled again
 
@@ -54,19 +54,28 @@ def _check(nodes: "Nodes", link: "Link") -> None:
     """Probes the node once, and abandons the link if the node is frozen."""
     round_trip = nodes.round_trips.get(link.address, 0.0)
     doubled = min(2 * round_trip + _TICK, _ROUND_TRIP_MAX)
+    distance_ticks = int(_ROUND_TRIPS * round_trip / _TICK)
+    is_connected = link.answers > 0  # Otherwise the probe also measures the handshake.
     began, probe = time.monotonic(), _probe(link)
-    while not _ends_within(probe, _SUSPECT_TICKS):
+    while not _ends_within(probe, _SUSPECT_TICKS + distance_ticks):
         if not nodes.is_in_use(link):
             probe.cancel()
             return
         answers = link.answers  # The probe may be queued behind other calls.
         witness = _find_witness(nodes, link, probe)
-        grace = _GRACE_TICKS + int(_ROUND_TRIPS * round_trip / _TICK)
-        if witness and not _ends_within(probe, grace) and link.answers == answers:
+        if witness and not _ends_within(probe, _GRACE_TICKS + distance_ticks) and link.answers == answers:
             nodes.round_trips[link.address] = doubled  # If the node was only slow, it gets longer next time.
             nodes.abandon(link, witness)
             return
-    nodes.round_trips[link.address] = min((round_trip + time.monotonic() - began) / 2, doubled)
+    if is_connected and probe.code() == grpc.StatusCode.OK:
+        nodes.round_trips[link.address] = min((round_trip + time.monotonic() - began) / 2, doubled)
+
+
+def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
+    """Records how long a call took. Fast calls cause no probes, so nothing else would lower an estimate that a freeze has raised."""
+    link.answers += 1
+    if seconds < nodes.round_trips.get(link.address, 0.0):
+        nodes.round_trips[link.address] = seconds
 
 
 def monitor(nodes: "Nodes", link: "Link") -> None:

@@ -3,12 +3,14 @@
 import contextlib
 import queue
 import threading
+import time
 from collections.abc import Iterator
 from typing import Any
 
 import grpc
 
 from . import lightcone_pb2 as pb
+from . import liveness
 from .errors import Cancelled, DeadlineExceeded, InvalidArgument, LightconeError, Unavailable, from_detail
 from .nodes import Link, Nodes
 
@@ -76,11 +78,12 @@ def greet(nodes: Nodes, link: Link, timeout: float) -> None:
 
 def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata) -> Any:
     path, kind = _METHODS[method]
+    began = time.monotonic()
     with _translated(nodes, link):
         call = link.channel.unary_unary(path, response_deserializer=kind.FromString)
         answer = call(request, timeout=timeout, metadata=metadata + link.metadata)
     link.has_answered = True
-    link.answers += 1
+    liveness.answered(nodes, link, time.monotonic() - began)
     return answer
 
 
