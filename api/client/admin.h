@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin.h - calls of the service Admin for the command line, as protobuf-c messages.
 // Invariants: a call is sent to one node at a time; reads are tried at other addresses, changes are
-//             not sent twice unless the first certainly did not arrive.
+//             never sent twice.
 // Ownership:  requests are borrowed; an answer is the caller's until its __free_unpacked(m, NULL).
 // Thread:     any but a callback's: each function waits.
 // See:        api/client/README.md; api/proto/lightcone.proto
@@ -80,8 +80,8 @@ NODISCARD enum status lc_outbox_show(struct lc_client *self,
 // address.
 NODISCARD enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
                                       ProtobufCMessage **out_response, struct err *err);
-// Calls the first of 1 to LC_ADDRESSES_MAX addresses that answers, and a later one after
-// UNAVAILABLE. Each address has a head start of 200 ms on the next.
+// Calls the first of 1 to LC_ADDRESSES_MAX addresses that answers; each has a head start of 200 ms
+// on the next. A read continues at a later one after UNAVAILABLE. A change prefers one that serves.
 NODISCARD enum status lc_admin_first(const char *const *addresses, uint32_t count,
                                      const struct lc_admin_call *call,
                                      ProtobufCMessage **out_response, struct err *err);

@@ -7,6 +7,7 @@
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/slice.h>
@@ -110,6 +111,10 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
     attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
     lc_attempt_run(&attempt, call->node, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
+    if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
+        !lc__was_told(&attempt.trailing_metadata)) {
+        err_wrap(err, "no answer, so the change may have been applied");
+    }
     if (attempt.in != NULL) { grpc_byte_buffer_destroy(attempt.in); }
     grpc_byte_buffer_destroy(attempt.out);
     grpc_metadata_array_destroy(&attempt.initial_metadata);
@@ -147,11 +152,63 @@ static bool lc_ends_with(const char *text, const char *end) {
     return size >= end_size && strcmp(text + size - end_size, end) == 0;
 }
 
-static bool lc_only_reads(const char *method) {
-    return lc_ends_with(method, "List") || lc_ends_with(method, "Show") ||
+static bool lc_only_reads(const struct lc_admin_call *call) {
+    const char *method = call->method;
+    return call->only_reads || lc_ends_with(method, "List") || lc_ends_with(method, "Show") ||
            lc_ends_with(method, "Status") || lc_ends_with(method, "Get") ||
            lc_ends_with(method, "History") || lc_ends_with(method, "Why") ||
-           lc_ends_with(method, "Trace") || strcmp(method, "WhoAmI") == 0;
+           lc_ends_with(method, "Trace") || strcmp(method, "WhoAmI") == 0 ||
+           strcmp(method, "NodeSkew") == 0;
+}
+
+// Changes carry no id, and even a node's own UNAVAILABLE may follow one that was applied.
+static bool lc_may_resend(const struct lc_admin_call *call, enum status st) {
+    return st == STATUS_UNAVAILABLE && (lc_only_reads(call) || MUTANT(ADMIN_RESENT));
+}
+
+enum lc_health { LC_SILENT, LC_NOT_SERVING, LC_SERVING };
+
+// Checks a node before a change is sent to it. `node` is as in struct lc_blocking.
+static enum lc_health lc_check(struct lc_link *link, struct lc_node *node, uint64_t until_ns) {
+    if (MUTANT(ADMIN_UNCHECKED)) { return LC_SERVING; }
+    const struct lc_blocking check = {.link = link,
+                                      .node = node,
+                                      .path = "/grpc.health.v1.Health/Check",
+                                      .deadline_ns = until_ns};
+    grpc_byte_buffer *response = NULL;
+    const enum status st = lc__blocking_call(&check, &response, NULL);
+    if (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) { return LC_SILENT; }
+    if (st != STATUS_OK) { return LC_NOT_SERVING; }
+    grpc_slice flat = lc__flat(response);
+    // HealthCheckResponse{status: SERVING}
+    const bool serves = slice_equal(lc__slice(&flat), SLICE_LITERAL("\x08\x01"));
+    grpc_slice_unref(flat);
+    grpc_byte_buffer_destroy(response);
+    return serves ? LC_SERVING : LC_NOT_SERVING;
+}
+
+// Returns the end of the time that one of several nodes gets.
+static uint64_t lc_share_end_ns(uint64_t until_ns) {
+    const uint64_t now_ns = lc__now_ns();
+    return now_ns < until_ns ? now_ns + (until_ns - now_ns) / LC_CONNECT_SHARE : until_ns;
+}
+
+// Like lc__first_ready, but prefers a node that serves to one that is starting or partitioned.
+static uint32_t lc_first_serving(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
+    uint32_t best = lc__first_ready(links, count, until_ns);
+    if (best + 1 >= count) { return best; }
+    enum lc_health best_health = LC_SILENT;
+    for (uint32_t i = best; i < count;) {
+        const enum lc_health health = lc_check(links[i], NULL, lc_share_end_ns(until_ns));
+        if (health == LC_SERVING) { return i; }
+        if (health > best_health) {
+            best = i;
+            best_health = health;
+        }
+        i++;
+        i += lc__first_ready(links + i, count - i, lc_share_end_ns(until_ns));
+    }
+    return best;
 }
 
 // The call's path is filled in here.
@@ -161,6 +218,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     const char *service = strchr(call->method, '/') == NULL ? "Admin/" : "";
     (void)snprintf(path, sizeof(path), "/lightcone.v1.%s%s", service, call->method);
     blocking->path = path;
+    blocking->is_change = !lc_only_reads(call);
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
     if (st != STATUS_OK) { return st; }
@@ -225,22 +283,28 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (call->node != 0) { st = err_set(err, st, "node %u does not answer", call->node); }
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
-    const bool only_reads = call->only_reads || lc_only_reads(call->method);
+    const bool only_reads = lc_only_reads(call);
     struct lc_link *links[LC_NODES_MAX];
     uint32_t failed = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        uint64_t connect_ns = timeout_ms * LC_MS / LC_CONNECT_SHARE;
+    for (uint32_t i = 0; i < count && (only_reads || lc__now_ns() < until_ns); i++) {
+        const uint64_t connect_ns = lc__now_ns() + timeout_ms * LC_MS / LC_CONNECT_SHARE;
+        const bool has_next = i + 1 < count;
         // Waits for the connection: a change that is not sent need not be feared.
-        if (lc__link_wait(nodes[i]->link, lc__now_ns() + connect_ns) != LC_READY) {
+        if ((has_next && !lc__failover_connect(nodes[i], connect_ns)) ||
+            lc__link_wait(nodes[i]->link, connect_ns) != LC_READY) {
             links[failed++] = nodes[i]->link;
             continue;
         }
+        // The connection may be older than a freeze.
+        if (has_next && !only_reads && lc_check(nodes[i]->link, nodes[i], until_ns) == LC_SILENT) {
+            continue;
+        }
         struct lc_blocking blocking = {.link = nodes[i]->link,
-                                       .node = only_reads && i + 1 < count ? nodes[i] : NULL,
+                                       .node = only_reads && has_next ? nodes[i] : NULL,
                                        .request = request,
                                        .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
-        if (st != STATUS_UNAVAILABLE || !only_reads) { break; }
+        if (!lc_may_resend(call, st)) { break; }
     }
     return failed == count ? lc_unreached(links, count, st, err) : st;
 }
@@ -288,12 +352,14 @@ enum status lc_admin_first(const char *const *addresses, uint32_t count,
         .deadline_ns = lc__now_ns() + (call->timeout_ms == 0 ? 10000 : call->timeout_ms) * LC_MS};
     st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
                  count > 1 ? " and the other addresses" : "");
-    for (uint32_t i = 0; i < count && st == STATUS_UNAVAILABLE; i++) {
-        i += lc__first_ready(links + i, count - i, blocking.deadline_ns);
+    for (uint32_t i = 0; i < count; i++) {
+        i += lc_only_reads(call) ? lc__first_ready(links + i, count - i, blocking.deadline_ns)
+                                 : lc_first_serving(links + i, count - i, blocking.deadline_ns);
         if (i == count) { break; }
         blocking.link = links[i];
         st = lc_admin_at(&blocking, call, out_response, err);
         if (st != STATUS_OK && count > 1) { err_wrap(err, "%s", addresses[i]); }
+        if (!lc_may_resend(call, st)) { break; }
     }
     if (blocking.link == NULL) { st = lc_unreached(links, count, st, err); }
     mem_free(memory);

@@ -354,6 +354,7 @@ struct lc_blocking {
     const char *path;
     struct slice request;
     uint64_t deadline_ns;
+    bool is_change;  // if the answer is lost, the error says that the call may have been applied
 };
 // Does what lc_admin does, with a request that is packed already.
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,

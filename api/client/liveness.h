@@ -18,6 +18,7 @@ struct lc_liveness {
     // Read-only.
     bool frozen;  // until the node answers again
     // Private.
+    bool probe_spans_freeze;
     uint32_t silent_ticks;
     uint32_t unprobed_ticks;
     uint32_t round_trip_ms;
@@ -34,7 +35,7 @@ enum lc_liveness_action {
 enum lc_liveness_action lc__liveness_tick(struct lc_liveness *self, bool any_answered);
 // Records an answer of any kind from the node.
 void lc__liveness_answered(struct lc_liveness *self);
-// Records how long an answered probe took.
-void lc__liveness_measured(struct lc_liveness *self, uint64_t round_trip_ms);
+// Records how long an answered probe took. Returns false if it measured a freeze: probe again.
+bool lc__liveness_measured(struct lc_liveness *self, uint64_t round_trip_ms);
 // Records that a probe failed. The calls on a broken connection fail without help.
 void lc__liveness_probe_failed(struct lc_liveness *self);

@@ -165,13 +165,15 @@ void lc__health_ask(struct lc_node *node, uint64_t now_ns) {
 void lc__on_health(struct lc_unary *unary) {
     struct lc_node *node = unary->node;
     (void)pthread_mutex_lock(&node->client->mu);
+    const uint64_t now_ns = lc__now_ns();
+    const uint64_t took_ms = (now_ns - node->probed_ns) / 1000000;
+    node->probed_ns = 0;
     if (lc_node_answered(unary)) {
         lc__failover_answered(node);
-        lc__liveness_measured(&node->liveness, (lc__now_ns() - node->probed_ns) / 1000000);
+        if (!lc__liveness_measured(&node->liveness, took_ms)) { lc__health_ask(node, now_ns); }
     } else {
         lc__liveness_probe_failed(&node->liveness);
     }
-    node->probed_ns = 0;
     (void)pthread_mutex_unlock(&node->client->mu);
     lc_unary_free(unary);
 }

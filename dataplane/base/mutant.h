@@ -219,6 +219,9 @@
     X(CLIENT_STAYS, 64, "a client waits for a frozen node until the deadline")                 \
     X(CLIENT_NO_PROBE, 64, "a client takes a slow call for a frozen node")                     \
     X(CLIENT_NO_WITNESS, 64, "a client leaves a node although no other node answers")          \
+    X(CLIENT_MEASURES_FREEZE, 64, "a client takes the length of a freeze for a round trip")    \
+    X(ADMIN_RESENT, 64, "an admin change whose answer is lost is sent to the next node")       \
+    X(ADMIN_UNCHECKED, 64, "an admin change is sent without a health check")                   \
     X(CLIENT_FIXED_TIMEOUT, 64, "a client gives a distant node no more time than a near one")  \
     X(DIGEST_OUTRUN, 10, "a digest keeps its view of the store however much is written")       \
     X(WITHDRAWS_FOR_EVER, 64, "a campaign always yields to a better rival")                    \

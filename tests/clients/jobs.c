@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The jobs `steps`, `watch` and `consume` of tests/libraries/library_jobs.py, on liblightcone.
+// The jobs `steps`, `watch`, `idle`, `consume` and `own` of tests/libraries/library_jobs.py, on
+// liblightcone.
 //
-// usage: jobs URL TIMEOUT JOB [PREFIX]
+// usage: jobs URL TIMEOUT JOB [ARGUMENT...]
 //
-// Each result is a line of JSON, and an error ends the program. $UNARY selects LC_UNARY.
+// Each result is a line of JSON, and an error ends the program. $UNARY selects LC_UNARY, and
+// $GATEWAY sends all calls to the first address instead of the leaders.
 #include "api/client/lightcone.h"
+#include "api/client/lightcone_lock.h"
 #include "api/client/lightcone_stream.h"
 #include "api/client/lightcone_txn.h"
 
@@ -56,6 +59,25 @@ static void count(void) {
     (void)printf("{\"count\": %" PRIu64 "}\n", keys);
 }
 
+static uint32_t parse_ms(const char *seconds) {
+    return 1000 * (uint32_t)strtoul(seconds, NULL, 10);
+}
+
+static struct lc_lock *acquire(const char *key, uint32_t ttl_ms, uint32_t wait_ms) {
+    const struct lc_lock_options options = {
+        .keyspace = keyspace, .key = slice_from_string(key), .ttl_ms = ttl_ms, .wait_ms = wait_ms};
+    struct lc_lock *lock = NULL;
+    check(lc_lock_take(client, &options, &lock, &err));
+    return lock;
+}
+
+static _Noreturn void own(struct lc_lock *lock) {
+    (void)printf("{\"owner\": \"%s\"}\n", lc_lock_owner(lock));
+    (void)lc_lock_wait_lost(lock, LC_WAIT_FOREVER);
+    (void)puts("{\"lost\": true}");
+    _Exit(EXIT_FAILURE);
+}
+
 static void step(const char *line) {
     const struct slice key = slice_from_string("a");
     struct lc_reply reply;
@@ -71,6 +93,9 @@ static void step(const char *line) {
         scan();
     } else if (strcmp(line, "count\n") == 0) {
         count();
+    } else if (strcmp(line, "acquire\n") == 0) {
+        check(lc_lock_release(acquire("a-lock", 0, 0), &err));
+        (void)puts("{}");
     } else {
         check(STATUS_INVALID_ARGUMENT);
     }
@@ -114,6 +139,7 @@ static void open_keyspace(char *url, uint32_t timeout_ms) {
     const char *addresses[LC_ADDRESSES_MAX];
     struct lc_config config = {.addresses = addresses,
                                .timeout_ms = timeout_ms,
+                               .via_gateway = getenv("GATEWAY") != NULL,
                                .mode = getenv("UNARY") != NULL ? LC_UNARY : LC_BATCH};
     char *name = url + strlen("lightcone://");
     char *rest = strsep(&name, "/");
@@ -127,8 +153,12 @@ static void open_keyspace(char *url, uint32_t timeout_ms) {
 int main(int argc, char **argv) {
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     if (argc < 4) { check(STATUS_INVALID_ARGUMENT); }
-    open_keyspace(argv[1], 1000 * (uint32_t)strtoul(argv[2], NULL, 10));
+    open_keyspace(argv[1], parse_ms(argv[2]));
     if (strcmp(argv[3], "watch") == 0 && argc > 4) { watch(argv[4]); }
+    if (strcmp(argv[3], "idle") == 0) { watch(""); }
+    if (strcmp(argv[3], "own") == 0 && argc > 6) {
+        own(acquire(argv[4], parse_ms(argv[5]), parse_ms(argv[6])));
+    }
     if (strcmp(argv[3], "consume") == 0) { consume(); }
     for (char line[32]; fgets(line, sizeof(line), stdin) != NULL;) {
         step(line);

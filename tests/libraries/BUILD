@@ -36,9 +36,25 @@ cluster_test(
         "//tests/clients:jobs",
     ],
     slow = [
+        "CliTest",
         "JavaScriptTest.test_calls_and_streams_continue_on_another_node",
+        "OwnClusterTest",
         "PythonTest.test_calls_and_streams_continue_on_another_node",
+    ] + [
+        client + "." + case
+        for client in ("CTest", "JavaScriptTest", "PythonTest")
+        for case in ("test_a_holder_keeps_its_lock_and_a_waiter_gets_one", "test_the_timeout_follows_the_round_trip")
     ],
+)
+
+cluster_test(
+    name = "admin_failover_test",
+    data = [":fixtures"],
+)
+
+exports_files(
+    ["admin_failover_test.py"],
+    visibility = ["//tests/mutants:__pkg__"],
 )
 
 cluster_test(

@@ -2,24 +2,56 @@
 """Clients leave a node that is frozen, and stay with one that is only slow. tests/bench/frozen.py measures how soon."""
 import itertools
 import threading
+import time
 import unittest
 
 import lightcone
-from cluster import free_ports, wait
+from apart import cluster_apart, wires
+from cluster import Cluster, cli, free_ports, wait
 from job_case import JobCase
+from secure import SecureCluster
 
 TIMEOUT = 19  # seconds; after 20, HTTP/2 keepalive would begin to help liblightcone
+LOCK_TTL = 9
+
+
+def attempts(*relays):
+    return sum(relay.calls[method] for relay in relays for method in ("Batch", "Commit", "Transact"))
 
 
 class Failover:
-    steps = [(step, {}) for step in ("get", "add", "transact", "scan")]
+    steps = [(step, {}) for step in ("get", "add", "transact", "scan", "acquire")]
 
-    def test_calls_and_streams_continue_on_another_node(self):
+    def choose_leader(self):
+        """Returns the leader of the first shard, a URL that names it first, and a connection to the other nodes."""
         nodes = self.cluster.nodes
         frozen = self.cluster.leader_of(self.cluster.shards(self.name, nodes[0])[0].id, nodes[0])
         others = [node.rpc for node in nodes if node is not frozen]
-        url = self.url(frozen.rpc, *others)
-        db = self.enterContext(lightcone.connect(self.url(*others), timeout=120))
+        return frozen, self.url(frozen.rpc, *others), self.enterContext(lightcone.connect(self.url(*others), timeout=120))
+
+    def test_a_holder_keeps_its_lock_and_a_waiter_gets_one(self):
+        frozen, url, db = self.choose_leader()
+        wanted = db.lock("b", ttl=600)
+        waiter, holder = (self.start(url, "own", key, LOCK_TTL, 600) for key in "ba")
+        holder.wait_for(1)
+        frozen.pause()
+        self.addCleanup(self.cluster.wait_until_whole)
+        self.addCleanup(frozen.resume)
+        self.assertTrue(wanted.release())
+        waiter.wait_for(1)
+        expiries = set()
+
+        def has_outlived_its_ttl():
+            found = db.leader("a")
+            self.assertEqual(found and found.owner, holder.lines[0]["owner"])
+            expiries.add(found.expires_at)
+            return (max(expiries) - min(expiries) >> 12) / 1e6 > LOCK_TTL
+        wait(has_outlived_its_ttl, 120, "the renewals")
+        self.assertEqual(holder.lines[1:], [])
+
+    def test_calls_and_streams_continue_on_another_node(self):
+        frozen, url, db = self.choose_leader()
+        db.put("seed", "")
         watch, consumer = self.start(url, "watch", "b", timeout=3600), self.start(url, "consume", timeout=3600)
         jobs = [(step, self.start(url, "steps", timeout=TIMEOUT, **more)) for step, more in self.steps]
         watch.wait_for(1)
@@ -71,24 +103,116 @@ class Probes:
 
     def test_a_silent_node_is_kept_while_no_other_answers(self):
         relay, other = self.relay(), self.relay()
-        other.rules["Check"] = itertools.repeat(other.freezes)
+        has_one_probe = self.language in ("c", "cli")  # liblightcone asks again only when its probe has ended.
+        other.rules["Check"] = itertools.repeat(other.fails if has_one_probe else other.freezes)
         cancelled = self.silent_watch(relay, [other.address])
         relay.rules["Check"] = itertools.repeat(relay.freezes)
-        self.wait_for_probes(other, 2)
+        self.wait_for_probes(other, 30 if has_one_probe else 2)
         self.assertFalse(cancelled.is_set())
 
+    def test_the_timeout_follows_the_round_trip(self):
+        def distant(forward, context):
+            time.sleep(0.9)  # A near node would be left by now.
+            return b""
+        relay, other = self.relay(), self.relay()
+        other.rules["Check"] = itertools.repeat(other.fails)  # until the client has measured
+        cancelled = self.silent_watch(relay, [other.address])
+        relay.rules["Check"] = itertools.repeat(distant)
+        self.wait_for_probes(relay, relay.calls["Check"] + 6)
+        other.rules["Check"] = itertools.repeat(other.passes)
+        asked = other.calls["Check"]
+        self.wait_for_probes(relay, relay.calls["Check"] + 2)
+        self.assertEqual((cancelled.is_set(), other.calls["Check"]), (False, asked))
+        relay.rules["Check"] = itertools.repeat(relay.freezes)
+        wait(cancelled.is_set, 60, "the end of the watch")
 
-class CTest(Failover, JobCase):
+    def test_retries_do_not_pile_onto_a_busy_node(self):
+        relays = [self.relay(), self.relay()]
+
+        def busy(forward, context):
+            wait(lambda: sum(relay.calls["Check"] for relay in relays) >= 12, 60, "the probes")
+            return forward()
+        for relay in relays:
+            relay.rules["Check"] = itertools.repeat(lambda forward, context: b"")
+            relay.rules["Commit"] = relay.rules["Batch"] = itertools.repeat(busy)
+        job = self.start(self.url(*(relay.address for relay in relays)), "steps")
+        job.send("add")
+        job.wait_for(1)
+        # The packages retry a call after 3 s, and then after 6 s more.
+        self.assertIn(attempts(*relays), (1,) if self.language in ("c", "cli") else (1, 2))
+        self.assertEqual(self.db.get("a"), b"1")
+
+
+class CTest(Failover, Probes, JobCase):
     language = "c"
     steps = [*Failover.steps, ("count", {}), ("get", {"UNARY": "1"}), ("add", {"UNARY": "1"})]
+
+
+class CliTest(Failover, Probes, JobCase):
+    language = "cli"
+    steps = [*Failover.steps, ("admin", {}), ("add", {"GATEWAY": "1"}), ("add", {"SESSION": "1"}), ("add", {"SESSION": "1", "GATEWAY": "1"})]
 
 
 class PythonTest(Failover, Probes, JobCase):
     language = "python"
 
+    def test_a_fast_answer_lowers_the_round_trip(self):
+        address = self.cluster.nodes[0].rpc
+        db = self.enterContext(lightcone.connect(self.url(address), timeout=120))
+        db._nodes.round_trips[address] = 3600  # Each freeze raises it.
+        db.get("a")
+        self.assertLess(db._nodes.round_trips[address], 3600)
+
 
 class JavaScriptTest(Failover, Probes, JobCase):
     language = "javascript"
+
+
+class OwnClusterTest(JobCase):
+    def setUp(self):
+        self.name = "bench"
+
+    def test_distance_causes_no_failover(self):
+        self.cluster = self.enterContext(cluster_apart(50))
+        for language in ("c", "cli", "python", "javascript"):
+            relays = {f"127.0.0.1:{port}": self.relay() for port in free_ports(2)}
+            with self.subTest(language), wires(150, {end: relay.address for end, relay in relays.items()}):
+                job = self.start(self.url(*relays), "steps", language=language)
+                for count, step in enumerate(("add", "transact"), 1):
+                    job.send(step)
+                    job.wait_for(count)
+                job.finish()
+                self.assertEqual(attempts(*relays.values()), 2)
+
+    def check_failover_and_exit(self, **environment):
+        """One job of each client is connected at the freeze, and one dials afterwards. All exit while the node is frozen."""
+        def start_all():
+            return [self.start(self.url(), "steps", language=language, timeout=TIMEOUT, GATEWAY="1", **environment)
+                    for language in ("c", "cli", "python", "javascript")]
+
+        def add(jobs):
+            for job in jobs:
+                count = len(job.lines)
+                job.send("add")
+                job.wait_for(count + 1)
+        jobs = start_all()
+        add(jobs)
+        self.cluster.nodes[0].pause()
+        jobs += start_all()
+        add(jobs)
+        for job in jobs:
+            job.process.stdin.close()
+        self.assertEqual([job.process.wait(30) for job in jobs], [0] * len(jobs))
+
+    def test_clients_fail_over_and_exit(self):
+        self.cluster = self.enterContext(Cluster()).found().create(self.name, shards=1)
+        self.check_failover_and_exit()
+
+    def test_clients_with_a_token_fail_over_and_exit(self):
+        self.cluster = self.enterContext(SecureCluster()).found().create(self.name, shards=1)
+        cli("--certs", str(self.cluster.root), "grant", "add", "app", "writer", self.name, address=self.cluster.addresses)
+        created = cli("--certs", str(self.cluster.root), "token", "create", "app", address=self.cluster.addresses)
+        self.check_failover_and_exit(LIGHTCONE_CERTS=str(self.cluster.pki.anonymous()), LIGHTCONE_TOKEN=created.stdout.strip())
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ class Relay(grpc.GenericRpcHandler):
     def __init__(self, target: str) -> None:
         self.rules: dict[str, Iterator[Rule]] = collections.defaultdict(lambda: iter(()))  # by step; when they run out, it is passed on
         self.steps: list[Step] = []
+        self.calls: collections.Counter[str] = collections.Counter()  # by method
         self.begins: list[Any] = []  # of transactions
         self.held: list[Forward] = []
         self.harms = 0
@@ -42,9 +43,10 @@ class Relay(grpc.GenericRpcHandler):
 
     def service(self, details: Any) -> Any:
         path, name = details.method, details.method.rpartition("/")[2]
+        self.calls[name] += 1
         if name == "Transact":
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._transact(path, requests, context))
-        if name in ("Scan", "Watch", "Subscribe"):
+        if name in ("Batch", "Scan", "Watch", "Subscribe"):
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._answers(path, name, requests, context))
         return grpc.unary_unary_rpc_method_handler(
             lambda request, context: self._step(name, lambda: self._node.unary_unary(path)(request, timeout=60), context))
@@ -80,6 +82,12 @@ class Relay(grpc.GenericRpcHandler):
 
     def passes(self, forward: Forward, context: Any) -> bytes:
         return forward()
+
+    def hides_nodes(self, forward: Forward, context: Any) -> bytes:
+        """Removes the nodes from a shard map, so that liblightcone cannot bypass the relay."""
+        answer = pb.MapGetResponse.FromString(forward())
+        answer.ClearField("nodes")
+        return bytes(answer.SerializeToString())
 
     def fails(self, forward: Forward, context: Any) -> bytes:
         """Loses the request, and ends the call as a proxy would: without a detail."""

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the jobs of library_jobs.py and library_jobs.mjs, so that one test serves both packages."""
 import contextlib
+import itertools
 import json
 import os
 import subprocess
@@ -8,12 +9,14 @@ import sys
 import threading
 from typing import Any
 
-from cluster import ROOT, wait
+from cluster import LIGHTCONE, ROOT, wait
 from grpc_relay import Relay
 from library_case import HERE, NODE, LibraryCase, node_project
 
 
 def program_of(language: str) -> list[Any]:
+    if language == "cli":
+        return [sys.executable, HERE / "cli_jobs.py", LIGHTCONE]
     if language == "c":
         return [ROOT / "bazel-bin/tests/clients/jobs"]
     return [sys.executable, HERE / "library_jobs.py"] if language == "python" else [NODE, node_project() / "library_jobs.mjs"]
@@ -64,4 +67,6 @@ class JobCase(LibraryCase):
         return line
 
     def relay(self) -> Relay:
-        return self.enterContext(contextlib.closing(Relay(self.cluster.nodes[0].rpc)))
+        relay = self.enterContext(contextlib.closing(Relay(self.cluster.nodes[0].rpc)))
+        relay.rules["MapGet"] = itertools.repeat(relay.hides_nodes)
+        return relay

@@ -31,6 +31,10 @@ const jobs = {
     say({});
   },
 
+  async acquire(db) {
+    say({ released: await (await db.lock('a-lock')).release() });
+  },
+
   async idle(db) {
     atEndOfInput(() => db.close());
     say({ start: String(await db.watch('').start()) });

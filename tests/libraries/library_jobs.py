@@ -45,6 +45,10 @@ def transact(db: Database) -> None:
     say()
 
 
+def acquire(db: Database) -> None:
+    say(released=db.lock("a-lock").release())
+
+
 def idle(db: Database) -> None:
     """Opens a watch and never reads it, so that no timeout runs."""
     changes = db.watch()

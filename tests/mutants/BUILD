@@ -26,6 +26,8 @@ TABLE = [
     "//tests/e2e:backup_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/harness",
+    "//tests/libraries:admin_failover_test.py",
+    "//tests/libraries:fixtures",
     "//tests/sim:confirmed_time_test",
     "//tests/sim:fleet_test",
     "//tests/unit/api/client:liveness_test",

@@ -81,6 +81,16 @@ static void test_liveness_one_long_freeze_does_not_hide_the_next(void **state) {
     assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
 }
 
+static void test_liveness_repeated_freezes_do_not_raise_the_timeout(void **state) {
+    (void)state;
+    struct lc_liveness node = {0};
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
+        lc__liveness_answered(&node);
+        if (!lc__liveness_measured(&node, 20000)) { assert_true(lc__liveness_measured(&node, 1)); }
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_liveness_a_silent_node_is_left_until_it_answers),
@@ -88,6 +98,7 @@ int main(void) {
         cmocka_unit_test(test_liveness_a_stall_of_all_nodes_blames_none),
         cmocka_unit_test(test_liveness_the_timeout_follows_the_round_trip),
         cmocka_unit_test(test_liveness_one_long_freeze_does_not_hide_the_next),
+        cmocka_unit_test(test_liveness_repeated_freezes_do_not_raise_the_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
