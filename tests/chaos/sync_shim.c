@@ -81,8 +81,9 @@ int fsync(int fd) {
     return admit(fd) ? next(fd) : -1;
 }
 
+// Without flags the call touches no disk. RocksDB probes for support that way, and aborts on EIO.
 int sync_file_range(int fd, off64_t from, off64_t size, unsigned flags) {
     int (*next)(int, off64_t, off64_t, unsigned) = NULL;
     next_of("sync_file_range", &next);
-    return admit(fd) ? next(fd, from, size, flags) : -1;
+    return flags == 0 || admit(fd) ? next(fd, from, size, flags) : -1;
 }
