@@ -55,22 +55,29 @@ class Halves(txn_nemeses.Cut):
 
 
 class BootAhead(nemeses.Nemesis):
-    """One node boots two days off: beside the others, or first after a power cut."""
+    """One node boots two days off: alone after a power cut, and in the next round beside the others."""
     name, days = "boot-ahead", 2
+    is_alone = False
+
+    @staticmethod
+    def wait_for_state(node: Node, state: int) -> None:
+        wait(lambda: node.admin.NodeSkew(pb.NodeSkewRequest(), timeout=60, wait_for_ready=True).state == state, 60, pb.SkewState.Name(state))
 
     def round(self, cluster: Cluster, loads: list[Any]) -> None:
-        victims = self.chance.sample(cluster.nodes, self.chance.choice((1, len(cluster.nodes), len(cluster.nodes))))
+        self.is_alone = not self.is_alone
+        victims = self.chance.sample(cluster.nodes, len(cluster.nodes) if self.is_alone else 1)
         for node in victims:
             node.kill()
         wrong = victims[0]
         wrong.environment["CLOCK_SHIM_OFFSET_S"] = str(self.days * 86400)
         wrong.start()
         del wrong.environment["CLOCK_SHIM_OFFSET_S"]
-        time.sleep(self.chance.uniform(1, 5))
+        if self.is_alone:
+            self.wait_for_state(wrong, pb.SKEW_STATE_DEGRADED)  # It has stopped waiting for its peers.
+        time.sleep(self.chance.uniform(1, 3))
         for node in victims[1:]:
             node.start()
-        wait(lambda: wrong.admin.NodeSkew(pb.NodeSkewRequest(), timeout=60, wait_for_ready=True).state == pb.SKEW_STATE_QUARANTINED, 60,
-             "a quarantine")
+        self.wait_for_state(wrong, pb.SKEW_STATE_QUARANTINED)
         nemeses.progress(loads)
         wrong.kill()
         wrong.start()

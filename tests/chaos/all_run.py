@@ -20,7 +20,7 @@ from nemeses import Nemesis, NotHere
 
 GOAL_PERIOD = 90  # seconds in which every feature has to make progress
 # A nemesis may restart a node that has crashed, and the cluster repairs a replica that differs. Only the log shows these.
-ALARMS = re.compile(r"^.*(?:ASSERT failed|apply\.contradiction|replica\.digest\.(?:differs|no_majority)).*$", re.MULTILINE)
+ALARMS = re.compile(r"^.*(?:ASSERT failed|Assertion .* failed|apply\.contradiction|replica\.digest\.(?:differs|no_majority)).*$", re.MULTILINE)
 
 
 def _prepare(names: list[str], seed: int, cluster: Cluster, stack: contextlib.ExitStack) -> list[Nemesis]:
