@@ -39,8 +39,8 @@ static enum cli_exit run(struct cli *cli) {
         cli_print_json(cli, json_pack("{s:I,s:I,s:b}", "nodes", (json_int_t)nodes, "killed",
                                       (json_int_t)killed, "wiped", (int)wiped));
     } else {
-        (void)fprintf(cli->out, "%" PRIu32 " nodes are down%s\n", nodes,
-                      wiped ? ", their data is deleted" : "");
+        (void)fprintf(cli->out, "%" PRIu32 " %s down%s\n", nodes,
+                      nodes == 1 ? "node is" : "nodes are", wiped ? ", their data is deleted" : "");
         if (killed > 0) {
             cli_warn(cli, "%" PRIu32 " of them had to be killed after %d s", killed,
                      DOWN_TERM_MS / 1000);

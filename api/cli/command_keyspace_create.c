@@ -11,6 +11,7 @@
 #include "api/cli/text.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -156,8 +157,8 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
                    "place` adds replicas",
                    keyspace->replicas, wanted);
     if (cli->format == CLI_TABLE) {
-        (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replicas\n",
-                      keyspace->name, keyspace->id, keyspace->replicas);
+        (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replica%s\n",
+                      keyspace->name, keyspace->id, keyspace->replicas, plural(keyspace->replicas));
         if (with_policy) { policy_print(cli, keyspace->policy); }
         if (keyspace->ttl_ms != 0) {
             char ttl[TEXT_SIZE];

@@ -2,6 +2,8 @@
 // The node validates a policy, so that the CLI and other clients get the same errors and warnings.
 #include "api/cli/policy.h"
 
+#include "dataplane/base/plural.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -46,6 +48,7 @@ enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keys
 }
 
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {
-    (void)fprintf(cli->out, "%" PRIu32 " voters, survive %s, regions %s, leaders %s\n",
-                  policy->voters, policy->survive, policy->regions, policy->leaders);
+    (void)fprintf(cli->out, "%" PRIu32 " voter%s, survive %s, regions %s, leaders %s\n",
+                  policy->voters, plural(policy->voters), policy->survive, policy->regions,
+                  policy->leaders);
 }

@@ -228,8 +228,8 @@ static enum status catalog_decide_replicas(uint32_t wanted, uint32_t live, uint3
         if (replicas == 0) { replicas = 1; }
     }
     if (replicas > live) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "replicas: %u wanted, but %u nodes are live", replicas, live);
+        return err_set(err, STATUS_FAILED_PRECONDITION, "replicas: %u wanted, but %u %s live",
+                       replicas, live, live == 1 ? "node is" : "nodes are");
     }
     *out = replicas;
     return STATUS_OK;

@@ -4,6 +4,7 @@
 // stays.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -236,8 +237,9 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
     for (; coming != 0; coming &= coming - 1) {
         const struct operations_place *place = &self->survey->places[operations__first(coming)];
         if (place->incoming < OPERATIONS_INCOMING_MAX) { continue; }
-        (void)snprintf(out->why, sizeof(out->why), "node %" PRIu32 " receives %" PRIu32 " replicas",
-                       place->node->id.v, place->incoming);
+        (void)snprintf(out->why, sizeof(out->why),
+                       "node %" PRIu32 " receives %" PRIu32 " replica%s", place->node->id.v,
+                       place->incoming, plural(place->incoming));
         return false;
     }
     (void)snprintf(out->why, sizeof(out->why), "it is next");

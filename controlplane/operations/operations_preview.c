@@ -2,6 +2,7 @@
 // What a drain or a decommission would do, and what stands in its way.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 
@@ -40,8 +41,8 @@ static void preview_drain(struct operations_survey *survey, uint64_t nodes,
         }
     }
     if (alone > NAMED_MAX) {
-        operations__say(to->fact, to->ctx, "%" PRIu32 " more shards have one voter",
-                        alone - NAMED_MAX);
+        operations__say(to->fact, to->ctx, "%" PRIu32 " more shard%s with one voter",
+                        alone - NAMED_MAX, plural(alone - NAMED_MAX));
     }
 }
 
@@ -63,8 +64,8 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
     for (uint64_t rest = nodes; rest != 0; rest &= rest - 1) {
         struct operations_place *place = &survey->places[operations__first(rest)];
         operations__say(to->fact, to->ctx,
-                        "node %" PRIu32 " gives %" PRIu32 " replicas away, about %.0f MiB",
-                        place->node->id.v, place->holds,
+                        "node %" PRIu32 " gives %" PRIu32 " replica%s away, about %.0f MiB",
+                        place->node->id.v, place->holds, plural(place->holds),
                         place->use[OPERATIONS_BY_SIZE] - place->use[OPERATIONS_BY_NUMBER]);
         place->state = CATALOG_NODE_LEAVING;
         place->holds = 1;  // as when only the catalogue's replica is left
@@ -90,12 +91,14 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
                             catalog_survive_name(keyspace->policy.survive));
         }
         if (!plan.blocked && operations__count(plan.voters) < operations__count(voters)) {
-            operations__say(to->fact, to->ctx, "shard %" PRIu64 " is left with %" PRIu32 " voters",
-                            shard->id.v, operations__count(plan.voters));
+            operations__say(to->fact, to->ctx, "shard %" PRIu64 " is left with %" PRIu32 " voter%s",
+                            shard->id.v, operations__count(plan.voters),
+                            plural(operations__count(plan.voters)));
         }
     }
     if (blocked > NAMED_MAX) {
-        operations__say(to->blocker, to->ctx, "%" PRIu32 " more shards", blocked - NAMED_MAX);
+        operations__say(to->blocker, to->ctx, "%" PRIu32 " more shard%s", blocked - NAMED_MAX,
+                        plural(blocked - NAMED_MAX));
     }
 }
 
@@ -110,8 +113,9 @@ void operations_preview(const struct operations *self, const struct catalog_set_
         if (item->to == CATALOG_NODE_LEAVING) { leaving |= operations__set_of(survey, item->node); }
         if (item->to != CATALOG_NODE_DRAINED && item->to != CATALOG_NODE_LEAVING) { continue; }
         operations__say(listener->fact, listener->ctx,
-                        "node %" PRIu32 " hands %" PRIu32 " leaders over", item->node.v,
-                        operations__node(self, item->node)->health.movable);
+                        "node %" PRIu32 " hands %" PRIu32 " leader%s over", item->node.v,
+                        operations__node(self, item->node)->health.movable,
+                        plural(operations__node(self, item->node)->health.movable));
     }
     if (drained != 0) { preview_drain(survey, drained, listener); }
     if (leaving != 0) { preview_decommission(survey, leaving, listener); }

@@ -3,6 +3,7 @@
 // asks, or the sentence that the shard's leader has told in its beat.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <inttypes.h>
@@ -74,17 +75,17 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
     const struct operations_score score = operations__score(survey, &wish, voters);
     char exposure[OPERATIONS_TEXT_SIZE];
     if (operations__describe_exposure(survey, shard, exposure)) { to->fact(to->ctx, exposure); }
-    operations__say(to->fact, to->ctx, "%" PRIu32 " voters, %" PRIu32 " alive, %" PRIu32 " wanted",
-                    tally.voters, tally.alive, wish.voters);
-    operations__say(to->fact, to->ctx, "%" PRIu32 " voters too many in one %s", score.exposed,
-                    catalog_survive_name(wish.survive));
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s, %" PRIu32 " alive, %" PRIu32 " wanted",
+                    tally.voters, plural(tally.voters), tally.alive, wish.voters);
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s too many in one %s", score.exposed,
+                    plural(score.exposed), catalog_survive_name(wish.survive));
     operations__say(to->fact, to->ctx, "%s voter in the first region for leaders",
                     score.away == 0 ? "it has a" : "it has no");
     operations__say(to->fact, to->ctx,
                     "estimated delay from there to a majority: about %" PRIu64 " ms",
                     UINT64_C(10) * score.far);
-    operations__say(to->fact, to->ctx, "%" PRIu32 " voters share a zone with another",
-                    score.crowded);
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another",
+                    score.crowded, plural(score.crowded));
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const struct operations_place *place = &survey->places[operations__first(rest)];
         operations__say(to->fact, to->ctx,
@@ -192,7 +193,8 @@ static void tell_keyspace_facts(const struct operations_survey *survey,
         if (exposed++ == 0) { to->fact(to->ctx, text); }
     }
     if (exposed > 1) {
-        operations__say(to->fact, to->ctx, "%" PRIu32 " shards violate the survival goal", exposed);
+        operations__say(to->fact, to->ctx, "%" PRIu32 " %s the survival goal", exposed,
+                        exposed == 1 ? "shard violates" : "shards violate");
     }
     operations_check_policy(self, keyspace, to);
 }
@@ -208,7 +210,8 @@ static void describe_exodus(struct operations_survey *survey, struct node_id nod
             summarise(survey, shard, &summary);
         }
     }
-    (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas left%s", summary.count, summary.example);
+    (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replica%s left%s", summary.count,
+                   plural(summary.count), summary.example);
 }
 
 // Returns false for a node about which there is nothing to say. Plans only when it is `thorough`.
@@ -228,19 +231,21 @@ static bool judge_node(struct operations_survey *survey, const struct operations
         (void)snprintf(why, LINE_SIZE, "it holds nothing; start it, or decommission it");
         out->done = true;
     } else if (node->state == CATALOG_NODE_LEAVING && place->holds == 0 && health->replicas > 0) {
-        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas wait to hear that they were removed",
-                       health->replicas);
+        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " %s to hear of the removal", health->replicas,
+                       health->replicas == 1 ? "replica waits" : "replicas wait");
     } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
                node->fenced || (place->full && place->alive && !drained)) {
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }
-        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replicas left", place->holds);
+        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replica%s left", place->holds,
+                       plural(place->holds));
         if (thorough) { describe_exodus(survey, node->id, why); }
     } else if (drained) {
+        const uint32_t movable = place->alive ? health->movable : 0;
         out->done = !place->alive || health->movable == 0;
         (void)snprintf(why, LINE_SIZE,
-                       out->done ? "it may be stopped; %" PRIu32 " leaders to hand over"
-                                 : "%" PRIu32 " leaders wait for a voter that can take over",
-                       place->alive ? health->movable : 0);
+                       out->done ? "it may be stopped; %" PRIu32 " leader%s to hand over"
+                                 : "%" PRIu32 " leader%s waiting for a voter that can take over",
+                       movable, plural(movable));
     } else if (node->state == CATALOG_NODE_SUSPECT) {
         (void)snprintf(why, LINE_SIZE, "silent for %" PRId64 " s, and dead after %" PRId64 " s",
                        operations__silence_ns(self, node->id) / OPERATIONS_SECOND,
@@ -265,12 +270,13 @@ static bool tell_node(struct operations_survey *survey, const struct operations_
 static void tell_node_facts(const struct operations *self, const struct operations_place *place,
                             const struct operations_listener *to) {
     const struct operations_health *health = &operations__node(self, place->node->id)->health;
-    operations__say(to->fact, to->ctx, "it is %s, with %" PRIu32 " replicas",
-                    catalog_node_state_name(place->state), place->holds);
+    operations__say(to->fact, to->ctx, "it is %s, with %" PRIu32 " replica%s",
+                    catalog_node_state_name(place->state), place->holds, plural(place->holds));
     if (place->alive && health->boot != 0) {
         operations__say(to->fact, to->ctx,
-                        "it leads %" PRIu32 " shards; %" PRIu32 " %% of its disk are free; %s",
-                        health->leads, health->free_percent, sickness_text(health));
+                        "it leads %" PRIu32 " shard%s; %" PRIu32 " %% of its disk are free; %s",
+                        health->leads, plural(health->leads), health->free_percent,
+                        sickness_text(health));
     }
     if (place->refusal != NULL) {
         operations__say(to->fact, to->ctx, "it gets no replica: %s", place->refusal);
@@ -335,8 +341,8 @@ static void remark_on_keyspaces(const struct operations_survey *survey,
         const uint32_t voters = catalog_keyspace_voters(keyspace);
         if (voters <= nodes || catalog_keyspace_is_deleted(keyspace)) { continue; }
         operations__say(to->fact, to->ctx,
-                        "keyspace %s wants %" PRIu32 " voters; nodes missing: %" PRIu32,
-                        keyspace->name, voters, voters - nodes);
+                        "keyspace %s wants %" PRIu32 " voter%s; nodes missing: %" PRIu32,
+                        keyspace->name, voters, plural(voters), voters - nodes);
     }
 }
 

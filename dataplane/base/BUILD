@@ -33,6 +33,7 @@ lightcone_cc_library(
         "mark.h",
         "mem.h",
         "mutant.h",
+        "plural.h",
         "prng.h",
         "release.h",
         "status.h",
