@@ -32,6 +32,7 @@ lightcone_cc_library(
         "admin_token.c",
         "admin_topic.c",
         "admin_trace.c",
+        "admin_traffic.c",
         "admin_txn.c",
         "admin_upgrade.c",
         "admin_why.c",

@@ -154,6 +154,7 @@ static void fill_verdict(struct admin_call *call, Lightcone__V1__ClusterStatusRe
     struct findings findings = {call, out};
     struct node_verdict verdict = {.local = request->health ==
                                             LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE,
+                                   .asked_ns = call->asked_ns,
                                    .found = add_finding,
                                    .ctx = &findings};
     struct node_survey survey;
@@ -210,24 +211,39 @@ static void catalog_answered(struct node_status_call *status,
 }
 
 // A node without a replica of the catalogue has only a routing hint of its leader, so it asks.
-void admin__cluster_status(struct admin_call *call) {
-    const Lightcone__V1__ClusterStatusRequest *request = (const void *)call->request;
+static void find_catalog_leader(struct admin_call *call) {
     struct node_core *core = admin__core(call);
-    if (request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER && core != NULL &&
-        admin__oversees(call) && replica_table_find(node_core_table(core), SHARD_CATALOG) == NULL) {
+    if (replica_table_find(node_core_table(core), SHARD_CATALOG) == NULL) {
         call->status = (struct node_status_call){.shard = SHARD_CATALOG, .done = catalog_answered};
         if (node_core_shard_status(core, &call->status) == STATUS_OK) { return; }
     }
     reply_status(call);
 }
 
-static void fill_disk(struct admin_call *call, Lightcone__V1__Node *out) {
+static bool is_fresh(struct admin_call *call) {
+    return node_verdict_is_fresh(call->admin->node, call->asked_ns);
+}
+
+void admin__cluster_status(struct admin_call *call) {
+    const Lightcone__V1__ClusterStatusRequest *request = (const void *)call->request;
+    if (request->health != LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER ||
+        admin__core(call) == NULL || !admin__oversees(call)) {
+        reply_status(call);
+        return;
+    }
+    call->asked_ns = loop_monotonic_ns();
+    admin__wait_before(call, is_fresh, find_catalog_leader);
+}
+
+static void fill_health(struct admin_call *call, Lightcone__V1__Node *out) {
     const struct operations_health health =
         node_core_health_of(admin__core(call), (struct node_id){out->id});
     if (health.boot == 0) { return; }
     const char *state = operations_is_impaired(&health) ? "slow" : "ok";
     out->disk_state = admin__text(call, operations_is_full(&health) ? "full" : state);
     out->disk_free_percent = health.free_percent;
+    const char *fault = node_core_clock_fault(admin__core(call), (struct node_id){out->id});
+    out->clock_state = admin__text(call, fault != NULL ? fault : "ok");
 }
 
 void admin__node_list(struct admin_call *call) {
@@ -240,7 +256,7 @@ void admin__node_list(struct admin_call *call) {
         Lightcone__V1__Node *out = admin__node(call, node);
         response.nodes[response.n_nodes++] = out;
         if (is_alive(call, node->id)) {
-            fill_disk(call, out);
+            fill_health(call, out);
             continue;
         }
         if (node->state == CATALOG_NODE_LIVE) {
@@ -330,6 +346,7 @@ void admin__node_show(struct admin_call *call) {
     const struct replica_debt_status debt = replica_table_debt(node_core_table(core));
     response.write_state = admin__text(call, full ? "refused" : debt.state);
     response.debt_percent = debt.debt / 10;
+    response.traffic = admin__traffic(call);
     response.skew_state = admin__skew_state(core);
     response.peers = admin__alloc(call, support->peer_count * sizeof(*response.peers));
     for (uint32_t i = 0; i < support->peer_count; i++) {

@@ -22,6 +22,7 @@ struct admin_call {
     struct buf payload;
     struct buf answer;  // of a call that writes it in portions
     struct node_status_call status;
+    uint64_t asked_ns;  // of a health check of the cluster
     uint64_t keyspace_id;
     struct catalog_place_shard place;
     uint64_t version;     // of the shard's entry in the catalogue when it was asked for
@@ -192,6 +193,8 @@ void admin__node_skew(struct admin_call *call);
 void admin__node_trust_clock(struct admin_call *call);
 void admin__dev_clock(struct admin_call *call);
 Lightcone__V1__SkewState admin__skew_state(const struct node_core *core);
+// admin_traffic.c
+Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call);
 // admin_txn.c
 void admin__txn_list(struct admin_call *call);
 ProtobufCBinaryData admin__txn_id(struct admin_call *call, struct txn_id txn);

@@ -39,6 +39,7 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
         cli_json_string(object, "disk_state", node->disk_state);
         cli_json_u64(object, "disk_free_percent", node->disk_free_percent);
     }
+    if (node->clock_state[0] != '\0') { cli_json_string(object, "clock_state", node->clock_state); }
     cli_json_string(object, "rpc_address", node->rpc_address);
     cli_json_string(object, "peer_address", node->peer_address);
     cli_json_string(object, "region", node->region);

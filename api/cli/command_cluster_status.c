@@ -243,10 +243,14 @@ static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
 // findings, so its figures count too.
 static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *status, json_t *object) {
     json_t *findings = json_object_get(object, "findings");
-    const char *fault = fault_of(status, json_array_size(json_object_get(object, "incomplete")));
-    if (fault != NULL && (status->health[0] == '\0' || findings_fault(findings) == NULL)) {
+    const size_t incomplete_count = json_array_size(json_object_get(object, "incomplete"));
+    const char *fault = fault_of(status, incomplete_count);
+    if (fault != NULL && status->health[0] == '\0') {
         const bool serves = status->node_count > 0 && status->shard_leaderless_count == 0;
         findings_add(findings, "nodes", serves ? "warning" : "critical", fault, "cluster status");
+    } else if (incomplete_count > 0 && findings_fault(findings) == NULL) {
+        findings_add(findings, "replication", "warning", "a replica awaits a snapshot",
+                     "shard list --worst");
     }
     cli_json_string(object, "health", findings_verdict(findings));
     return findings_fault(findings);

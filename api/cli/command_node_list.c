@@ -16,11 +16,12 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         {.title = "REGION", .elastic = true},
         {.title = "ZONE", .elastic = true},
         {.title = "SILENT FOR"},
+        {.title = "CLOCK"},
         {.title = "DISK"},
         {.title = "FREE", .right = true},
     };
     struct table table;
-    table_init(&table, columns, 9);
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
     for (size_t i = 0; i < list->n_nodes; i++) {
         const Lightcone__V1__Node *node = list->nodes[i];
         table_cell(&table, "%" PRIu32, node->id);
@@ -33,6 +34,7 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         table_cell(&table, "%s",
                    node->silent_ms == 0 ? "-"
                                         : text_format_duration(node->silent_ms * 1000000, silent));
+        table_cell(&table, "%s", node->clock_state[0] != '\0' ? node->clock_state : "-");
         if (node->disk_state[0] != '\0') {
             table_cell(&table, "%s", node->disk_state);
             table_cell(&table, "%" PRIu32 "%%", node->disk_free_percent);
@@ -75,7 +77,7 @@ const struct cli_command commands_node_list = {
     .summary = "the nodes of the cluster",
     .details =
         "STATE is `suspect` while the answering node does not hear a node. `node show` asks\n"
-        "the node itself.",
+        "the node itself. A node whose CLOCK or DISK is not `ok` hands over its leaderships.",
     .examples = "  lightcone node list\n",
     .run = run_list,
 };

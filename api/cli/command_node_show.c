@@ -83,6 +83,24 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     }
 }
 
+static json_t *counts_json(const uint64_t *counts, size_t size) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < size; i++) {
+        (void)json_array_append_new(list, json_integer((json_int_t)counts[i]));
+    }
+    return list;
+}
+
+static json_t *traffic_json(const Lightcone__V1__NodeTraffic *traffic) {
+    json_t *object = json_pack(
+        "{s:o,s:o}", "read_buckets", counts_json(traffic->read_buckets, traffic->n_read_buckets),
+        "commit_buckets", counts_json(traffic->commit_buckets, traffic->n_commit_buckets));
+    cli_json_u64(object, "failed", traffic->failed);
+    cli_json_u64(object, "refused", traffic->refused);
+    cli_json_u64(object, "aborted", traffic->aborted);
+    return object;
+}
+
 static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
     json_t *object = json_object();
     json_t *peers = json_array();
@@ -106,6 +124,9 @@ static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
     cli_json_u64(object, "debt_percent", show->debt_percent);
     cli_json_string(object, "skew_state", admin_json_skew_state(show->skew_state));
     cli_json_timestamp(object, "hlc", show->hlc);
+    if (show->traffic != NULL) {
+        (void)json_object_set_new(object, "traffic", traffic_json(show->traffic));
+    }
     for (size_t i = 0; i < show->n_peers; i++) {
         const Lightcone__V1__PeerLink *link = show->peers[i];
         json_t *peer = json_object();

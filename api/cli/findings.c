@@ -15,6 +15,14 @@ static enum rank rank_of(const json_t *finding) {
     return strcmp(severity, "critical") == 0 ? RANK_CRITICAL : RANK_WARNING;
 }
 
+static const char *field(const json_t *finding, const char *name) {
+    return json_string_value(json_object_get(finding, name));
+}
+
+static bool is_about_cluster_time(const json_t *finding) {
+    return strcmp(field(finding, "check"), "cluster_time") == 0;
+}
+
 void findings_add(json_t *list, const char *check, const char *severity, const char *text,
                   const char *command) {
     json_t *finding = json_object();
@@ -25,7 +33,11 @@ void findings_add(json_t *list, const char *check, const char *severity, const c
     size_t at = 0;
     for (; at < json_array_size(list) && rank_of(json_array_get(list, at)) >= rank_of(finding);
          at++) {
-        if (json_equal(json_array_get(list, at), finding)) {
+        const json_t *other = json_array_get(list, at);
+        // Each node names its own latest timestamp. The texts sort by it, and the latest one holds.
+        if (json_equal(other, finding) ||
+            (is_about_cluster_time(other) && is_about_cluster_time(finding))) {
+            if (strcmp(text, field(other, "text")) > 0) { (void)json_array_set(list, at, finding); }
             json_decref(finding);
             return;
         }

@@ -8,6 +8,9 @@
 #include "dataplane/replica/replica_room.h"
 
 #define SILENCE_NS_MAX UINT64_C(2000000000)
+#define QUEUED_NS      UINT64_C(50000000)  // allowed for a message to wait in queues
+#define ELECTION_NS    UINT64_C(3000000000)
+enum { ELECTION_ROUND_TRIPS = 6 };  // pre-vote, vote and first append, twice
 
 // Returns 0 for a node that was never heard.
 static uint64_t heard_ns(const struct node_core *self, struct node_id node) {
@@ -32,6 +35,11 @@ bool node_health_hears(const struct node_core *self, struct node_id node) {
     const uint64_t heard = heard_ns(self, node);
     return heard != 0 && env_now(self->config.env) - heard <=
                              SILENCE_NS_MAX + support_distance_ns(&self->support, node);
+}
+
+bool node_health_heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns) {
+    return node_id_equal(node, self->config.self.id) ||
+           heard_ns(self, node) > since_ns + QUEUED_NS + support_distance_ns(&self->support, node);
 }
 
 void node_health_hearing(const struct node_core *self, struct node_hearing *out) {
@@ -67,6 +75,21 @@ bool node_health_is_led(const struct node_core *self, const struct node_hearing 
     uint64_t term = 0;
     return has_majority(hearing, shard) &&
            (replica == NULL || node_hearing_has(hearing, replica_leader(replica, &term)));
+}
+
+bool node_health_is_electing(const struct node_core *self, const struct node_hearing *hearing,
+                             const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(self->table, shard->id);
+    if (replica == NULL || replica_vacant_ns(replica) == 0 || !has_majority(hearing, shard)) {
+        return false;
+    }
+    uint64_t farthest_ns = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const uint64_t trip_ns = support_distance_ns(&self->support, shard->replicas[i].node);
+        if (trip_ns > farthest_ns) { farthest_ns = trip_ns; }
+    }
+    return env_now(self->config.env) <=
+           replica_vacant_ns(replica) + ELECTION_NS + ELECTION_ROUND_TRIPS * farthest_ns;
 }
 
 bool node_health_is_lost(const struct node_core *self, const struct shard_descriptor *shard) {

@@ -12,6 +12,8 @@
 uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node);
 // Returns whether a message of the node came within two seconds and a round trip.
 bool node_health_hears(const struct node_core *self, struct node_id node);
+// Returns whether a message of the node came so long after that time that it was sent after it.
+bool node_health_heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns);
 
 // The nodes that are heard at one moment, for callers that look at many shards.
 struct node_hearing {
@@ -25,6 +27,9 @@ bool node_hearing_has(const struct node_hearing *self, struct node_id node);
 // Returns whether a majority of the shard is heard, and its leader too when a replica is here.
 bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
                         const struct shard_descriptor *shard);
+// Returns whether it has a majority, and has lacked a leader for no longer than an election takes.
+bool node_health_is_electing(const struct node_core *self, const struct node_hearing *hearing,
+                             const struct shard_descriptor *shard);
 // Returns whether it has no majority, although this node has run long enough to hear one.
 bool node_health_is_lost(const struct node_core *self, const struct shard_descriptor *shard);
 

@@ -90,12 +90,14 @@ static void note_wake(struct node_operations *self, uint64_t now_ns) {
     stall->ns += gap < SECOND ? gap : SECOND;
 }
 
+// A heartbeat names one fault. A slow disk comes first, because safety margins depend on it and
+// peers measure the clock themselves. A stalled store, which withholds support, counts as one.
 static enum operations_sickness sickness_of(const struct node_operations *self, uint64_t now_ns) {
     const struct node_core *core = self->core;
+    if (core->disk != NODE_DISK_OK || core->support.withhold) { return OPERATIONS_SICK_DISK; }
     if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
         return OPERATIONS_SICK_CLOCK;
     }
-    if (core->disk != NODE_DISK_OK) { return OPERATIONS_SICK_DISK; }
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < SLOW_SECONDS; i++) {
         stalled += self->stalls[i].second + SLOW_SECONDS > now_ns / SECOND ? self->stalls[i].ns : 0;
@@ -103,7 +105,7 @@ static enum operations_sickness sickness_of(const struct node_operations *self, 
     return stalled >= SLOW_SECONDS * SECOND / 2 ? OPERATIONS_SICK_LOOP : OPERATIONS_WELL;
 }
 
-// A disk also fails its node by being full, or by stalling the store, which withholds support.
+// A full disk shows as no free space, so it leaves a wrong clock visible.
 static struct operations_health own_health(const struct node_operations *self, uint64_t now_ns) {
     const struct node_core *core = self->core;
     const bool full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
@@ -111,7 +113,7 @@ static struct operations_health own_health(const struct node_operations *self, u
                                        .free_percent = full ? 0 : self->free_percent,
                                        .sickness = sickness_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
-    if ((full || core->support.withhold) && health.sickness != OPERATIONS_SICK_CLOCK) {
+    if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
         health.sickness = OPERATIONS_SICK_DISK;
     }
     return health;
@@ -123,6 +125,18 @@ struct operations_health node_core_health_of(const struct node_core *self, struc
     }
     const struct operations_health *told = operations_health_of(self->operations->operations, node);
     return told != NULL && node_health_hears(self, node) ? *told : (struct operations_health){0};
+}
+
+const char *node_core_clock_fault(struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id)) {
+        if (self->skew_state == HLC_SKEW_QUARANTINED) { return "quarantined"; }
+        return self->hlc.in_doubt ? "unconfirmed" : NULL;
+    }
+    const enum operations_sickness sickness = node_core_health_of(self, node).sickness;
+    const bool hidden = sickness == OPERATIONS_SICK_DISK && self->skew_state == HLC_SKEW_SYNCED &&
+                        node_core__wall_of(self, node) == ROUTER_WALL_OFF;
+    if (sickness != OPERATIONS_SICK_CLOCK && !hidden) { return NULL; }
+    return self->skew.verdict.majority ? "quarantined" : "unconfirmed";
 }
 
 enum replica_fitness node_core__fitness(void *ctx, struct node_id node) {

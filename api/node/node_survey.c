@@ -3,6 +3,7 @@
 // `shard list --worst` asks node_survey_shard for the names.
 #include "api/node/node_survey.h"
 
+#include "api/node/node_clock.h"
 #include "api/node/node_core_internal.h"
 #include "api/node/node_operations.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -133,7 +134,7 @@ static void add(struct node_survey *self, const struct replica *replica,
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
-    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count);
+    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count + self->electing.count);
     metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
     metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
     metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
@@ -146,14 +147,23 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
     struct disks disks;
     node_health_hearing(core, &hearing);
     find_disks(core, &disks);
+    const bool in_doubt = node_core_clock_status(core).in_doubt;
     operations_audit(node_core__operations(core), self->position, end, &self->placement);
     while (self->position < end) {
         const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
-        if (trouble.leaderless) { note(&self->leaderless, shard->id); }
-        add(self, replica_table_find(core->table, shard->id), &trouble);
-        add_voters(self, shard, voters_wanted(core->catalog, shard), &hearing, &disks);
+        if (trouble.leaderless) {
+            const bool electing = node_health_is_electing(core, &hearing, shard);
+            note(electing ? &self->electing : &self->leaderless, shard->id);
+        }
+        const struct replica *replica = replica_table_find(core->table, shard->id);
+        const uint32_t wanted = voters_wanted(core->catalog, shard);
+        if (in_doubt && wanted > 0 && replica != NULL && replica_is_leader(replica)) {
+            note(&self->in_doubt, shard->id);
+        }
+        add(self, replica, &trouble);
+        add_voters(self, shard, wanted, &hearing, &disks);
     }
 }
 

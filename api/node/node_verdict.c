@@ -10,6 +10,7 @@
 #include "api/node/node_operations.h"
 #include "api/node/node_skew.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_keeper.h"
 
 #include <inttypes.h>
@@ -62,6 +63,18 @@ bool node_verdict_is_alive(struct node *node, struct node_id id) {
            node_health_hears(node->core, id);
 }
 
+bool node_verdict_is_fresh(struct node *node, uint64_t asked_ns) {
+    const struct catalog *catalog = node_core_catalog(node->core);
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (node_health_hears(node->core, id) &&
+            !node_health_heard_since(node->core, id, asked_ns)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int64_t node_verdict_certificate_s(const struct node *node) {
     if (node->options.tls == NULL) { return INT64_MAX; }
     uint64_t number = 0;
@@ -88,10 +101,6 @@ __attribute__((format(printf, 4, 5))) static void report(struct node_verdict *se
                                                   CHECKS[check].command});
 }
 
-static const char *plural(uint64_t count) {
-    return count == 1 ? "" : "s";
-}
-
 static void report_shards(struct node_verdict *self, enum node_check check,
                           enum node_severity severity, const struct node_shards *shards,
                           const char *what) {
@@ -112,7 +121,7 @@ static void check_node(struct node_verdict *self, struct node_core *core, struct
     const struct operations_health health = node_core_health_of(core, id);
     const struct catalog *catalog = node_core_catalog(core);
     if (health.boot == 0) { return; }
-    if (health.sickness == OPERATIONS_SICK_CLOCK) {
+    if (node_core_clock_fault(core, id) != NULL) {
         report(self, NODE_CHECK_CLOCK, NODE_WARNING,
                "the clock of node %" PRIu32 " is quarantined or unconfirmed", id.v);
     } else if (health.sickness == OPERATIONS_SICK_LOOP) {
@@ -153,6 +162,11 @@ static void check_peers(struct node_verdict *self, struct node *node) {
             continue;
         }
         if (node_verdict_is_alive(node, peer->id)) {
+            if (self->asked_ns != 0 &&
+                !node_health_heard_since(node->core, peer->id, self->asked_ns)) {
+                report(self, NODE_CHECK_NODES, NODE_WARNING,
+                       "node %" PRIu32 " was not heard during the check", peer->id.v);
+            }
             check_node(self, node->core, peer->id);
             continue;
         }
@@ -177,6 +191,7 @@ static void check_policy(struct node_verdict *self, const struct catalog *catalo
 static void check_shards(struct node_verdict *self, const struct catalog *catalog,
                          const struct node_survey *survey) {
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->electing, "electing a leader");
     report_shards(self, NODE_CHECK_DISK, NODE_CRITICAL, &survey->unwritable,
                   "without disk space for writes");
     // Keyspaces want three voters by default, also on a cluster that is meant to have one node.
@@ -192,6 +207,8 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
 static void check_replicas(struct node_verdict *self, struct node *node,
                            const struct node_survey *survey) {
     const uint32_t id = node->self.id.v;
+    report_shards(self, NODE_CHECK_CLOCK, NODE_CRITICAL, &survey->in_doubt,
+                  "refusing writes while the leader's clock is in doubt");
     report_shards(self, NODE_CHECK_REPLICATION, NODE_WARNING, &survey->incomplete,
                   "with a replica that awaits a snapshot");
     if (survey->worst.replication_lag > LAG_MAX || survey->worst.apply_lag > LAG_MAX) {

@@ -40,7 +40,8 @@ struct node_finding {
 };
 
 struct node_verdict {
-    bool local;  // check only this node, and the shards that it leads
+    bool local;         // check only this node, and the shards that it leads
+    uint64_t asked_ns;  // unless 0, a peer that was not heard since then is a finding
     void (*found)(void *ctx, const struct node_finding *finding);  // may be NULL
     void *ctx;
     // The result; it begins zeroed.
@@ -55,6 +56,9 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
 const char *node_verdict_name(const struct node_verdict *self);
 const char *node_check_name(enum node_check check);
 
+// Returns whether every peer was heard since that time, or has timed out. Until then, a peer that
+// has just frozen looks alive.
+bool node_verdict_is_fresh(struct node *node, uint64_t asked_ns);
 // Returns whether that node is heard, over a connection that is still open.
 bool node_verdict_is_alive(struct node *node, struct node_id id);
 // Any thread. Returns the seconds until the node's certificate or its CA expires; negative

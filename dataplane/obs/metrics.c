@@ -17,7 +17,7 @@ enum {
     LABELS_MAX = 2,
     LABEL_SIZE = 64,
     LINE_SIZE = 512,
-    BUCKET_COUNT = 22,  // the last has no end
+    BUCKET_COUNT = METRIC_BUCKET_COUNT,
     BUCKET_FIRST_NS = 64000,
 };
 
@@ -104,6 +104,31 @@ int64_t metric_value(const struct metric *self) {
         count += atomic_load(&self->buckets[i]);
     }
     return (int64_t)count;
+}
+
+static bool has_prefix(const struct metric *self, const char *prefix) {
+    return strncmp(self->labels[0], prefix, strlen(prefix)) == 0;
+}
+
+uint64_t metrics_sum(enum metric_name name, const char *prefix, const char *second) {
+    uint64_t sum = 0;
+    for (struct metric *at = atomic_load(&series[name]); at != NULL; at = atomic_load(&at->next)) {
+        if (has_prefix(at, prefix) && strcmp(at->labels[1], second) == 0) {
+            sum += (uint64_t)metric_value(at);
+        }
+    }
+    return sum;
+}
+
+void metrics_sum_buckets(enum metric_name name, const char *prefix,
+                         uint64_t out[METRIC_BUCKET_COUNT]) {
+    memset(out, 0, BUCKET_COUNT * sizeof(*out));
+    for (struct metric *at = atomic_load(&series[name]); at != NULL; at = atomic_load(&at->next)) {
+        if (!has_prefix(at, prefix)) { continue; }
+        for (uint32_t i = 0; i < at->bucket_count; i++) {
+            out[i] += atomic_load(&at->buckets[i]);
+        }
+    }
 }
 
 void metric_retire(struct metric *self) {

@@ -32,6 +32,14 @@ void metric_observe(struct metric *self, uint64_t ns);
 // Returns the value; of a histogram, the number of durations.
 int64_t metric_value(const struct metric *self);
 
+enum { METRIC_BUCKET_COUNT = 22 };  // the last has no end
+
+// Adds up the series of a counter whose first label has that prefix, and whose second is `second`.
+uint64_t metrics_sum(enum metric_name name, const char *prefix, const char *second);
+// Adds up each bucket over the series of a histogram whose first label has that prefix.
+void metrics_sum_buckets(enum metric_name name, const char *prefix,
+                         uint64_t out[METRIC_BUCKET_COUNT]);
+
 // Stops exporting the series, permanently. The pointer stays valid.
 void metric_retire(struct metric *self);
 

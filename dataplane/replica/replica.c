@@ -43,6 +43,10 @@ struct node_id replica_leader(const struct replica *self, uint64_t *out_term) {
     return raft_leader(self->raft);
 }
 
+uint64_t replica_vacant_ns(const struct replica *self) {
+    return self->events.knew_leader ? 0 : self->events.vacant_ns;
+}
+
 const struct shard_descriptor *replica_descriptor(const struct replica *self) {
     return &self->descriptor;
 }

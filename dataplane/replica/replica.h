@@ -154,6 +154,9 @@ bool replica_is_in_use(const struct replica *self);
 bool replica_is_caught_up(const struct replica *self);
 // Known leader and its term; node 0 = unknown.
 struct node_id replica_leader(const struct replica *self, uint64_t *out_term);
+// Returns when the replica lost its leader, or was created without one. 0 while it has a leader,
+// and after a restart until it has had one.
+uint64_t replica_vacant_ns(const struct replica *self);
 const struct shard_descriptor *replica_descriptor(const struct replica *self);
 void replica_frontiers(const struct replica *self, struct replica_frontiers *out);
 // Leader only: match index of a peer.

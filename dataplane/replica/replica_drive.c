@@ -163,6 +163,8 @@ static void act_role(struct replica *self, const struct raft_action *action) {
     if (leads && !self->was_leader) { replica__append_empty(self); }
     bool lost = self->was_leader && !leads;
     self->was_leader = leads;
+    if (self->events.knew_leader) { self->events.vacant_ns = self->stepped_ns; }
+    self->events.knew_leader = action->u.role.leader.v != 0;
     if (table->config.leader_changed != NULL) {
         table->config.leader_changed(table->config.ctx, self->descriptor.id, action->u.role.leader,
                                      action->u.role.term);

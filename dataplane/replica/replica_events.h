@@ -27,6 +27,8 @@ struct replica_events {
     uint64_t led_term;       // of the latest leadership; 0 = none in this boot
     uint64_t config_epoch;   // leader: of the committed members
     bool joint;              // and whether those are joint
+    bool knew_leader;
+    uint64_t vacant_ns;  // see replica_vacant_ns
 };
 
 struct replica;

@@ -175,7 +175,10 @@ static void open_right(struct replica_table *table, const struct replica_halves 
     if (replica == NULL) {
         LOG_ERROR("replica.open.failed", LOG_U64("shard", right->id.v),
                   LOG_U64("incarnation", halves->incarnation), LOG_STATUS("status", st));
-    } else if (node_id_equal(right->leader, table->config.self) && !table->sick) {
+        return;
+    }
+    replica->events.vacant_ns = replica__now(replica);
+    if (node_id_equal(right->leader, table->config.self) && !table->sick) {
         replica->campaign_ns = replica__now(replica);
         replica__reschedule(replica);
     }

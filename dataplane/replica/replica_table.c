@@ -180,6 +180,7 @@ enum status replica_table_open_as(struct replica_table *self,
     struct replica *replica = mem_alloc(sizeof(*replica));
     replica->table = self;
     replica->incarnation = incarnation;
+    replica->events.vacant_ns = bounds.hard_state.term == 0 ? replica__now(replica) : 0;
     replica->sequence_base = self->sequence_high;
     replica->sequence_submitted = self->sequence_high;
     shard_descriptor_copy(&replica->descriptor, descriptor);

@@ -71,7 +71,11 @@ SLOW = {
     "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
     "verdict_test": [
         "VerdictTest.test_a_certificate_expires",
+        "VerdictTest.test_a_lock_is_stuck",
+        "VerdictTest.test_a_replica_falls_behind",
         "VerdictTest.test_a_wrong_clock_and_cluster_time_that_is_ahead",
+        "VerdictTest.test_a_wrong_clock_hides_no_slow_disk",
+        "VerdictTest.test_an_election_that_does_not_end_is_an_outage",
     ],
     "watch_test": ["WatchTest.test_a_history_beyond_one_walk_comes_in_order"],
 }

@@ -2,6 +2,7 @@
 """Nodes that boot with a wall clock that is days off."""
 import json
 import pathlib
+import re
 import unittest
 
 import grpc
@@ -93,6 +94,8 @@ class BootClockTest(unittest.TestCase):
                 right.data_service.Commit(put_request("t", b"other", b"1"), timeout=2)
             return raised.exception.details()
         wait(lambda: "no majority has confirmed the leader's clock" in refusal(), 30, "an error that names the clock")
+        wait(lambda: re.search(r"health +unavailable\ncritical +1 shard refusing writes", cli("cluster", "status", address=right.rpc).stdout), 30,
+             "a critical finding")
         self.assertEqual(cli("node", "skew", "--trust", address=right.rpc, check=False).returncode, 2)
         for _ in range(2):
             shown = json.loads(cli("node", "skew", "--trust", str(skew(right).node), "--format", "json", address=right.rpc).stdout)

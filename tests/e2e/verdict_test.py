@@ -6,19 +6,27 @@ import json
 import pathlib
 import re
 import shutil
+import tempfile
 import time
 import unittest
 
 import grpc
 
-from cluster import Cluster, Node, cli, put, wait
+from apart import cluster_apart
+from cluster import Cluster, Node, cli, get, put, transfer, wait
 from ports import free_ports
 from scrape import is_ready, page, series
 from secure import DAY, SecureCluster, install, reload, tls_dir
+from slow_sync import slow_sync_library
 from stubs import pb
 
 VERDICTS = ["healthy", "degraded", "unavailable"]
 RESERVE_MB_MAX = 1 << 20
+PATIENT_DISK = "disk: {slow_ms: 3000, sick_ms: 500000, stop_ms: 600000, recover_ms: 1000}"
+
+
+def delay_syncs(node, delay_ms):
+    pathlib.Path(f"{node.data}.sync_ms").write_text(str(delay_ms))
 
 
 def try_put(node, key):
@@ -28,8 +36,13 @@ def try_put(node, key):
 
 
 class VerdictTest(unittest.TestCase):
-    def begin(self, count=3, kind=Cluster):
-        self.cluster = self.enterContext(kind(count, http=True)).found()
+    def begin(self, count=3, kind=Cluster, slow_disks=False):
+        self.cluster = kind(count, extra=PATIENT_DISK if slow_disks else "", http=True)
+        if slow_disks:
+            library = slow_sync_library(self.enterContext(tempfile.TemporaryDirectory()))
+            for node in self.cluster.nodes:
+                node.environment = {"LD_PRELOAD": library}
+        self.enterContext(self.cluster).found()
         self.options = ["--certs", str(self.cluster.root)] if kind is SecureCluster else []
         self.command("cluster settings disks.low_percent=0 disks.full_percent=0 balance=off")
         self.cluster.create("t", 3, replicas=0, splits=[b"h", b"p"])
@@ -39,7 +52,7 @@ class VerdictTest(unittest.TestCase):
     def command(self, line, check=True, node=None):
         return cli(*self.options, *line.split(), address=(node or self.cluster.nodes[0]).rpc, check=check)
 
-    def expect(self, verdict, **patterns):
+    def expect(self, verdict, frozen=None, **patterns):
         """Waits for the verdict, with a finding of each named check. Returns the texts of all findings."""
         seen = {}
 
@@ -49,7 +62,7 @@ class VerdictTest(unittest.TestCase):
             self.assertEqual(done.returncode, int(seen["health"] != "healthy"))
             if seen["health"] != verdict:
                 return False
-            scrapes = [series(node) for node in self.cluster.nodes if node.alive]
+            scrapes = [series(node) for node in self.cluster.nodes if node.alive and node is not frozen]
             return max(it.get("health_status", -1) for it in scrapes) == VERDICTS.index(verdict) and all(
                 any(it["check"] == check and re.search(pattern, it["text"]) for it in seen["findings"]) and
                 any(it.get(f'health_problems{{check="{check}"}}') for it in scrapes) for check, pattern in patterns.items())
@@ -142,11 +155,100 @@ class VerdictTest(unittest.TestCase):
             return done and (done.timestamp >> 12) / 1e6 > time.time() + 3000
         shift(nodes[2:], 3600000)
         self.assertNotIn("cluster time", " ".join(self.expect("degraded", clock="node 3 is quarantined")))
+        wait(lambda: re.search(r"(?m)^ *3 +live .* quarantined +ok ", self.command("node list").stdout), 60, "the quarantine in the list")
         shift(nodes, 3600000)
         wait(commits_ahead, 90, "a commit in the future")
         shift(nodes, 0)
-        until = re.search(r"until (\S+ \S+) UTC", " ".join(self.expect("degraded", cluster_time="nothing expires until")))[1]
+        until, = re.findall(r"until (\S+ \S+) UTC", " ".join(self.expect("degraded", cluster_time="nothing expires until")))
         self.assertAlmostEqual(datetime.datetime.fromisoformat(until + "Z").timestamp(), time.time() + 3600, delta=600)
+
+    def test_the_first_check_after_a_freeze_fails(self):
+        _, two, three = self.begin()
+        three.pause()
+        self.assertRegex(self.command("--timeout 3000 cluster status --check", check=False).stdout, "warning +node 3 (was not heard|is unreachable)")
+        two.pause()
+        done = self.command("cluster status --check --format json", check=False)
+        shown = json.loads(done.stdout)
+        self.assertEqual((done.returncode, shown["health"], shown["away"]), (1, "unavailable", [2, 3]))
+
+    def test_a_leader_transfer_between_regions_is_no_outage(self):
+        cluster = self.enterContext(cluster_apart(100))
+        cli("cluster", "settings", "leaders=off", address=cluster.addresses)
+        cli("cluster", "status", "--wait-healthy", address=cluster.addresses)
+        request = pb.ClusterStatusRequest(health=pb.HEALTH_SCOPE_CLUSTER)
+        checks, transfers = [], []
+
+        def elections():
+            checks.append(cluster.nodes[0].admin.ClusterStatus.future(request, timeout=30))
+            if len(checks) % 40 == 10:
+                leader = cluster.leader_of(16, cluster.nodes[0])
+                order = pb.ShardTransferLeaderRequest(shard=16, target_node=leader.number % 3 + 1)
+                transfers.append(leader.admin.ShardTransferLeader.future(order, timeout=30))
+            return [it.result() for it in checks if it.done() and it.result().leaderless == [16]]
+        wait(elections, 60, "a check during a transfer")
+        self.assertEqual([(it.severity, it.text) for it in elections()[0].findings if it.check == "leaders"],
+                         [("notice", "1 shard electing a leader: 16")])
+
+    def test_an_election_that_does_not_end_is_an_outage(self):
+        one, two, three = self.begin(slow_disks=True)
+        self.command("cluster settings leaders=off")
+        transfer(self.cluster, 16, 3)
+        delay_syncs(two, 400000)  # it is heard, but cannot store its vote
+        three.kill()
+        wait(lambda: not try_put(one, b"a"), 60, "a failed write")
+        self.expect("unavailable", leaders="without a leader: .*16")
+
+    def test_a_wrong_clock_hides_no_slow_disk(self):
+        one, _, three = self.begin(slow_disks=True)
+        three.admin.DevClock(pb.DevClockRequest(offset_ms=3600000), timeout=30)
+        self.expect("degraded", clock="node 3 is quarantined")
+        wait(lambda: not three.admin.NodeShow(pb.NodeShowRequest(), timeout=30).leader_count, 60, "the handover")
+        delay_syncs(three, 400000)
+        wait(lambda: try_put(one, b"a"), 60, "a write")
+        self.expect("degraded", clock="node 3 is quarantined", disk="node 3 is slow", replication="4 shards under-replicated")
+        self.assertRegex(self.command("node list").stdout, r"(?m)^ *3 +live .* quarantined +slow ")
+        self.assertIn("full or slow disks: no majority", self.command("node drain 2 --plan", check=False).stdout)
+
+    def test_a_replica_falls_behind(self):
+        one, _, three = self.begin(slow_disks=True)
+        self.command("cluster settings leaders=off")
+        self.cluster.create("bench", 1)
+        for shard in (1, 16, 17, 18, 19):
+            transfer(self.cluster, shard, 1)
+        delay_syncs(three, 400000)
+
+        def lags():
+            self.command("bench --seconds 1 --warmup 0 --value-size 8 --outstanding 256")
+            return series(one)["replication_lag_entries"] > 10000
+        wait(lags, 180, "10 000 entries")
+        self.expect("degraded", replication="node 1 sees a replica over 10000 entries behind")
+        delay_syncs(three, 0)
+        self.expect("healthy")
+
+    def test_a_lock_is_stuck(self):
+        one, _, three = self.begin()
+        self.command("cluster settings repair=off")
+        self.command("shard place 18 --voters 3 --wait")
+        three.pause()
+        wait(lambda: try_put(one, b"a"), 60, "a leader of the first shard")
+        both = [pb.Mutation(put=pb.Put(key=key, value=b"v")) for key in (b"a", b"z")]
+        self.assertRaises(grpc.RpcError, one.data_service.Commit, pb.CommitRequest(keyspace="t", mutations=both), timeout=3)
+        self.expect("unavailable", frozen=three, locks="keys at node [12] have been locked for over 10 s")
+        three.resume()
+        wait(lambda: "locked" not in " ".join(self.expect("degraded")), 60, "the release of the lock")
+
+    def test_one_replica_is_singular_and_requests_are_counted(self):
+        node, = self.begin(1)
+        self.assertRegex(self.command("keyspace create u --voters 1").stdout, r"(?s), 1 replica\n.*\b1 voter, ")
+        put(node, "t", b"a", b"v")
+        for _ in range(3):
+            get(node, "t", b"a")
+        self.assertRaises(grpc.RpcError, put, node, "absent", b"a", b"v")
+
+        def counts():
+            traffic = json.loads(self.command("node show 1 --format json").stdout)["traffic"]
+            return sum(traffic["read_buckets"]), sum(traffic["commit_buckets"]), traffic["failed"]
+        wait(lambda: counts() == (3, 1, 0), 30, "three reads, a commit and no failure")
 
     def test_a_certificate_expires(self):
         node = self.begin(kind=SecureCluster)[2]

@@ -844,7 +844,8 @@ class Mutation(_message.Message):
     def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ["disk_free_percent", "disk_state", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    __slots__ = ["clock_state", "disk_free_percent", "disk_state", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    CLOCK_STATE_FIELD_NUMBER: _ClassVar[int]
     DISK_FREE_PERCENT_FIELD_NUMBER: _ClassVar[int]
     DISK_STATE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -857,6 +858,7 @@ class Node(_message.Message):
     STATE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
+    clock_state: str
     disk_free_percent: int
     disk_state: str
     id: int
@@ -869,7 +871,7 @@ class Node(_message.Message):
     state: NodeState
     version: int
     zone: str
-    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ..., disk_state: _Optional[str] = ..., disk_free_percent: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ..., disk_state: _Optional[str] = ..., disk_free_percent: _Optional[int] = ..., clock_state: _Optional[str] = ...) -> None: ...
 
 class NodeChangeRequest(_message.Message):
     __slots__ = ["action", "by", "nodes", "plan"]
@@ -910,7 +912,7 @@ class NodeShowRequest(_message.Message):
     def __init__(self, node: _Optional[int] = ...) -> None: ...
 
 class NodeShowResponse(_message.Message):
-    __slots__ = ["calls_in_flight", "calls_total", "debt_percent", "disk_free_bytes", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_reserve_bytes", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "store_bytes", "uptime_ms", "version", "write_state"]
+    __slots__ = ["calls_in_flight", "calls_total", "debt_percent", "disk_free_bytes", "disk_healthy", "disk_last_sync_us", "disk_pending_sync_us", "disk_reserve_bytes", "disk_state", "disk_worst_sync_us", "hlc", "leader_count", "node", "overloaded_total", "peers", "replica_count", "skew_state", "store_bytes", "traffic", "uptime_ms", "version", "write_state"]
     CALLS_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     CALLS_TOTAL_FIELD_NUMBER: _ClassVar[int]
     DEBT_PERCENT_FIELD_NUMBER: _ClassVar[int]
@@ -929,6 +931,7 @@ class NodeShowResponse(_message.Message):
     REPLICA_COUNT_FIELD_NUMBER: _ClassVar[int]
     SKEW_STATE_FIELD_NUMBER: _ClassVar[int]
     STORE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    TRAFFIC_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     WRITE_STATE_FIELD_NUMBER: _ClassVar[int]
@@ -950,10 +953,11 @@ class NodeShowResponse(_message.Message):
     replica_count: int
     skew_state: SkewState
     store_bytes: int
+    traffic: NodeTraffic
     uptime_ms: int
     version: str
     write_state: str
-    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ..., write_state: _Optional[str] = ..., debt_percent: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., store_bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, node: _Optional[_Union[Node, _Mapping]] = ..., uptime_ms: _Optional[int] = ..., replica_count: _Optional[int] = ..., leader_count: _Optional[int] = ..., calls_in_flight: _Optional[int] = ..., calls_total: _Optional[int] = ..., overloaded_total: _Optional[int] = ..., hlc: _Optional[int] = ..., peers: _Optional[_Iterable[_Union[PeerLink, _Mapping]]] = ..., version: _Optional[str] = ..., disk_healthy: bool = ..., disk_state: _Optional[str] = ..., disk_last_sync_us: _Optional[int] = ..., disk_worst_sync_us: _Optional[int] = ..., disk_pending_sync_us: _Optional[int] = ..., skew_state: _Optional[_Union[SkewState, str]] = ..., write_state: _Optional[str] = ..., debt_percent: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., store_bytes: _Optional[int] = ..., traffic: _Optional[_Union[NodeTraffic, _Mapping]] = ...) -> None: ...
 
 class NodeSkewRequest(_message.Message):
     __slots__ = ["node"]
@@ -1006,6 +1010,20 @@ class NodeSkewResponse(_message.Message):
     state: SkewState
     unconfirmed: bool
     def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ..., unconfirmed: bool = ..., in_doubt: bool = ...) -> None: ...
+
+class NodeTraffic(_message.Message):
+    __slots__ = ["aborted", "commit_buckets", "failed", "read_buckets", "refused"]
+    ABORTED_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_BUCKETS_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    READ_BUCKETS_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    aborted: int
+    commit_buckets: _containers.RepeatedScalarFieldContainer[int]
+    failed: int
+    read_buckets: _containers.RepeatedScalarFieldContainer[int]
+    refused: int
+    def __init__(self, read_buckets: _Optional[_Iterable[int]] = ..., commit_buckets: _Optional[_Iterable[int]] = ..., failed: _Optional[int] = ..., refused: _Optional[int] = ..., aborted: _Optional[int] = ...) -> None: ...
 
 class NodeTrustClockRequest(_message.Message):
     __slots__ = ["node"]

@@ -33,6 +33,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 ) for name in [
     "cli_test",
     "commands_test",
+    "findings_test",
     "pipeline_test",
     "range_test",
     "session_test",
