@@ -35,6 +35,7 @@ static const struct console_source sources[] = {
     {"nodes", 0, WORDS("node", "list")},
     {"node", UINT32_MAX, WORDS("node", "show")},
     {"clocks", 0, WORDS("node", "skew")},
+    {"keyspaces", 0, WORDS("keyspace", "list", "--sizes")},
     {"shards", 0, WORDS("shard", "list")},
     {"shard", UINT64_MAX - 1, WORDS("shard", "show", "--frontiers")},
     {"worst", 0, WORDS("shard", "list", "--worst", "--limit=100000")},
@@ -231,7 +232,7 @@ const struct cli_command commands_console = {
     .operands = "",
     .summary = "the cluster on one page in a browser",
     .details = "Prints the address of a page on this machine, and serves it until Ctrl-C. The\n"
-               "page shows health, regions, nodes, clocks, shards, moves and outboxes with your\n"
+               "page shows health, traffic, nodes, capacity, keyspaces, shards and more with your\n"
                "rights, and changes nothing. The address holds a secret that is new at each\n"
                "start. Name several nodes in --address, so that the page outlives one of them.\n"
                "Without --timeout a request may take 3 s.",

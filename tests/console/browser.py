@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Headless Chromium, which reaches nothing but 127.0.0.1 and records what its pages ask for."""
+import ctypes
 import json
 import os
 import pathlib
 import re
 import shutil
+import subprocess
 import time
 from typing import Any
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
+CLONE_NEWNET = 0x40000000
 FLAGS = ["--headless", "--hide-scrollbars", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
@@ -20,6 +23,16 @@ def program(name: str) -> str:
     found = shutil.which(name)
     assert found, f"{name} is missing: run deploy/install-deps"
     return found
+
+
+def isolate_network() -> None:
+    """Gives this thread, and whatever it starts, a loopback of its own.
+
+    Chromium aborts requests with ERR_NETWORK_CHANGED when any interface comes or goes, as in the partition tests. Without the privilege for
+    this call, those tests cannot create interfaces either.
+    """
+    if shutil.which("ip") and ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0:
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
 class Browser:
@@ -64,7 +77,8 @@ class Browser:
         end = time.monotonic() + deadline
         looks = 0
         while not (match := re.search(pattern, text := "\n".join(self.texts(selector)))):
-            assert time.monotonic() < end, f"{selector} shows {text!r}, not {pattern!r}; the verdict: {self.texts('.verdict')}"
+            assert time.monotonic() < end, (f"{selector} shows {text!r}, not {pattern!r}; the verdict: {self.texts('.verdict')}; "
+                                            f"the log: {self.driver.get_log('browser')[-5:]}")
             if self.hurried and looks % 10 == 0:
                 self.value("document.getElementById('refresh').click()")
             looks += 1

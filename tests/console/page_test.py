@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the page shows in Chromium while real clusters are well, loaded, hurt, large, closed and gone."""
 import json
+import re
 import socket
 import subprocess
 import tempfile
@@ -8,8 +9,8 @@ import unittest
 
 import grpc
 
-from browser import Browser
-from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, wait
+from browser import Browser, isolate_network
+from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, put, wait
 from console import Console
 from ports import dev_port
 from secure import SecureCluster
@@ -23,6 +24,7 @@ browser = None
 
 def setUpModule():
     global browser
+    isolate_network()
     browser = unittest.enterModuleContext(Browser())
 
 
@@ -66,6 +68,8 @@ class DevelopmentClusterTest(PageCase):
         browser.shows("#updated", r"answered \d s ago")
         browser.shows("#operations", "No move is under way")
         self.round_trips_stand_beside_the_light_floor()
+        browser.shows("[data-disk='4']", r"^4 [\d.]+ \S*B [\d.]+ .iB [\d.]+ .iB \d+ %$")
+        browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB 3 – survive \w+")
         self.keys_are_text()
         self.load_and_backlog_show()
         self.a_shifted_clock_shows()
@@ -101,6 +105,7 @@ class DevelopmentClusterTest(PageCase):
                               env=self.environment, stdout=subprocess.DEVNULL) as bench:
             try:
                 browser.shows("#hot tbody tr", r"(?m)^\d+ bench all keys [1-9][\d. ]* [1-9]")
+                browser.shows("#latency", r"read p50 [\d.]+ m?s read p99 [\d.]+ m?s commit p50 [\d.]+ m?s commit p99 [\d.]+ m?s")
                 browser.shows("#hot .key", r"\S")
                 browser.shows("#slow tbody tr", r"bench \d [\d.]+ m?s")
                 browser.shows(".figures", r"Requests/s [1-9].* In outboxes 25")
@@ -188,8 +193,9 @@ class OtherClustersTest(PageCase):
         cluster.found().create("shop", 2)
         browser.shows("#verdict", "^Healthy$")
         browser.shows("[data-link='region1 region2']", r"no coordinates [\d.]+ ms")
-        browser.shows("[data-node='1'] .free", r"\d .iB")
-        frozen, killed, _ = cluster.nodes  # the console asks the frozen one first
+        browser.shows("[data-disk='1'] .free", r"\d .iB")
+        browser.shows("#errors", "failed 0 refused 0 aborted 0")
+        frozen, killed, survivor = cluster.nodes  # the console asks the frozen one first
         number = next(number for number, node in cluster.node_ids().items() if node is frozen)
         frozen.pause()
         browser.shows(".verdict", rf"^Needs attention Node {number} is unreachable.* Region region1 is down.* 3 shards under-replicated")
@@ -197,11 +203,30 @@ class OtherClustersTest(PageCase):
         browser.shows(".verdict", r"^Shards are unavailable .*\d shards without a leader")
         browser.shows("#slow", "no leader answers")
         browser.shows("[data-shard] .leader", r"\A(none\s*)+\Z")
+
+        def failures_show():
+            self.assertRaises(grpc.RpcError, put, survivor, "shop", b"k", b"v", timeout=0.5)
+            return re.search(r"failed (0\.)?[1-9]", browser.texts("#errors")[0])
+        wait(failures_show, 90, "failed requests in the chart")
+        browser.shows(f"[data-disk='{number}']", "no answer")
         browser.photograph("no-majority")
         frozen.resume()
         killed.start()
         browser.shows("#verdict", "^Healthy$")
         self.assert_kept_to_itself()
+
+    def test_the_charts_compute_quantiles_and_skip_a_restart(self):
+        self.open(self.enterContext(Cluster(1)).addresses)
+
+        def call(name, *arguments):
+            return browser.value(f"import(arguments[0]).then(it => it.{name}(...arguments[1]))", self.console.url + "traffic.js", arguments)
+
+        def answer(seconds, count):
+            return {"uptime_ms": 1000 * seconds, "traffic": {"failed": count, "read_buckets": [0, 2 * count]}}
+        self.assertEqual([call("quantile", [0, 98, 0, 2], share) for share in (0.49, 0.99)], [96, 384])
+        self.assertIsNone(call("quantile", [0, 0], 0.5))
+        self.assertEqual(call("ratesBetween", answer(5, 10), answer(10, 30)), {"failed": 4, "read_buckets": [0, 8]})
+        self.assertEqual([call("ratesBetween", answer(5, 10), answer(seconds, 3)) for seconds in (2, 8)], [None, None])
 
     def test_the_page_has_the_rights_of_its_user(self):
         cluster = self.enterContext(SecureCluster(1)).found()

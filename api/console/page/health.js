@@ -60,7 +60,7 @@ function verdict() {
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
   if (judged.some(it => !it.data)) return only('unknown', 'Asking…');
-  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has a leader.'), ...list] };
+  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has a quorum.'), ...list] };
 }
 
 const history = [];

@@ -7,8 +7,11 @@ import { drawHealth } from './health.js';
 import { drawNodes } from './nodes.js';
 import { drawRegions } from './regions.js';
 import { drawShards } from './shards.js';
+import { drawCapacity, drawKeyspaces } from './storage.js';
+import { drawTraffic } from './traffic.js';
 import { drawHot, drawOperations, drawOutbox, drawSlow } from './work.js';
 
+const PARTS = [drawHealth, drawNodes, drawTraffic, drawCapacity, drawKeyspaces, drawRegions, drawOperations, drawShards, drawSlow, drawHot, drawOutbox];
 const [pause, refresh] = ['pause', 'refresh'].map(id => document.getElementById(id));
 let paused = false;
 let failing = false;
@@ -20,7 +23,7 @@ function draw() {
   const status = feed('status');
   if (failing && !status.error) hurry(it => it.error);
   failing = status.error !== null;
-  for (const part of [drawHealth, drawNodes, drawRegions, drawOperations, drawShards, drawSlow, drawHot, drawOutbox]) {
+  for (const part of PARTS) {
     try {
       part();
     } catch (error) {

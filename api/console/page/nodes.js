@@ -2,11 +2,14 @@
 // Shows each node with its load, disk and clock.
 import { h, badge, bar, swatch, table } from './dom.js';
 import { feed } from './feed.js';
-import { count, duration, largest, median, ms, plain, size, span } from './format.js';
+import { count, duration, largest, median, ms, plain, span } from './format.js';
 import { panel } from './panel.js';
 
 const STATES = { live: 'good', suspect: 'bad', dead: 'bad', decommissioned: 'unknown' };
 const CLOCKS = { synced: 'good', quarantined: 'bad' };
+
+// Returns the source of `node show`; null for a node that is down.
+export const detailsOf = node => (node.alive ? feed(`node/${node.id}`) : null);
 
 // Returns how far a clock is ahead of the median of those that its node measures, its own among them.
 function offsetOf(clock) {
@@ -26,24 +29,21 @@ function clockCells(node) {
 }
 
 function loadCells(node, source, most) {
-  if (!source) return h('td.dim', { colspan: 8 }, node.silent_ms ? `silent for ${span(node.silent_ms)}` : '–');
+  if (!source) return h('td.dim', { colspan: 6 }, node.silent_ms ? `silent for ${span(node.silent_ms)}` : '–');
   const shown = source.data;
-  if (!shown) return h('td.dim', { colspan: 8, title: source.error?.message }, source.error ? 'no answer' : '…');
+  if (!shown) return h('td.dim', { colspan: 6, title: source.error?.message }, source.error ? 'no answer' : '…');
   const cell = (name, ...content) => h(source.stale ? `${name}.stale` : name, { title: `${span(source.age)} old` }, ...content);
-  const hasSpace = shown.disk_free_bytes + shown.disk_reserve_bytes > 0;  // an older node does not report it
   return [cell('td.number', count(shown.leader_count), h('span.dim', ` of ${count(shown.replica_count)}`)),
     cell('td.chart', bar(['rest', shown.replica_count / most], ['main', shown.leader_count / most])),
     cell('td', badge(shown.disk_state === 'ok' ? 'good' : 'bad', shown.disk_state)), cell('td.number', duration(shown.disk_last_sync_us)),
-    cell('td.number.free', hasSpace ? size(shown.disk_free_bytes) : '–'), cell('td.number', hasSpace ? size(shown.store_bytes) : '–'),
     cell('td.number', span(shown.uptime_ms)), cell('td.dim', plain(shown.version))];
 }
 
 export function drawNodes() {
   panel('nodes', 'Nodes and clocks', 'node list · node skew', feed('nodes'), ({ nodes }) => {
-    const sources = nodes.map(node => (node.alive ? feed(`node/${node.id}`) : null));
+    const sources = nodes.map(detailsOf);
     const most = largest(sources, source => source?.data?.replica_count);
-    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Leads', '', 'Disk', '>Last sync',
-      '>Free', '>Stored', '>Up', 'Version'],
+    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Leads', '', 'Disk', '>Last sync', '>Up', 'Version'],
       nodes.map((node, i) => h('tr', { 'data-node': node.id },
         h('td.strong', swatch(node.id), node.id), h('td', badge(STATES[node.state] ?? 'warn', node.state)),
         h('td', plain(node.region)), h('td.dim', plain(node.zone)), h('td.dim', plain(node.rpc_address)),

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows the disk space of each node, and the size and policy of each keyspace.
+import { h, badge, bar, empty, swatch, table } from './dom.js';
+import { feed } from './feed.js';
+import { count, plain, plural, size, span, sum } from './format.js';
+import { detailsOf } from './nodes.js';
+import { panel } from './panel.js';
+
+const KEYSPACES_SHOWN = 100;
+
+// An older node reports no space.
+function spaceOf(node) {
+  const shown = detailsOf(node)?.fresh;
+  return shown && shown.disk_free_bytes + shown.disk_reserve_bytes > 0 ? shown : null;
+}
+
+function usedCells(node) {
+  if (node.disk_free_percent === undefined) return h('td.dim', { colspan: 2 }, '–');
+  const used = 100 - node.disk_free_percent;
+  const full = node.disk_state === 'full';
+  return [h('td.number', full ? badge('bad', 'full') : `${used} %`), h('td.chart', bar(['rest', 1], [full ? 'bad' : 'main', used / 100]))];
+}
+
+function spaceCells(node) {
+  const space = spaceOf(node);
+  if (!space) return h('td.dim', { colspan: 5 }, node.alive ? '…' : 'no answer');
+  return [h('td.number', size(space.store_bytes)), h('td.number.free', size(space.disk_free_bytes)),
+    h('td.number.dim', size(space.disk_reserve_bytes)), usedCells(node)];
+}
+
+export function drawCapacity() {
+  panel('capacity', 'Capacity', 'node show', feed('nodes'), ({ nodes }) => {
+    const known = nodes.map(spaceOf).filter(Boolean);
+    const least = Math.min(...known.map(it => Math.max(0, it.disk_free_bytes - it.disk_reserve_bytes)));
+    return [table(['Node', '>Stored', '>Free', '>Reserve', '>Disk used', ''],
+      nodes.map(node => h('tr', { 'data-disk': node.id }, h('td.strong', swatch(node.id), node.id), spaceCells(node)))),
+    known.length > 0 && h('p.caveat', `${size(sum(known, it => it.store_bytes))} stored on ${plural(known.length, 'node')}. `,
+      `The fullest can take ${size(least)} more.`)];
+  });
+}
+
+function placement(policy) {
+  if (!policy) return '–';
+  const parts = ['survive', 'regions', 'leaders'].filter(name => policy[name] && policy[name] !== 'any');
+  return plain(parts.map(name => `${name} ${policy[name]}`).join(' · '));
+}
+
+export function drawKeyspaces() {
+  panel('keyspaces', 'Keyspaces', 'keyspace list --sizes', feed('keyspaces'), ({ keyspaces }) => {
+    if (!keyspaces.length) return empty('There are no keyspaces that you may see.');
+    const largestFirst = [...keyspaces].sort((a, b) => b.size_mib - a.size_mib);
+    return [table(['Keyspace', '>Shards', '>Size', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
+      it => h('tr', { 'data-keyspace': it.name }, h('td.strong', it.name), h('td.number', count(it.shards)),
+        h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'), h('td.number', it.policy?.voters ?? it.replicas),
+        h('td.number', it.ttl_ms ? span(it.ttl_ms) : '–'), h('td.prose', placement(it.policy))))),
+    keyspaces.length > KEYSPACES_SHOWN && h('p.caveat', `and ${count(keyspaces.length - KEYSPACES_SHOWN)} more`)];
+  });
+}
