@@ -249,7 +249,7 @@ class Watches(Feature):
 
 class Replays(Watches):
     """Watches one group from a timestamp in the past."""
-    goals, pause = ("replayed batches",), 1
+    goals, pause = ("replayed batches",), 2
 
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         if past := self.load.recorder.timestamps[-500:]:
@@ -283,6 +283,7 @@ class Moves(Feature):
             if others := sorted(self.load.cluster.node_ids(node).keys() - members):
                 command(self.load, "shard", "move", shard.id, "--from", chance.choice(members), "--to", others[0], "--wait", "--wait-seconds", 30)
                 self.load.count("moves")
+                self.pause = 3
 
 
 class Backups(Feature):
@@ -308,7 +309,7 @@ class Backups(Feature):
         view, read_at = scan(node, name, b"")
         self.load.history.append(Restore(self.start, int(self.backup["timestamp"]), read_at, view.rows))
         self.load.count("restores")
-        self.backup, self.pause = None, 5
+        self.backup, self.pause = None, min(25, 3 * self.load.counts["restores"])  # A restore costs more with every split.
 
 
 # Features finish in this order.
