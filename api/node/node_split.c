@@ -205,7 +205,8 @@ static void on_look(void *ctx) {
     const uint32_t stride = count / LOOKS_MAX + 1;
     look_later(self);
     self->round++;
-    if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
+    if (self->halved != NULL || self->search != NULL ||
+        (now_ns(self) < self->backoff_until_ns && !MUTANT(SPLIT_NO_BACKOFF)) ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
         return;

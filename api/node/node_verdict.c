@@ -200,6 +200,11 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
                   &survey->under_replicated, "under-replicated");
     check_policy(self, catalog, &survey->placement.survival, "--survive");
     check_policy(self, catalog, &survey->placement.regions, "--regions");
+    if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
+        report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
+               "the catalogue would not survive the loss of a %s",
+               catalog_survive_name(survey->placement.catalog));
+    }
 }
 
 // --- What only this node knows

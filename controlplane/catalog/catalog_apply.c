@@ -247,8 +247,7 @@ static enum status catalog_apply_create(struct catalog *self,
         catalog_keyspace_by_name(self, slice_from_string(command->name));
     if (held != NULL) {
         *out_id = held->id;
-        return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace %u is called \"%s\"", held->id,
-                       held->name);
+        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", held->name);
     }
     uint32_t shard_count =
         command->split_count > 0 ? command->split_count + 1 : command->shard_count;

@@ -140,8 +140,7 @@ static enum status check_name(const struct catalog *catalog,
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
     if (holder != NULL && holder->id != self->replaced) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace %u is called \"%s\"", holder->id,
-                       holder->name);
+        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", holder->name);
     }
     return catalog__check_name(slice_from_string(self->name), err);
 }

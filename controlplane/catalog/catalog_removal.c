@@ -162,8 +162,7 @@ static enum status check_new_name(const struct catalog *catalog, const char *tex
     const struct catalog_keyspace *other = catalog_keyspace_by_name(catalog, name);
     if (other == NULL) { return catalog__check_name(name, err); }
     return err_set(err, STATUS_ALREADY_EXISTS,
-                   "name: keyspace %u is called \"%s\" now; restore under another name", other->id,
-                   other->name);
+                   "keyspace \"%s\" already exists; restore under another name", other->name);
 }
 
 enum status catalog_retire_check(const struct catalog *catalog, const struct catalog_retire *self,

@@ -15,6 +15,7 @@ lightcone_cc_library(
         "operations_leaders.c",
         "operations_plan.c",
         "operations_preview.c",
+        "operations_regions.c",
         "operations_survey.c",
         "operations_why.c",
         "operations_wish.c",

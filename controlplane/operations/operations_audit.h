@@ -16,6 +16,7 @@ struct operations_violations {
 struct operations_audit {
     struct operations_violations survival;
     struct operations_violations regions;
+    enum catalog_survive catalog;  // a goal of a keyspace that the catalogue misses; AUTO = none
 };
 
 // Adds the shards at the positions [begin, end) of the catalogue.

@@ -6,7 +6,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
+
+#define UNHEARD_NS (3 * OPERATIONS_SECOND)
 
 uint64_t operations__nodes_in(const struct operations_survey *survey, const char *regions) {
     uint64_t nodes = 0;
@@ -20,9 +21,8 @@ uint64_t operations__nodes_in(const struct operations_survey *survey, const char
     return nodes;
 }
 
-// A failure domain is identified by the position of its first node.
-static uint32_t domain_of(const struct operations_survey *survey, uint32_t node,
-                          enum catalog_survive survive) {
+uint32_t operations__domain_of(const struct operations_survey *survey, uint32_t node,
+                               enum catalog_survive survive) {
     if (survive == CATALOG_SURVIVE_REGION) { return survey->places[node].region; }
     return survive == CATALOG_SURVIVE_ZONE ? survey->places[node].zone : node;
 }
@@ -31,7 +31,8 @@ uint32_t operations__domain_count(const struct operations_survey *survey, uint64
                                   enum catalog_survive survive) {
     uint64_t domains = 0;
     for (; nodes != 0; nodes &= nodes - 1) {
-        domains |= operations__bit(domain_of(survey, operations__first(nodes), survive));
+        domains |=
+            operations__bit(operations__domain_of(survey, operations__first(nodes), survive));
     }
     return operations__count(domains);
 }
@@ -50,7 +51,7 @@ static bool is_exposed(const struct operations_survey *survey, const struct shar
     uint8_t held[CATALOG_NODES_MAX] = {0};
     *out = (struct exposure){.voters = operations__tally_now(survey, shard).voters};
     for (uint64_t set = operations__members(survey, shard, SHARD_VOTER); set != 0; set &= set - 1) {
-        const uint32_t domain = domain_of(survey, operations__first(set), survive);
+        const uint32_t domain = operations__domain_of(survey, operations__first(set), survive);
         if (++held[domain] <= out->held) { continue; }
         out->held = held[domain];
         out->node = survey->places[domain].node;
@@ -58,12 +59,40 @@ static bool is_exposed(const struct operations_survey *survey, const struct shar
     return out->node != NULL && 2 * out->held >= out->voters;
 }
 
+bool operations__is_exposed(const struct operations_survey *survey,
+                            const struct shard_descriptor *shard, enum catalog_survive survive) {
+    struct exposure exposure;
+    return is_exposed(survey, shard, survive, &exposure);
+}
+
+const struct catalog_keyspace *operations__strictest(const struct catalog *catalog) {
+    const struct catalog_keyspace *strictest = NULL;
+    enum catalog_survive widest = CATALOG_SURVIVE_AUTO;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (catalog_keyspace_is_deleted(keyspace) || keyspace->policy.survive <= widest) {
+            continue;
+        }
+        strictest = keyspace;
+        widest = keyspace->policy.survive;
+    }
+    return strictest;
+}
+
 bool operations__violates_goal(const struct operations_survey *survey,
                                const struct shard_descriptor *shard) {
     const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
-    struct exposure exposure;
     return keyspace != NULL && keyspace->policy.survive != CATALOG_SURVIVE_AUTO &&
-           is_exposed(survey, shard, keyspace->policy.survive, &exposure);
+           operations__is_exposed(survey, shard, keyspace->policy.survive);
+}
+
+bool operations__violates_regions(const struct operations_survey *survey,
+                                  const struct shard_descriptor *shard) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    if (keyspace == NULL || keyspace->policy.allowed[0] == '\0') { return false; }
+    const uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
+                             operations__members(survey, shard, SHARD_LEARNER);
+    return (members & ~operations__nodes_in(survey, keyspace->policy.allowed)) != 0;
 }
 
 bool operations__describe_exposure(const struct operations_survey *survey,
@@ -95,20 +124,48 @@ bool operations__describe_exposure(const struct operations_survey *survey,
     return true;
 }
 
-// --- Policies ---
+// --- Keyspaces ---
 
-static void check_regions(const struct operations_survey *survey, const char *list,
-                          const struct operations_listener *to) {
-    while (*list != '\0') {
-        char region[CATALOG_REGIONS_SIZE];
-        const size_t size = strcspn(list, ",");
-        (void)snprintf(region, sizeof(region), "%.*s", (int)size, list);
-        if (operations__nodes_in(survey, region) == 0) {
-            operations__say(to->fact, to->ctx, "no node is in region \"%s\"; see `node list`",
-                            region);
-        }
-        list += size + (list[size] == ',');
+static const char *voter_problem(const struct operations *self, struct node_id node) {
+    const struct operations_health *health = &operations__node(self, node)->health;
+    if (!operations__is_alive(self, node)) {
+        // A node that has just joined has sent no heartbeat yet.
+        return operations__silence_ns(self, node) > UNHEARD_NS ? "is unreachable" : NULL;
     }
+    if (operations_is_full(health)) { return "has a full disk"; }
+    return operations_is_impaired(health) ? "has a slow or failing disk" : NULL;
+}
+
+void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,
+                             const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey_nodes(self);
+    uint64_t unfit = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        if (voter_problem(self, survey->places[i].node->id) != NULL) {
+            unfit |= operations__bit(i);
+        }
+    }
+    uint64_t used = 0;
+    uint32_t shards = 0;
+    uint32_t lost = 0;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if (operations__keyspace(self, shard) != keyspace) { continue; }
+        const uint64_t affected = operations__members(survey, shard, SHARD_VOTER) & unfit;
+        used |= affected;
+        shards++;
+        lost += affected != 0 && shard_margin(operations__tally_now(survey, shard)) < 0;
+    }
+    if (lost > 0) {
+        operations__say(listener->fact, listener->ctx,
+                        "%" PRIu32 " of %" PRIu32 " shards have no quorum", lost, shards);
+    }
+    for (; used != 0; used &= used - 1) {
+        const struct node_id node = survey->places[operations__first(used)].node->id;
+        operations__say(listener->fact, listener->ctx, "node %" PRIu32 " holds voters and %s",
+                        node.v, voter_problem(self, node));
+    }
+    mem_free(survey);
 }
 
 void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
@@ -120,7 +177,11 @@ void operations_check_policy(const struct operations *self, const struct catalog
     const uint32_t domains = operations__domain_count(survey, nodes, policy->survive);
     const char *goal = catalog_survive_name(policy->survive);
     // The regions for leaders are among the allowed ones.
-    check_regions(survey, policy->allowed[0] != '\0' ? policy->allowed : policy->leaders, listener);
+    const char *regions = policy->allowed[0] != '\0' ? policy->allowed : policy->leaders;
+    struct err err;
+    if (operations_check_regions(self->catalog, regions, &err) != STATUS_OK) {
+        listener->fact(listener->ctx, err.message);
+    }
     if (nodes != 0 && operations__count(nodes) < voters) {
         operations__say(listener->fact, listener->ctx,
                         "%" PRIu32 " voters need as many nodes; the allowed regions have %" PRIu32,

@@ -183,9 +183,21 @@ enum { OPERATIONS_DOMAINS_MIN = 3 };  // a majority survives the loss of one of 
 // Returns the nodes in the regions of a policy's list, except decommissioned ones. An empty list
 // stands for all regions.
 uint64_t operations__nodes_in(const struct operations_survey *survey, const char *regions);
+// Returns a node's failure domain, as the position of the first node in it.
+uint32_t operations__domain_of(const struct operations_survey *survey, uint32_t node,
+                               enum catalog_survive survive);
 // Returns over how many nodes, zones or regions a set of nodes is spread.
 uint32_t operations__domain_count(const struct operations_survey *survey, uint64_t nodes,
                                   enum catalog_survive survive);
+// Tells whether the loss of one such domain would cost the shard its quorum.
+bool operations__is_exposed(const struct operations_survey *survey,
+                            const struct shard_descriptor *shard, enum catalog_survive survive);
+// Returns the keyspace with the widest explicit survival goal, which the catalogue has to meet
+// too; NULL if there is none.
+const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);
+// Tells whether a voter or a learner is outside the regions that the keyspace allows.
+bool operations__violates_regions(const struct operations_survey *survey,
+                                  const struct shard_descriptor *shard);
 // Tells whether the shard's voters violate a survival goal other than `auto`.
 bool operations__violates_goal(const struct operations_survey *survey,
                                const struct shard_descriptor *shard);
@@ -199,6 +211,7 @@ struct operations_plan {
     enum operations_cause cause;  // NONE: the shard is as it should be
     bool ready;                   // it can be ordered now
     bool blocked;                 // no better members can be had; neither: it waits for its turn
+    bool unknown_region;          // it is blocked, and its policy names a region without nodes
     uint64_t voters;
     uint64_t learners;
     char why[OPERATIONS_TEXT_SIZE];

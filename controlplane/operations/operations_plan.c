@@ -4,10 +4,12 @@
 // stays.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 struct planner {
     struct operations_survey *survey;
@@ -41,6 +43,12 @@ static void consider(const struct planner *self, uint64_t others, uint32_t node,
         next.fill += place->use[r] / self->survey->mean[r];
     }
     int order = best->voters == 0 ? -1 : operations__compare(next.score, best->score);
+    // An impaired voter adds no safety, so only the survival goal outranks a healthy disk.
+    if (best->voters != 0 && next.score.exposed == best->score.exposed &&
+        place->impaired != self->survey->places[best->node].impaired &&
+        !MUTANT(REPAIR_TO_IMPAIRED)) {
+        order = place->impaired ? 1 : -1;
+    }
     if (order == 0) { order = (int)next.drawback - (int)best->drawback; }
     if (order < 0 || (order == 0 && next.fill < best->fill)) { *best = next; }
 }
@@ -107,9 +115,11 @@ static uint64_t improved(const struct planner *self, uint64_t voters) {
                 consider(self, others, operations__first(from), &best);
             }
         }
+        const bool healthy =
+            !self->survey->places[best.node].impaired || MUTANT(REPAIR_TO_IMPAIRED);
         const bool better = best.score.exposed != now.exposed
                                 ? best.score.exposed < now.exposed
-                                : !self->wish.rests && best.score.away < now.away;
+                                : healthy && !self->wish.rests && best.score.away < now.away;
         if (best.voters == 0 || !better) { return voters; }
         voters = best.voters;
     }
@@ -158,18 +168,52 @@ static void find_cause(struct planner *self) {
 
 // --- Sentences ----------------------------------------------------------------------------------
 
-// Says why the first node that lacks a replica cannot have one.
-static void tell_lack(const struct planner *self, const char *lack, struct operations_plan *out) {
+// Says why the first of these nodes that lacks a replica gets none. Returns false if there is none.
+static bool tell_refusal(const struct planner *self, const char *lack, uint64_t nodes,
+                         struct operations_plan *out) {
     for (uint32_t i = 0; i < self->survey->count; i++) {
         const struct operations_place *place = &self->survey->places[i];
         const bool gone =
             place->state == CATALOG_NODE_DECOMMISSIONED || place->state == CATALOG_NODE_LEAVING;
-        if (gone || ((self->voters | self->wish.takers) & operations__bit(i)) != 0) { continue; }
+        const bool takes = (self->wish.takers & operations__bit(i)) != 0;
+        if (gone || (nodes & ~self->voters & operations__bit(i)) == 0 ||
+            (takes && !place->impaired)) {
+            continue;
+        }
         const char *other = shard_id_equal(self->shard->id, SHARD_CATALOG)
                                 ? "it has not been live for catalog.grow_after_ms"
                                 : "its region is not allowed";
+        if (takes) { other = "its disk is slow or failing"; }
         (void)snprintf(out->why, sizeof(out->why), "%s; node %" PRIu32 " gets no replica: %s", lack,
                        place->node->id.v, place->refusal != NULL ? place->refusal : other);
+        return true;
+    }
+    return false;
+}
+
+// Names the allowed regions, or the first one for leaders, that have no node. Returns false if all
+// have one.
+static bool tell_unknown_region(const struct planner *self, const char *lack,
+                                struct operations_plan *out) {
+    const struct operations *operations = self->survey->operations;
+    const struct catalog_keyspace *keyspace = operations__keyspace(operations, self->shard);
+    if (keyspace == NULL) { return false; }
+    const struct catalog_policy *policy = &keyspace->policy;
+    char first[CATALOG_REGIONS_SIZE];
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(policy->leaders, ","),
+                   policy->leaders);
+    const char *regions = policy->allowed[0] != '\0' ? policy->allowed : first;
+    struct err err;
+    if (operations_check_regions(operations->catalog, regions, &err) == STATUS_OK) { return false; }
+    (void)snprintf(out->why, sizeof(out->why), "%.50s; %.180s", lack, err.message);
+    out->unknown_region = true;
+    return true;
+}
+
+static void tell_lack(const struct planner *self, const char *lack, struct operations_plan *out) {
+    if (tell_unknown_region(self, lack, out) ||
+        tell_refusal(self, lack, ~self->wish.outside, out) ||
+        tell_refusal(self, lack, self->wish.outside, out)) {
         return;
     }
     (void)snprintf(out->why, sizeof(out->why), "%s; add a node", lack);
@@ -189,12 +233,12 @@ static void tell_blocked(const struct planner *self, struct operations_plan *out
     } else if (!self->wish.pinned && score.exposed > 0) {
         (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
                        catalog_survive_name(self->wish.survive));
-    } else if (self->wish.nowhere ||
-               (!self->wish.pinned && operations__violates_goal(self->survey, self->shard))) {
+    } else if (self->wish.nowhere) {
+        (void)snprintf(lack, sizeof(lack), "no node is in an allowed region");
+    } else if (!self->wish.pinned && operations__violates_goal(self->survey, self->shard)) {
         out->blocked = true;
-        (void)snprintf(out->why, sizeof(out->why), "%s; see `keyspace alter`",
-                       self->wish.nowhere ? "no node is in an allowed region"
-                                          : "its survival goal needs at least 3 voters");
+        (void)snprintf(out->why, sizeof(out->why),
+                       "its survival goal needs at least 3 voters; see `keyspace alter`");
         return;
     } else if (!self->wish.rests && score.away > 0) {
         (void)snprintf(lack, sizeof(lack), "no voter is in the first region for leaders");

@@ -133,6 +133,7 @@ struct summary {
     uint32_t count;
     uint32_t differ;
     uint32_t weight;  // of the example: blocked, then moving, then waiting
+    bool unknown_region;
     char example[OPERATIONS_TEXT_SIZE + 32];
 };
 
@@ -145,6 +146,7 @@ static void summarise(struct operations_survey *survey, const struct shard_descr
     const uint32_t weight = 1U + (shard->target_count > 0) + 2U * plan.blocked;
     if (weight <= self->weight) { return; }
     self->weight = weight;
+    self->unknown_region = plan.unknown_region;
     (void)snprintf(self->example, sizeof(self->example), ". Shard %" PRIu64 ": %s", shard->id.v,
                    plan.why);
 }
@@ -172,9 +174,10 @@ static bool tell_keyspace(struct operations_survey *survey, const struct catalog
     (void)snprintf(why, sizeof(why), "%s%" PRIu32 " of %" PRIu32 " shards are not in place%s",
                    summary.differ == PLANS_MAX ? "at least " : "", summary.differ, summary.count,
                    summary.example);
+    const char *cause = summary.unknown_region ? "region" : "policy";
     return summary.differ == 0 ||
            to->difference(to->ctx, &(struct operations_difference){
-                                       OPERATIONS_KEYSPACE, keyspace->id, "policy", why, false});
+                                       OPERATIONS_KEYSPACE, keyspace->id, cause, why, false});
 }
 
 static void tell_keyspace_facts(const struct operations_survey *survey,
@@ -182,6 +185,7 @@ static void tell_keyspace_facts(const struct operations_survey *survey,
                                 const struct operations_listener *to) {
     const struct operations *self = survey->operations;
     if (catalog_keyspace_is_deleted(keyspace)) { return; }
+    operations_check_voters(self, keyspace, to);
     uint32_t exposed = 0;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
@@ -197,6 +201,34 @@ static void tell_keyspace_facts(const struct operations_survey *survey,
                         exposed == 1 ? "shard violates" : "shards violate");
     }
     operations_check_policy(self, keyspace, to);
+}
+
+static enum status check_shard_placed(struct operations_survey *survey,
+                                      const struct shard_descriptor *shard, struct err *err) {
+    struct operations_plan plan;
+    const bool differs = judge_shard(survey, shard, &plan) != NULL;
+    const bool inside = !operations__violates_regions(survey, shard) && shard->target_count == 0 &&
+                        !shard_descriptor_is_joint(shard);
+    if (inside && (!differs || plan.blocked)) { return STATUS_OK; }
+    if (plan.blocked) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "a shard cannot move into place: %s",
+                       plan.why);
+    }
+    return err_set(err, STATUS_ABORTED_RETRY, "shard %" PRIu64 " is moving into place",
+                   shard->id.v);
+}
+
+enum status operations_check_placed(const struct operations *self,
+                                    const struct catalog_keyspace *keyspace, struct err *err) {
+    struct operations_survey *survey = operations__survey(self);
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog) && st == STATUS_OK; i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if (operations__keyspace(self, shard) != keyspace) { continue; }
+        st = check_shard_placed(survey, shard, err);
+    }
+    mem_free(survey);
+    return st;
 }
 
 static void describe_exodus(struct operations_survey *survey, struct node_id node,

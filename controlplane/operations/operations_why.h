@@ -40,6 +40,20 @@ void operations_remark(const struct operations *self, const struct operations_li
 // Reports as facts what a keyspace's policy needs and the cluster lacks: regions, zones or nodes.
 void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *listener);
+// Reports as facts the keyspace's shards without a quorum, and its voters on nodes that are
+// unreachable or have a bad disk.
+void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,
+                             const struct operations_listener *listener);
+// OK: all replicas are in allowed regions, and no move is pending. ABORTED_RETRY: shards are
+// moving. FAILED_PRECONDITION: a replica cannot leave a region that is not allowed.
+NODISCARD enum status operations_check_placed(const struct operations *self,
+                                              const struct catalog_keyspace *keyspace,
+                                              struct err *err);
+// FAILED_PRECONDITION: a region in this list of a policy has no node.
+NODISCARD enum status operations_check_regions(const struct catalog *catalog, const char *regions,
+                                               struct err *err);
+// Counts the nodes in these regions that are not leaving. An empty list stands for all regions.
+uint32_t operations_count_nodes(const struct catalog *catalog, const char *regions);
 // Tells the facts and blockers of a drain or a decommission that the catalogue would take.
 void operations_preview(const struct operations *self, const struct catalog_set_state *order,
                         const struct operations_listener *listener);

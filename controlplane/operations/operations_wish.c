@@ -36,6 +36,18 @@ static uint32_t group_size(uint32_t nodes) {
     return nodes >= GROUP_SMALL ? GROUP_SMALL : 1;
 }
 
+// Tells whether five of the nodes can vote without three of them in one failure domain.
+static bool spreads_large_group(const struct operations_survey *survey, uint64_t nodes,
+                                enum catalog_survive survive) {
+    uint8_t held[CATALOG_NODES_MAX] = {0};
+    uint32_t usable = 0;
+    for (; nodes != 0; nodes &= nodes - 1) {
+        const uint32_t domain = operations__domain_of(survey, operations__first(nodes), survive);
+        usable += ++held[domain] <= GROUP_LARGE / 2;
+    }
+    return usable >= GROUP_LARGE || MUTANT(CATALOG_OUTGROWS);
+}
+
 // The group shrinks last, when a leaving voter holds nothing else: a decommission that is stuck and
 // then cancelled has not cost it a voter. A fenced voter never returns, so it goes at once.
 static uint32_t group_voters(const struct operations_survey *survey,
@@ -56,10 +68,22 @@ static uint32_t group_voters(const struct operations_survey *survey,
     }
     if (MUTANT(CATALOG_SHRINKS)) { return group_size(able); }
     if (left && staying < now) { return group_size(staying); }
+    if (able > GROUP_SMALL && !spreads_large_group(survey, voters | wish->takers, wish->survive)) {
+        able = GROUP_SMALL;
+    }
     const uint64_t most =
         catalog_setting(survey->operations->catalog, CATALOG_KEY_CATALOG_VOTERS_MAX);
     const uint32_t size = group_size(able < most ? able : (uint32_t)most);
     return size > now ? size : now;
+}
+
+// Without the catalogue nothing is repaired, so its own repair waits for no node to prove steady.
+// A group of one is merely young, unless a keyspace has a survival goal.
+static bool is_urgent(const struct operations_survey *survey, const struct shard_descriptor *shard,
+                      enum catalog_survive survive) {
+    return !MUTANT(CATALOG_REPAIR_WAITS) && operations__is_exposed(survey, shard, survive) &&
+           (operations__tally_now(survey, shard).voters >= GROUP_SMALL ||
+            operations__strictest(survey->operations->catalog) != NULL);
 }
 
 static void wish_for_group(const struct operations_survey *survey,
@@ -67,6 +91,7 @@ static void wish_for_group(const struct operations_survey *survey,
     const struct operations *self = survey->operations;
     const int64_t replace_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS);
     const int64_t steady_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_GROW_AFTER_MS);
+    uint64_t fit = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct operations_place *place = &survey->places[i];
         const struct node_id id = place->node->id;
@@ -75,14 +100,15 @@ static void wish_for_group(const struct operations_survey *survey,
             out->unfit[i] = OPERATIONS_CAUSE_DEAD;
         }
         const bool steady = self->now_ns - operations__node(self, id)->broken_ns >= steady_ns;
-        if (place->refusal == NULL && steady && out->unfit[i] == OPERATIONS_CAUSE_NONE) {
-            out->takers |= operations__bit(i);
-        }
+        if (place->refusal != NULL || out->unfit[i] != OPERATIONS_CAUSE_NONE) { continue; }
+        fit |= operations__bit(i);
+        if (steady) { out->takers |= operations__bit(i); }
     }
+    out->survive = widest_domain(survey, out);
+    if (is_urgent(survey, shard, out->survive)) { out->takers = fit; }
     out->voters = group_voters(survey, shard, out);
     out->wants_learner =
         out->voters == 1 && catalog_setting(self->catalog, CATALOG_KEY_CATALOG_VOTERS_MAX) > 1;
-    out->survive = widest_domain(survey, out);
 }
 
 // --- Shards of keyspaces ------------------------------------------------------------------------

@@ -80,6 +80,10 @@
     X(REST_OVER_SURVIVAL, 54, "a shard that rests keeps violating its survival goal")          \
     X(REST_RENEWED, 54, "each repair renews the rest after a manual move")                     \
     X(SURVIVAL_QUEUES, 54, "a violated survival goal waits for other policy moves")            \
+    X(CATALOG_REPAIR_WAITS, 54, "an exposed catalogue waits for catalog.grow_after_ms")        \
+    X(CATALOG_OUTGROWS, 54, "the catalogue grows until one region has a majority")             \
+    X(NAMED_BEFORE_PLACED, 54, "a new keyspace takes rows before it meets its policy")         \
+    X(REPAIR_TO_IMPAIRED, 54, "a repair prefers a slow disk to a healthy one")                 \
     X(UNKNOWN_REGION_BLOCKS, 54, "a policy whose regions have no node stops repairs")          \
     X(NO_GRACE, 54, "a node that is silent for a moment is replaced")                          \
     X(DRAIN_LEADS, 17, "a drained node keeps its leaderships")                                 \
@@ -171,6 +175,7 @@
     X(IDS_FORGOTTEN, 45, "a receiver forgets an id while a copy is on its way")                \
     X(SPLIT_PREPARED, 51, "a SPLIT counts while a transaction is prepared")                    \
     X(SPLIT_PAUSE_FIXED, 51, "the pause before a split ignores round trips")                   \
+    X(SPLIT_NO_BACKOFF, 51, "a split by size is retried at once after it failed")              \
     X(RECORDS_LEFT, 51, "the right half knows no outcome from before its SPLIT")               \
     X(HOME_BY_SMALLEST, 51, "the home of a transaction is named by its smallest key")          \
     X(BATCH_KEY, 51, "a batch of resolutions follows its first anchor over a split")           \

@@ -140,6 +140,7 @@ class VerdictTest(unittest.TestCase):
         self.command("node decommission 3 --wait")
         three.close()
         self.expect("degraded", placement="3 shards .*--survive.* keyspace t")
+        self.expect("degraded", placement="the catalogue would not survive the loss of a region")
         wait(lambda: not any('peer="3"' in name for name in series(one)), 60, "metrics without node 3")
         self.assertIn('peer_up{peer="2"}', series(one))
 

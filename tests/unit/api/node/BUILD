@@ -86,6 +86,7 @@ lightcone_cc_test(
     srcs = ["node_split_test.c"],
     deps = [
         "//api/node:node_core",
+        "//controlplane/catalog",
         "//dataplane/base",
         "//tests/sim:fleet",
         "//tests/sim/disk",

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a node that has missed a split gets the right half. Nodes 1 to 3 hold the shard.
+// How a node that has missed a split gets the right half, and how often a split is retried.
+// Nodes 1 to 3 hold the shard.
 #include "api/node/node_split.h"
 
+#include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
@@ -20,12 +22,14 @@ static struct fleet *fleet;
 static enum status split_status;
 static struct env network;
 static uint32_t lagging;  // this node hears nothing from the left half; 0 = none
+static uint64_t stalled;  // this shard replicates nothing; 0 = none
 
 static void send_filtered(void *ctx, struct node_id peer, enum peer_message_type type,
                           struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
-    if (peer.v == lagging && type == PEER_RAFT && codec_get_varint(&r) == LEFT) { return; }
+    const uint64_t shard = type == PEER_RAFT ? codec_get_varint(&r) : UINT64_MAX;
+    if (shard == stalled || (peer.v == lagging && shard == LEFT)) { return; }
     network.send(ctx, peer, type, body);
 }
 
@@ -34,6 +38,7 @@ static int setup(void **state) {
     fleet = fleet_create(3);
     network = fleet->nodes[1].env;
     lagging = 0;
+    stalled = 0;
     for (uint32_t node = 1; node <= 3; node++) {
         fleet_stop(fleet, node);
         fleet->nodes[node].env.send = send_filtered;
@@ -150,6 +155,59 @@ static void test_node_split_snapshot_waits_until_its_keys_are_free(void **state)
     assert_int_equal(replica_health(fleet_replica(fleet, 3, LEFT)), RAFT_WHOLE);
 }
 
+static enum status commit_status;
+
+static void on_commit(struct router_call *call, const struct router_result *result) {
+    (void)call;
+    commit_status = result->status;
+}
+
+// Commits 400 KiB to each of two keys.
+static enum status put_pair(uint8_t txn, struct slice first, struct slice second) {
+    static const uint8_t value[400 << 10];
+    const struct command_mutation puts[] = {
+        {.kind = COMMAND_PUT, .key = first, .value = slice_make(value, sizeof(value))},
+        {.kind = COMMAND_PUT, .key = second, .value = slice_make(value, sizeof(value))}};
+    struct codec_writer w = fleet_writer(fleet);
+    command_commit_encode(
+        &w, &(struct command_commit){.txn = {{txn, txn}}, .mutation_count = 2, .mutations = puts});
+    assert_int_equal(w.status, STATUS_OK);
+    struct router_call call = {COMMAND_COMMIT,
+                               first,
+                               second,
+                               .payload = buf_slice(&fleet->payload),
+                               .deadline_ns = fleet->now_ns + UINT64_C(1000000000),
+                               .done = on_commit};
+    commit_status = STATUS_COUNT;
+    gateway_start(node_core_gateway(fleet->nodes[1].core), &call);
+    fleet->nodes[1].touched = true;
+    fleet_run(fleet, 2 * SECOND);
+    return commit_status;
+}
+
+// Goal: a stuck transaction fails each split by size. The attempts pause the shard for at most a
+// fifth of the time, and the split succeeds once the transaction is decided.
+static void test_node_split_backs_off_while_a_transaction_is_stuck(void **state) {
+    (void)state;
+    enum { PAUSE_MS = 2 * SECOND, ATTEMPTS_MAX = 4 };
+    split();
+    assert_int_equal(put_pair(1, KEY("b"), KEY("c")), STATUS_OK);
+    assert_int_equal(put_pair(2, KEY("d"), KEY("e")), STATUS_OK);
+    stalled = RIGHT;
+    assert_int_equal(put_pair(3, KEY("f"), KEY("y")), STATUS_UNKNOWN_OUTCOME);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(&w, &(struct catalog_set){2,
+                                                 {{CATALOG_KEY_RANGES_SIZE_MAX_MB, 1},
+                                                  {CATALOG_KEY_RANGES_PAUSE_MAX_MS, PAUSE_MS}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 5 * PAUSE_MS * ATTEMPTS_MAX);
+    assert_in_range(mark_count("participant.split_given_up"), 2, ATTEMPTS_MAX);
+    assert_int_equal(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch, 2);
+    stalled = 0;
+    fleet_run(fleet, 30 * SECOND);
+    assert_true(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch > 2);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_node_split_right_half_waits_for_the_entry, setup,
@@ -157,6 +215,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_node_split_new_member_awaits_a_snapshot, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_node_split_snapshot_waits_until_its_keys_are_free,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_node_split_backs_off_while_a_transaction_is_stuck,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

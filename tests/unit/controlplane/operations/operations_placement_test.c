@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Policies, the balance of replicas and leaders, and the rest after an order by hand.
+#include "controlplane/operations/operations_audit.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>
@@ -389,6 +390,77 @@ static void test_operations_list_a_shard_that_is_too_large(void **state) {
     world_destroy(world);
 }
 
+static enum catalog_survive goal_missed_by_catalogue(const struct world *world) {
+    struct operations_audit audit = {0};
+    operations_audit(world->nodes[1].operations, 0, catalog_shard_count(world->catalog), &audit);
+    return audit.catalog;
+}
+
+static void test_operations_report_and_repair_an_exposed_catalogue(void **state) {
+    (void)state;
+    struct world *world =
+        world_with_policy("abc", "a", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION});
+    world->nodes[3].down = true;
+    world_run(world, 90);
+    assert_int_equal(world_voters(world, SHARD_CATALOG.v), 0x16);
+    assert_int_equal(goal_missed_by_catalogue(world), CATALOG_SURVIVE_REGION);
+    world->nodes[3].down = false;
+    world_run(world, 10);
+    assert_int_equal(world_voters(world, SHARD_CATALOG.v) & 0xc, 0xc);
+    assert_int_equal(goal_missed_by_catalogue(world), CATALOG_SURVIVE_AUTO);
+    world_destroy(world);
+}
+
+static void test_operations_catalogue_grows_only_if_it_still_survives(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("abc", "aa", (struct catalog_policy){0});
+    assert_int_equal(world_voters(world, SHARD_CATALOG.v), 0xe);
+    world_join(world, "b");
+    world_run(world, 60);
+    assert_int_equal(count_of(world_voters(world, SHARD_CATALOG.v)), 5);
+    assert_false(world_says(world, OPERATIONS_SHARD, SHARD_CATALOG.v, "would not survive"));
+    world_destroy(world);
+}
+
+static void test_operations_repair_prefers_a_healthy_disk(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aab", "ba", (struct catalog_policy){.leaders = "b"});
+    world->nodes[4].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[3].down = true;
+    world_run(world, 30);
+    assert_int_equal(world_voters(world, FIRST), 0x26);
+    world->nodes[4].health.sickness = OPERATIONS_WELL;
+    world_run(world, 10);
+    assert_int_equal(world_voters(world, FIRST) & 0x10, 0x10);
+    world_destroy(world);
+}
+
+static void test_operations_report_unfit_voters_and_a_lost_quorum(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});
+    world_set(world, CATALOG_KEY_NODES_DEAD_AFTER_MS, 300000);
+    world->nodes[2].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[3].down = true;
+    world_run(world, 6);
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "node 2 holds voters and has a slow"));
+    assert_true(
+        world_says(world, OPERATIONS_KEYSPACE, 1, "node 3 holds voters and is unreachable"));
+    assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "quorum"));
+    world->nodes[2].down = true;
+    world_run(world, 6);
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "1 of 1 shards have no quorum"));
+    world_destroy(world);
+}
+
+static void test_operations_list_known_regions_after_a_typo(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aab", "", (struct catalog_policy){.leaders = "x,y"});
+    assert_true(world_says(world, OPERATIONS_ALL, 0, "region \"x\"; known regions: a, b\n"));
+    assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "region \"x\" or \"y\";"));
+    assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "add a node"));
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
@@ -410,6 +482,11 @@ int main(void) {
         cmocka_unit_test(test_operations_restore_survival_before_other_policy_moves),
         cmocka_unit_test(test_operations_repair_in_place_under_an_unknown_region),
         cmocka_unit_test(test_operations_list_a_shard_that_is_too_large),
+        cmocka_unit_test(test_operations_report_and_repair_an_exposed_catalogue),
+        cmocka_unit_test(test_operations_catalogue_grows_only_if_it_still_survives),
+        cmocka_unit_test(test_operations_repair_prefers_a_healthy_disk),
+        cmocka_unit_test(test_operations_report_unfit_voters_and_a_lost_quorum),
+        cmocka_unit_test(test_operations_list_known_regions_after_a_typo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
