@@ -99,9 +99,10 @@ void admin__node_show(struct admin_call *call);
 void admin__dev_block(struct admin_call *call);
 // admin_operations.c
 void admin__op_list(struct admin_call *call);
-// Returns what the keyspace's policy needs and the cluster lacks.
-char **admin__policy_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
-                              size_t *out_count);
+// Returns the keyspace's voters on unfit nodes and, `with_policy`, what its policy needs and the
+// cluster lacks.
+char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                                bool with_policy, size_t *out_count);
 void admin__node_change(struct admin_call *call);
 void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *response);
 // admin_policy.c
@@ -127,6 +128,8 @@ void admin__cluster_upgrade(struct admin_call *call);
 uint32_t admin__spoken_version(struct admin_call *call, struct node_id node);
 // admin_keyspace.c
 void admin__keyspace_create(struct admin_call *call);
+// Answers a creation once the nodes know call->keyspace_id, as of call->version.
+void admin__keyspace_created(struct admin_call *call);
 void admin__keyspace_list(struct admin_call *call);
 // Finds a keyspace by name, or without one by id. NULL: the call has failed.
 const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const char *name,
@@ -141,6 +144,12 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
+// admin_stage.c
+// Checks the request's policy, and gives the command its temporary name.
+NODISCARD enum status admin__stage_prepare(struct admin_call *call,
+                                           struct catalog_create_keyspace *command,
+                                           struct err *err);
+void admin__stage_start(struct admin_call *call);
 // admin_delete.c
 void admin__keyspace_delete(struct admin_call *call);
 void admin__keyspace_restore(struct admin_call *call);

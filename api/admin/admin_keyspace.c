@@ -4,11 +4,10 @@
 //
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
-// A policy is checked before the creation, and set by a second command after it.
+// A creation with a policy continues in admin_stage.c.
 
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "dataplane/base/assert.h"
 
 #include <string.h>
 
@@ -35,9 +34,8 @@ static void reply_created(struct admin_call *call) {
     }
     Lightcone__V1__KeyspaceCreateResponse response = LIGHTCONE__V1__KEYSPACE_CREATE_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
-    if (request->policy != NULL) {
-        response.warnings = admin__policy_warnings(call, keyspace, &response.n_warnings);
-    }
+    response.warnings =
+        admin__keyspace_warnings(call, keyspace, request->policy != NULL, &response.n_warnings);
     admin__reply(call, &response.base);
 }
 
@@ -77,35 +75,13 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
     admin__propose(call, changed);
 }
 
-static void policy_set(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call =
-        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
-    struct catalog_result decoded;
-    if (result->status != STATUS_OK ||
-        catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
-        admin__fail(call, STATUS_UNKNOWN_OUTCOME, "policy",
-                    "created, but the policy may not be set: run `lightcone keyspace alter`");
-        return;
-    }
-    call->version = decoded.id;
+void admin__keyspace_created(struct admin_call *call) {
     admin__wait(call, is_known, reply_created);
 }
 
 static void created(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call == NULL) { return; }
-    struct catalog_alter_keyspace *alter = call->progress;
-    if (alter == NULL) {
-        admin__wait(call, is_known, reply_created);
-        return;
-    }
-    struct codec_writer w;
-    alter->keyspace = (uint32_t)call->keyspace_id;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
-    catalog_alter_keyspace_encode(&w, alter);
-    ASSERT(w.status == STATUS_OK);
-    admin__propose(call, policy_set);
+    if (call != NULL) { admin__keyspace_created(call); }
 }
 
 // The catalogue goes to nodes in one message, with both borders of each shard.
@@ -144,23 +120,6 @@ static bool has_nodes(struct admin_call *call) {
     return live >= wanted || live >= node_expected_count(call->admin->node);
 }
 
-// Leaves the command that sets the request's policy in call->progress.
-static enum status take_policy(struct admin_call *call, struct catalog_create_keyspace *command,
-                               struct err *err) {
-    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
-    if (request->policy == NULL) { return STATUS_OK; }
-    const uint32_t voters = request->policy->voters;
-    if (voters != 0 && request->replicas != 0 && voters != request->replicas) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "voters and replicas differ; give one of them");
-    }
-    if (voters != 0 && voters <= live_count(call)) { command->replicas = voters; }
-    struct catalog_alter_keyspace *alter = call->progress = admin__alloc(call, sizeof(*alter));
-    const enum status st = admin__take_policy(request->policy, alter, err);
-    if (st != STATUS_OK) { return st; }
-    return catalog_policy_check(node_core_catalog(admin__core(call)), &alter->policy, err);
-}
-
 // LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
 // there.
 void admin__keyspace_create(struct admin_call *call) {
@@ -190,8 +149,9 @@ void admin__keyspace_create(struct admin_call *call) {
     command.split_count = (uint32_t)request->n_splits;
     command.splits = splits;
     struct err err;
-    enum status st = take_policy(call, &command, &err);
-    if (st == STATUS_OK) { st = catalog_create_keyspace_check(&command, &err); }
+    const bool staged = request->policy != NULL;
+    enum status st = catalog_create_keyspace_check(&command, &err);
+    if (st == STATUS_OK && staged) { st = admin__stage_prepare(call, &command, &err); }
     if (st == STATUS_OK && command.ttl_ms != 0) {
         st = catalog_ttl_check(node_core_catalog(admin__core(call)), command.ttl_ms, &err);
     }
@@ -211,7 +171,7 @@ void admin__keyspace_create(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
         return;
     }
-    admin__wait_before(call, has_nodes, send_creation);
+    admin__wait_before(call, has_nodes, staged ? admin__stage_start : send_creation);
 }
 
 void admin__keyspace_list(struct admin_call *call) {

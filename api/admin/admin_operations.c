@@ -95,12 +95,15 @@ void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusRespons
     response->n_remarks = answer->facts.count;
 }
 
-char **admin__policy_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
-                              size_t *out_count) {
+char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                                bool with_policy, size_t *out_count) {
     const struct operations *operations = node_core_operations(admin__core(call));
     const struct operations_listener listener = listener_of(call);
     struct answer *answer = listener.ctx;
-    if (operations != NULL) { operations_check_policy(operations, keyspace, &listener); }
+    if (operations != NULL) { operations_check_voters(operations, keyspace, &listener); }
+    if (operations != NULL && with_policy) {
+        operations_check_policy(operations, keyspace, &listener);
+    }
     *out_count = answer->facts.count;
     return answer->facts.items;
 }

@@ -90,7 +90,7 @@ static void reply(struct admin_call *call) {
     response.keyspace = admin__keyspace(call, keyspace);
     response.catalog_version = call->version;
     if (request->policy != NULL) {
-        response.warnings = admin__policy_warnings(call, keyspace, &response.n_warnings);
+        response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
     admin__reply(call, &response.base);
 }

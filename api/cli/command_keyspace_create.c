@@ -5,6 +5,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/lifetime.h"
 #include "api/cli/policy.h"
+#include "api/cli/progress.h"
 #include "api/cli/rows_file.h"
 #include "api/cli/sample.h"
 #include "api/cli/session.h"
@@ -197,10 +198,26 @@ static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy 
                      .message = "created without the policy: the node runs an earlier release",
                      .hint = "lightcone keyspace alter"});
     }
-    if (args_has(&cli->args, "regions") && !args_flag(&cli->args, "wait")) {
-        cli_warn(cli, "without --wait, the first writes may be stored outside --regions");
-    }
     return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
+}
+
+// The node waits some seconds for the shards to move, and resumes when it gets the request again.
+static enum status request_creation(struct cli *cli, struct lc_client *client,
+                                    const Lightcone__V1__KeyspaceCreateRequest *request,
+                                    Lightcone__V1__KeyspaceCreateResponse **out, struct err *err) {
+    const uint64_t deadline_ns = operation_deadline_ns(cli);
+    for (;;) {
+        const enum status st = lc_admin_keyspace_create(client, 0, request, out, err);
+        if (st != STATUS_ABORTED_RETRY || progress_now_ns() >= deadline_ns) { return st; }
+        cli_warn(cli, "waiting: %s", err->message);
+    }
+}
+
+static const char *hint_for(enum status st, bool with_policy) {
+    if (st == STATUS_ALREADY_EXISTS) { return "lightcone keyspace list"; }
+    const bool interrupted = st == STATUS_ABORTED_RETRY || st == STATUS_UNAVAILABLE ||
+                             st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNKNOWN_OUTCOME;
+    return with_policy && interrupted ? "run the same command again to resume" : NULL;
 }
 
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
@@ -224,9 +241,8 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
     if (check_version(&session, ttl_ms, &err) != STATUS_OK ||
-        lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err,
-                            err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
+        request_creation(cli, session.client, &request, &response, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, hint_for(err.status, request.policy != NULL));
     } else {
         exit = follow_policy(cli, request.policy, response);
         if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
@@ -289,8 +305,9 @@ const struct cli_command commands_keyspace_create = {
     .summary = "create a keyspace",
     .details = "NAME has small letters, digits, '_' and '-'. Shards are placed on the live nodes,\n"
                "spread over regions. Keys that share a prefix, such as user/, need --sample or\n"
-               "--split-at to spread over shards. With a placement policy, the empty shards then\n"
-               "move to meet it, and --wait returns when they have.",
+               "--split-at to spread over shards. With a placement policy, the keyspace appears\n"
+               "only once its replicas are in place, so no row is stored outside --regions.\n"
+               "--wait also waits for --leaders.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"

@@ -2,6 +2,7 @@
 // Only the leader can hand over, so the call goes to the node that `shard show` names; whoever
 // leads by then corrects us once.
 #include "api/cli/commands.h"
+#include "api/cli/fitness.h"
 #include "api/cli/shard_order.h"
 
 #include <inttypes.h>
@@ -80,6 +81,7 @@ enum cli_exit shard_order_transfer(struct cli *cli, uint64_t shard, uint32_t tar
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
+    fitness_warn(cli, session.client, &target, 1, "it hands its leaderships to fit voters");
     if (transfer(session.client, shard, target, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list; lightcone node list");
     } else if (!wait_for(cli, session.client, shard, target)) {

@@ -83,7 +83,8 @@ enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest
     return CLI_OK;
 }
 
-// Asks once. OK: nothing is left to do; else `why` is set.
+// Asks once. OK: nothing is left to do; else `why` is set. FAILED_PRECONDITION: waiting will not
+// help.
 static enum status look(const struct session_addresses *addresses, const struct lc_admin_call *call,
                         uint64_t version, char why[WHY_SIZE]) {
     ProtobufCMessage *message = NULL;
@@ -99,8 +100,14 @@ static enum status look(const struct session_addresses *addresses, const struct 
         (void)snprintf(why, WHY_SIZE, "%s",
                        current ? list->operations[0]->why : "the node has not heard of the order");
     }
+    const bool stuck = current && !done && strcmp(list->operations[0]->cause, "region") == 0;
     protobuf_c_message_free_unpacked(message, NULL);
+    if (stuck) { return STATUS_FAILED_PRECONDITION; }
     return done ? STATUS_OK : STATUS_UNAVAILABLE;
+}
+
+uint64_t operation_deadline_ns(const struct cli *cli) {
+    return progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
 }
 
 enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest *subject,
@@ -109,11 +116,16 @@ enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest
     const enum cli_exit exit = session_addresses(cli, &addresses);
     if (exit != CLI_OK) { return exit; }
     const struct lc_admin_call call = list_call(cli, subject);
-    const uint64_t end_ns =
-        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
+    const uint64_t end_ns = operation_deadline_ns(cli);
     char told[WHY_SIZE] = "";
     char why[WHY_SIZE];
-    for (long pause = PAUSE_NS; look(&addresses, &call, version, why) != STATUS_OK;) {
+    for (long pause = PAUSE_NS;;) {
+        const enum status st = look(&addresses, &call, version, why);
+        if (st == STATUS_OK) { break; }
+        if (st == STATUS_FAILED_PRECONDITION) {
+            const char *hint = "the keyspace has this policy now: lightcone keyspace alter";
+            return cli_fail(cli, &(struct cli_error){st, .message = why, .hint = hint});
+        }
         if (progress_now_ns() >= end_ns) {
             return cli_fail(cli,
                             &(struct cli_error){STATUS_DEADLINE_EXCEEDED, .message = why,

@@ -44,7 +44,13 @@ enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keys
     char subject[] = "keyspace";
     request.subject = subject;
     request.name = keyspace->name;
-    return operation_wait(cli, &request, keyspace->version);
+    const uint64_t deadline_ns = operation_deadline_ns(cli);
+    const enum cli_exit exit = operation_wait(cli, &request, keyspace->version);
+    if (exit != CLI_OK || !args_has(&cli->args, "leaders") || keyspace->policy == NULL ||
+        strcmp(keyspace->policy->leaders, "any") == 0) {
+        return exit;
+    }
+    return policy_wait_for_leaders(cli, keyspace, deadline_ns);
 }
 
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {

@@ -37,5 +37,8 @@ bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__P
 // Prints the node's warnings and then, with --wait, waits until the shards meet the policy.
 enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
                             char *const *warnings, size_t warning_count);
+// Waits until each shard is led from the best region for leaders in which it has a fit voter.
+enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                                      uint64_t deadline_ns);
 // Prints the policy and ends the line.
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy);

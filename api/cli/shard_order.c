@@ -4,6 +4,7 @@
 #include "api/cli/shard_order.h"
 
 #include "api/cli/admin_json.h"
+#include "api/cli/fitness.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -218,6 +219,8 @@ enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
     if (st != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone shard show; lightcone node list");
     }
+    fitness_warn(cli, client, request.voters, request.n_voters, "do not rely on its vote");
+    fitness_warn(cli, client, request.learners, request.n_learners, "its replica may fall behind");
     enum cli_exit exit = CLI_OK;
     if (request.plan && answer->plan != NULL) {
         exit = print_plan(cli, answer);

@@ -49,6 +49,11 @@ TAGS = {
 SLOW = {
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
     "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],
+    "keyspace_test": [
+        "FaultTest",
+        "FullDiskTest",
+        "ManyShardsTest",
+    ],
     "members_test": ["MembersTest.test_a_dead_node_is_replaced_and_lets_go_when_it_returns"],
     "metrics_test": ["ScaleTest"],
     "operations_test": ["OperationsTest.test_every_founder_is_lost_for_good_in_turn"],
@@ -57,7 +62,11 @@ SLOW = {
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
-    "regions_test": ["FeaturesTest"],
+    "regions_test": [
+        "DataTest",
+        "FeaturesTest",
+        "OperationsTest",
+    ],
     "send_test": [
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
@@ -90,6 +99,7 @@ SLOW = {
 exports_files(
     [
         "backup_test.py",
+        "keyspace_test.py",
         "regions_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],

@@ -2,16 +2,28 @@
 """Keyspaces that are created with a placement policy, warnings about policies, and `keyspace show`."""
 import json
 import os
+import shutil
 import unittest
 
 from cluster import Cluster, cli, put, wait
+from stubs import pb
+
+RESERVE_MB_MAX = 1 << 20
 
 
-class KeyspaceTest(unittest.TestCase):
+def read_if_present(path):
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
+class KeyspaceCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(4)).found()
         cls.command("cluster settings disks.low_percent=0 disks.full_percent=0")
+        cls.ids = {node.number: number for number, node in cls.cluster.node_ids().items()}
 
     @classmethod
     def command(cls, line, check=True):
@@ -20,9 +32,39 @@ class KeyspaceTest(unittest.TestCase):
     def ask(self, line):
         return json.loads(self.command(f"--format json {line}").stdout)
 
+    def holders(self, keyspace):
+        return {item["node"] for shard in self.ask(f"shard list {keyspace}")["shards"] for item in shard["replicas"]}
+
+    def names(self, prefix):
+        listed = self.cluster.nodes[1].admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces
+        return {keyspace.name: keyspace.id for keyspace in listed if keyspace.name.startswith(prefix)}
+
+
+class KeyspaceTest(KeyspaceCase):
+    def test_the_first_row_stays_in_its_regions(self):
+        self.command("keyspace create resident --shards 8 --regions region1,region2,region3")
+        self.assertEqual(len(self.holders("resident") & {self.ids[4]}), 0)
+        secret = os.urandom(32)
+        for shard in self.cluster.shards("resident", self.cluster.nodes[3]):
+            put(self.cluster.nodes[3], "resident", shard.start[4:] + b"!", secret)
+        logs = list(self.cluster.nodes[3].data.rglob("*.log"))
+        self.assertTrue(logs)
+        self.assertFalse(any(secret in read_if_present(path) for path in logs))
+
+    def test_a_small_region_gets_fewer_voters(self):
+        self.assertIn("1 of 3 replicas", self.command("keyspace create small --shards 2 --regions region2").stderr)
+        self.assertEqual(self.holders("small"), {self.ids[2]})
+
+    def test_wait_fails_on_a_mistyped_region(self):
+        for line in ("create astray --leaders mars", "alter astray --leaders any --regions mars", "alter astray --regions region1,mars"):
+            done = self.command(f"--quiet keyspace {line} --wait", check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, r'no node is in region "mars"; known regions: (region\d, ){3}region\d')
+
     def test_create_places_shards_by_the_policy(self):
         done = self.command("keyspace create placed --shards 3 --survive region --regions region2,region3,region4 --leaders region4 --wait")
         self.assertNotIn("warning", done.stderr)
+        self.assertEqual([shard.leader for shard in self.cluster.shards("placed", self.cluster.nodes[3])], [self.ids[4]] * 3)
         allowed = {number for number, node in self.cluster.node_ids().items() if node is not self.cluster.nodes[0]}
         self.assertEqual([{item["node"] for item in shard["replicas"]} for shard in self.ask("shard list placed")["shards"]], [allowed] * 3)
         shown = self.ask("keyspace show placed")
@@ -32,7 +74,8 @@ class KeyspaceTest(unittest.TestCase):
     def test_an_invalid_policy_creates_nothing(self):
         for options, text in (("--voters 2", "odd"), ("--voters 3 --replicas 1", "differ"), ("--survive planet", "zone or region"),
                               ("--regions a,,b", "different names"), ("--regions a --leaders b", "none of the regions allowed"),
-                              ("--regions " + "r" * 400, "at most")):
+                              ("--regions " + "r" * 400, "at most"), ("--regions europe --wait", '"europe"; known regions: region'),
+                              ("--regions region1 --replicas 3", "the allowed regions have 1")):
             done = self.command(f"keyspace create invalid {options}", check=False)
             self.assertEqual(done.returncode, 1, options)
             self.assertIn(text, done.stderr)
@@ -42,10 +85,12 @@ class KeyspaceTest(unittest.TestCase):
     def test_create_leaves_the_policy_of_an_existing_keyspace(self):
         self.command("keyspace create taken")
         self.assertEqual(self.command("keyspace create taken --voters 1", check=False).returncode, 1)
+        for options in ("", "--voters 1"):
+            self.assertIn('keyspace "taken" already exists', self.command(f"keyspace create taken {options}", check=False).stderr)
         self.assertEqual(self.ask("keyspace show taken")["policy"]["voters"], 3)
 
     def test_a_policy_that_cannot_be_met_gets_a_warning(self):
-        for line, text in (("create typo --regions europe", 'no node is in region "europe"'),
+        for line, text in (("create typo --regions region1,europe", 'no node is in region "europe"'),
                            ("alter typo --regions any --leaders region1,mars", 'no node is in region "mars"'),
                            ("create five --voters 5", "the allowed regions have 4"), ("create one --voters 1", "lost with its node"),
                            ("create narrow --survive region --regions region1,region2", "the policy can use 2")):
@@ -62,3 +107,57 @@ class KeyspaceTest(unittest.TestCase):
         self.assertRegex(self.command("keyspace show sized").stdout, r"shards +2\nsize +3 MiB\nretention +4.*\nttl +2h\ntopics +mail\npolicy +3 ")
         self.assertRegex(self.command("keyspace list --sizes").stdout, r" sized +2 +3\n")
         self.assertEqual([shard["size_mib"] for shard in self.ask("shard list sized")["shards"]], [3, 0])
+
+
+class FaultTest(KeyspaceCase):
+    def stop_moves(self):
+        self.command("cluster settings repair=off")
+        self.addCleanup(self.command, "cluster settings repair=on")
+
+    def test_a_creation_resumes_after_its_node_died(self):
+        self.stop_moves()
+        one, two = self.cluster.nodes[:2]
+        request = pb.KeyspaceCreateRequest(name="resumed", shard_count=4, policy=pb.Policy(regions="region2,region3,region4"))
+        call = one.admin.KeyspaceCreate.future(request, timeout=60)
+        wait(lambda: self.names("resumed"), 30, "the staged keyspace")
+        one.kill()
+        self.assertIsNotNone(call.exception())
+        one.start()
+        self.cluster.wait_until_whole()
+        (name, staged), = self.names("resumed").items()
+        self.assertRegex(name, "^resumed-creating-")
+        self.assertEqual(cli("kv", "put", "resumed", "k", "v", address=two.rpc, check=False).returncode, 1)
+        self.command("cluster settings repair=on")
+        self.command("keyspace create resumed --shards 4 --binary-keys --regions region2,region3,region4")
+        self.assertEqual(self.names("resumed"), {"resumed": staged})
+        self.assertNotIn(self.ids[1], self.holders("resumed"))
+
+    def test_a_blocked_creation_names_the_cause_and_leaves_nothing(self):
+        self.stop_moves()
+        done = self.command("keyspace create blocked --shards 16 --regions region2", check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, "not created: .*repair is off")
+        wait(lambda: not self.names("blocked"), 30, "the deletion of the staged keyspace")
+
+
+class ManyShardsTest(KeyspaceCase):
+    def test_a_creation_outlasts_one_call(self):
+        words = "keyspace create many --shards 128 --voters 1 --regions region2".split()
+        self.assertIn("is moving into place", cli(*words, address=self.cluster.addresses, timeout=300).stderr)
+        self.assertEqual(list(self.names("many")), ["many"])
+        self.assertEqual(self.holders("many"), {self.ids[2]})
+
+
+class FullDiskTest(KeyspaceCase):
+    def test_commands_name_a_full_disk(self):
+        node, full = self.cluster.nodes[3], self.ids[4]
+        if shutil.disk_usage(node.data).free >> 20 >= RESERVE_MB_MAX:
+            self.skipTest("the disk has more free space than disk.reserve_mb can claim")
+        node.stop()
+        node.config.write_text(node.config.read_text() + f"disk: {{reserve_mb: {RESERVE_MB_MAX}}}\n")
+        node.start()
+        wait(lambda: all(" full " in cli("node", "list", address=it.rpc, check=False).stdout for it in self.cluster.nodes), 60, "a full disk")
+        for line in ("keyspace create t --shards 4", f"--timeout 2000 shard transfer 16 --to {full}", f"shard place 16 --voters {full} --plan"):
+            self.assertRegex(self.command(line, check=False).stderr, f"warning: node {full} .*has a full disk")
+        self.assertIn("has a full disk", self.command("keyspace show t").stdout)
+        self.assertRegex(self.command("keyspace create u --shards 8 --regions region4", check=False).stderr, "not created: .*its disk is full")

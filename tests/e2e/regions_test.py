@@ -10,7 +10,7 @@ from apart import cluster_apart
 from cluster import get, transfer, wait
 from consumer import Consumer
 from stubs import pb
-from topic_case import TopicCase, emit, put
+from topic_case import TopicCase, consume, emit, put
 from transaction import Transaction
 
 
@@ -104,3 +104,75 @@ class FeaturesTest(LoadedCase):
         first, last = self.count_sides("restored")
         self.assertEqual(first, last)
         self.assertGreaterEqual(first, 10)
+
+
+class DataTest(LoadedCase):
+    def test_merges_conditions_and_retries(self):
+        self.cli("kv", "incr", self.name, "c", 5)
+        self.assertEqual(self.cli("kv", "incr", self.name, "c", -6, "--min", 0, check=False).returncode, 1)
+        self.assertEqual(self.cli("kv", "incr", self.name, "c", -2, "--min", 0).returncode, 0)
+        self.assertEqual(self.cli("kv", "get", self.name, "c").stdout.strip(), "3")
+        for verb, key in (("add", "d"), ("register", "x")):
+            self.cli("kv", verb, self.name, key, "merged")
+            self.assertIn("merged", self.cli("kv", "get", self.name, key).stdout)
+        txn_id = os.urandom(16)
+        self.assertEqual(len({self.commit(put(b"e"), put(b"y"), txn_id=txn_id).timestamp for _ in range(2)}), 1)
+        self.assertIn("committed", self.cli("txn", "status", self.name, "y", txn_id.hex(), "--settle").stdout)
+        self.assertEqual(self.cli("kv", "put", self.name, "e", "again", "--if-absent", check=False).returncode, 1)
+
+    def test_every_read_mode_shows_one_snapshot(self):
+        old, new = (self.commit(put(b"c", value), put(b"x", value)).timestamp for value in (b"old", b"new"))
+
+        def read(mode, **more):
+            request = pb.ReadRequest(keyspace=self.name, keys=[b"c", b"x"], consistency=f"CONSISTENCY_{mode}", **more)
+            first, last = (row.value for row in self.node().data_service.Read(request, timeout=30).rows)
+            self.assertEqual(first, last)
+            return first
+        for mode in ("STRONG", "STRONG_READ_INDEX", "STRICT"):
+            self.assertEqual(read(mode), b"new")
+        self.assertEqual(read("SESSION", at_least=new), b"new")
+        self.assertEqual(read("AT", at=old), b"old")
+        wait(lambda: read("BOUNDED", max_staleness_us=1000000) == read("ANY") == b"new", 60, "follower reads")
+        self.assertRegex(self.cli("history", self.name, "c").stdout, r"(?s)new.*old")
+
+    def test_import_export_count_and_range_delete(self):
+        rows = "".join(f'{{"key": "c/{number}", "value": "v"}}\n' for number in range(200))
+        self.cli("kv", "import", self.name, "-", stdin=rows)
+        self.assertEqual(self.cli("kv", "export", self.name, "--prefix", "c/").stdout.count("\n"), 200)
+        self.cli("kv", "delete", self.name, "--prefix", "c/1")
+        self.assertEqual(self.cli("kv", "count", self.name, "--prefix", "c/").stdout.split()[0], "89")
+
+    def test_dead_letters_consume_and_send(self):
+        self.alter(refusals_max=1)
+        self.commit(emit(b"c", b"poison"))
+        consumer = Consumer(self)
+        consumer.take(refused="bad")
+        wait(lambda: self.payloads(dead=True) == b"poison", 60, "the dead letter")
+        consumer.leave()
+        self.cli("outbox", "dead", "back", self.name, "mail", "--all")
+        self.commit(consume(self.show()[0]), emit(b"x", b"relayed"))
+        self.assertEqual(self.payloads(), b"relayed")
+        self.command("outbox", "send", self.name, "mail", "--file", self.folder / "sent")
+        wait(lambda: not self.show(), 60, "an empty topic")
+        self.assertIn("relayed", (self.folder / "sent").read_text())
+
+
+class OperationsTest(LoadedCase):
+    def test_a_keyspace_is_placed_deleted_and_restored(self):
+        self.cli("cluster", "settings", "disks.low_percent=0", "disks.full_percent=0")
+        self.cli("keyspace", "create", "local", "--shards", 2, "--voters", 1, "--regions", "region2")
+        nodes = self.cluster.node_ids()
+        self.assertEqual({nodes[item.node].number for shard in self.cluster.shards("local", self.node()) for item in shard.replicas}, {2})
+        self.cli("kv", "put", "local", "k", "v")
+        self.cli("keyspace", "delete", "local")
+        self.cli("keyspace", "restore", "local")
+        self.assertEqual(get(self.node(), "local", b"k", 30), b"v")
+
+    def test_leaders_follow_a_policy_and_a_drain(self):
+        node = self.cluster.nodes[0]
+        number = next(number for number, item in self.cluster.node_ids().items() if item is node)
+        self.cli("keyspace", "alter", self.name, "--leaders", "region1", "--wait")
+        wait(lambda: {shard.leader for shard in self.shards()} == {number}, 60, "the leaders in their region")
+        self.cli("node", "drain", number)
+        self.addCleanup(self.cli, "node", "undrain", number)
+        wait(lambda: number not in {shard.leader for shard in self.shards()}, 60, "a node without leaders")

@@ -24,6 +24,7 @@ TABLE = [
     "//dataplane/base:mutant.h",
     "//tests/data/raft:scripts",
     "//tests/e2e:backup_test.py",
+    "//tests/e2e:keyspace_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/harness",
     "//tests/libraries:admin_failover_test.py",
