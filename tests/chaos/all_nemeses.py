@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import nemeses
+import netns
 import txn_nemeses
 from apart import start_relay
 from cluster import ROOT, Cluster, Node, free_ports, wait
@@ -18,17 +19,26 @@ REGIONS = ("us-east", "us-west", "eu-west", "ap-south")
 RESERVE_MB = 512
 
 
+def make_net(names: list[str], distance: bool) -> contextlib.AbstractContextManager[netns.Net | None]:
+    """Gives each node a network namespace if the run can use them. The relay between regions works only on loopback."""
+    if distance or txn_nemeses.Cut.name not in names or netns.missing():
+        return contextlib.nullcontext()
+    return contextlib.closing(netns.Net(len(REGIONS)))
+
+
 @contextlib.contextmanager
-def make_cluster(distance: bool) -> Iterator[Cluster]:
+def make_cluster(distance: bool, net: netns.Net | None) -> Iterator[Cluster]:
     """Yields nodes that have both shims, and are not started yet."""
     ports = free_ports(len(REGIONS)) if distance else []
-    cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}",
+    cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}\ninsecure: true", hosts=net.hosts if net else None,
                       advertise=[(f"127.0.0.1:{port}", None) for port in ports])
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(cluster.directory)
         shims = [nemeses.build_shim(directory), nemeses.build_shim(directory, ROOT / "tests/upgrade/clock_shim.c")]
         for node in cluster.nodes:
             node.environment = {"LD_PRELOAD": ":".join(shims)}
+            if net:
+                node.command = net.command(node.number - 1)
             stack.callback(node.close)
         if distance:
             wires = []

@@ -13,20 +13,24 @@ import traceback
 import all_checkers
 import all_features
 import all_nemeses
+import netns
 from all_history import Commit, History
 from all_workload import DEADLINE, GROUPS, KEYSPACE, Workload
 from cluster import Cluster
 from nemeses import Nemesis, NotHere
+from txn_nemeses import Cut
 
 GOAL_PERIOD = 90  # seconds in which every feature has to make progress
 # A nemesis may restart a node that has crashed, and the cluster repairs a replica that differs. Only the log shows these.
 ALARMS = re.compile(r"^.*(?:ASSERT failed|Assertion .* failed|apply\.contradiction|replica\.digest\.(?:differs|no_majority)).*$", re.MULTILINE)
 
 
-def _prepare(names: list[str], seed: int, cluster: Cluster, stack: contextlib.ExitStack) -> list[Nemesis]:
+def _prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | None, stack: contextlib.ExitStack) -> list[Nemesis]:
     ready = []
     for name in names:
         nemesis = all_nemeses.ALL[name](random.Random(f"{seed}/{name}"))
+        if net and type(nemesis) is Cut:
+            nemesis.net, nemesis.nodes = net, len(cluster.nodes)
         try:
             if isinstance(nemesis, all_nemeses.FullDisks):
                 nemesis.mount(cluster, stack)
@@ -95,8 +99,8 @@ def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str |
     """Returns the numbers of passed and failed runs."""
     start, history = time.monotonic(), History()
     failures: list[str] = []
-    with all_nemeses.make_cluster(distance) as cluster, contextlib.ExitStack() as stack:
-        if not (nemeses := _prepare(names, seed, cluster, stack)):
+    with all_nemeses.make_net(names, distance) as net, all_nemeses.make_cluster(distance, net) as cluster, contextlib.ExitStack() as stack:
+        if not (nemeses := _prepare(names, seed, cluster, net, stack)):
             return 0, 0
         for node in cluster.nodes:
             node.start()
