@@ -111,7 +111,10 @@ static void add_voters(struct node_survey *self, const struct shard_descriptor *
         impaired += is_among(node, disks->impaired, disks->impaired_count);
     }
     if (heard - impaired < larger(voters, wanted)) { note(&self->under_replicated, shard->id); }
-    if (wanted > 0 && full > 0 && full == heard) { note(&self->unwritable, shard->id); }
+    // Full followers store entries only until their reserve is used up, which no heartbeat shows.
+    if (wanted > 0 && full > 0 && heard - full <= voters / 2) {
+        note(&self->unwritable, shard->id);
+    }
 }
 
 static void add(struct node_survey *self, const struct replica *replica,

@@ -100,6 +100,12 @@ class VerdictTest(unittest.TestCase):
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
         self.assertRegex(self.command("node show 3").stdout, r"space +[\d.]+ .iB free, reserve .*\nwrites +refused")
 
+    def test_full_disks_count_towards_no_quorum(self):
+        _, two, three = self.begin()
+        self.fill_disk(two)
+        self.fill_disk(three)
+        self.expect("unavailable", disk="3 shards without disk space")
+
     def test_a_single_node_is_healthy_until_its_disk_fills(self):
         node, = self.begin(1)
         self.assertRegex(self.command("cluster status").stdout, r"notice +3 shards under-replicated: 16, 17, 18\n")
