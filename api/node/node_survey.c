@@ -137,7 +137,8 @@ static void add(struct node_survey *self, const struct replica *replica,
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
-    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count + self->electing.count);
+    metrics_set(METRIC_shards_without_leader, NULL,
+                self->leaderless.count + self->electing.count + self->deleted.count);
     metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
     metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
     metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
@@ -156,12 +157,14 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
-        if (trouble.leaderless) {
-            const bool electing = node_health_is_electing(core, &hearing, shard);
-            note(electing ? &self->electing : &self->leaderless, shard->id);
+        const uint32_t wanted = voters_wanted(core->catalog, shard);
+        if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
+            note(&self->electing, shard->id);
+        } else if (trouble.leaderless) {
+            const bool deleted = wanted == 0 && !shard_id_equal(shard->id, SHARD_CATALOG);
+            note(deleted ? &self->deleted : &self->leaderless, shard->id);
         }
         const struct replica *replica = replica_table_find(core->table, shard->id);
-        const uint32_t wanted = voters_wanted(core->catalog, shard);
         if (in_doubt && wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             note(&self->in_doubt, shard->id);
         }

@@ -106,6 +106,13 @@ class VerdictTest(unittest.TestCase):
         self.fill_disk(three)
         self.expect("unavailable", disk="3 shards without disk space")
 
+    def test_a_deleted_keyspace_causes_no_outage(self):
+        _, _, three = self.begin()
+        self.command("keyspace create gone --regions region3 --voters 1")
+        self.command("keyspace delete gone")
+        three.kill()
+        self.expect("degraded", leaders="1 shard of deleted keyspaces")
+
     def test_a_single_node_is_healthy_until_its_disk_fills(self):
         node, = self.begin(1)
         self.assertRegex(self.command("cluster status").stdout, r"notice +3 shards under-replicated: 16, 17, 18\n")
