@@ -34,7 +34,8 @@ static void describe_refusal(const char *key, const struct lc_merge *merge, char
     char max[TEXT_SIZE] = "";
     if (merge->has_min) { (void)snprintf(min, sizeof(min), "--min %" PRId64, merge->min); }
     if (merge->has_max) { (void)snprintf(max, sizeof(max), "--max %" PRId64, merge->max); }
-    (void)snprintf(out, size, "adding %" PRId64 " to '%.100s' would leave its bounds (%s%s%s)",
+    (void)snprintf(out, size,
+                   "adding %" PRId64 " to '%.100s' would end outside its bounds (%s%s%s)",
                    merge->amount, key, min, merge->has_min && merge->has_max ? " " : "", max);
 }
 
@@ -51,11 +52,11 @@ static const struct args_option options[] = {
     {.name = "min",
      .kind = ARGS_TEXT,
      .placeholder = "N",
-     .help = "fail, exit code 1, when the number would fall below"},
+     .help = "fail, exit code 1, when the result would be below N"},
     {.name = "max",
      .kind = ARGS_TEXT,
      .placeholder = "N",
-     .help = "fail, exit code 1, when the number would rise above"},
+     .help = "fail, exit code 1, when the result would be above N"},
     {.name = "grow-only", .kind = ARGS_FLAG, .help = "the counter is one that never falls"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,

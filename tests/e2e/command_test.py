@@ -184,9 +184,9 @@ class CommandTest(unittest.TestCase):
         self.assertIn(b"bounds", self.cli("kv", "incr", keyspace, "n", "--min", "0", "--", "-1", code=FAILED).stderr)
         self.cli("kv", "incr", keyspace, "n", "3", "--max", "2", code=FAILED)
         self.cli("kv", "incr", keyspace, "n", "2", "--max", "2", "--min", "-5")
-        self.assertIn(b"adding 7 to 'n' would leave its bounds (--min -5 --max 8); its value is now 2",
+        self.assertIn(b"adding 7 to 'n' would end outside its bounds (--min -5 --max 8); its value is now 2",
                       self.cli("kv", "incr", keyspace, "n", "7", "--max", "8", "--min", "-5", code=FAILED).stderr)
-        self.assertIn(b"adding -3 to 'new' would leave its bounds (--min 0); it has no value now",
+        self.assertIn(b"adding -3 to 'new' would end outside its bounds (--min 0); it has no value now",
                       self.cli("kv", "incr", keyspace, "new", "-3", "--min", "0", code=FAILED).stderr)
         txn = os.urandom(16).hex()
         for _ in range(3):
