@@ -28,7 +28,6 @@ lightcone_cc_library(
         "admin_shard.c",
         "admin_skew.c",
         "admin_split.c",
-        "admin_stage.c",
         "admin_tally.c",
         "admin_token.c",
         "admin_topic.c",

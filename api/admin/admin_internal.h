@@ -128,8 +128,6 @@ void admin__cluster_upgrade(struct admin_call *call);
 uint32_t admin__spoken_version(struct admin_call *call, struct node_id node);
 // admin_keyspace.c
 void admin__keyspace_create(struct admin_call *call);
-// Answers a creation once the nodes know call->keyspace_id, as of call->version.
-void admin__keyspace_created(struct admin_call *call);
 void admin__keyspace_list(struct admin_call *call);
 // Finds a keyspace by name, or without one by id. NULL: the call has failed.
 const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const char *name,
@@ -144,12 +142,6 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
-// admin_stage.c
-// Checks the request's policy, and gives the command its temporary name.
-NODISCARD enum status admin__stage_prepare(struct admin_call *call,
-                                           struct catalog_create_keyspace *command,
-                                           struct err *err);
-void admin__stage_start(struct admin_call *call);
 // admin_delete.c
 void admin__keyspace_delete(struct admin_call *call);
 void admin__keyspace_restore(struct admin_call *call);

@@ -4,9 +4,9 @@
 //
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
-// A creation with a policy continues in admin_stage.c.
 
 #include "api/admin/admin_permit.h"
+#include "api/node/node_operations.h"
 #include "controlplane/catalog/catalog_orders.h"
 
 #include <string.h>
@@ -15,7 +15,6 @@ enum { ADMIN_BORDERS_SIZE_MAX = 16 << 20 };
 
 static const struct catalog_keyspace *keyspace_here(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    if (catalog_version(catalog) < call->version) { return NULL; }
     return catalog_keyspace_by_id(catalog, (uint32_t)call->keyspace_id);
 }
 
@@ -75,13 +74,9 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
     admin__propose(call, changed);
 }
 
-void admin__keyspace_created(struct admin_call *call) {
-    admin__wait(call, is_known, reply_created);
-}
-
 static void created(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call != NULL) { admin__keyspace_created(call); }
+    if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 
 // The catalogue goes to nodes in one message, with both borders of each shard.
@@ -98,26 +93,57 @@ static bool has_room_for(struct admin_call *call, const struct catalog_create_ke
     return size <= ADMIN_BORDERS_SIZE_MAX;
 }
 
-static void send_creation(struct admin_call *call) {
-    admin__propose(call, created);
+static void list_unfit(struct node_core *core, struct catalog_create_keyspace *command) {
+    const struct catalog *catalog = node_core_catalog(core);
+    const struct operations *operations = node_core_operations(core);
+    if (operations == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_PLACED_CREATION) {
+        return;
+    }
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id node = catalog_node_at(catalog, i)->id;
+        if (operations_is_unfit(operations, node)) {
+            command->unfit[command->unfit_count++] = node;
+        }
+    }
 }
 
-static uint32_t live_count(struct admin_call *call) {
+static void send_creation(struct admin_call *call) {
+    struct catalog_create_keyspace *command = call->progress;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    uint32_t live = 0;
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        live += !catalog_node_departs(catalog_node_at(catalog, i));
+    struct err err;
+    if (operations_count_nodes(catalog, command->policy.allowed) == 0 &&
+        operations_check_regions(catalog, command->policy.allowed, &err) != STATUS_OK) {
+        admin__fail(call, err.status, NULL, err.message);
+        return;
     }
-    return live;
+    list_unfit(admin__core(call), command);
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_create_keyspace_encode(&w, command);
+    if (w.status != STATUS_OK) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
+        return;
+    }
+    admin__propose(call, created);
 }
 
 // The catalogue places replicas on the nodes that are registered; to add more later costs a move.
 static bool has_nodes(struct admin_call *call) {
-    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
-    const uint32_t wanted =
-        request->replicas != 0 ? request->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
-    const uint32_t live = live_count(call);
-    return live >= wanted || live >= node_expected_count(call->admin->node);
+    const struct catalog_create_keyspace *command = call->progress;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    return operations_count_nodes(catalog, command->policy.allowed) >=
+               catalog_creation_voters(command) ||
+           operations_count_nodes(catalog, "") >= node_expected_count(call->admin->node);
+}
+
+static enum status take_policy(const Lightcone__V1__Policy *given,
+                               struct catalog_create_keyspace *command, struct err *err) {
+    if (given == NULL) { return STATUS_OK; }
+    struct catalog_alter_keyspace taken = {0};
+    const enum status st = admin__take_policy(given, &taken, err);
+    command->policy = taken.policy;
+    if (command->policy.voters == 0) { command->policy.voters = catalog_creation_voters(command); }
+    return st;
 }
 
 // LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
@@ -149,11 +175,9 @@ void admin__keyspace_create(struct admin_call *call) {
     command.split_count = (uint32_t)request->n_splits;
     command.splits = splits;
     struct err err;
-    const bool staged = request->policy != NULL;
-    enum status st = catalog_create_keyspace_check(&command, &err);
-    if (st == STATUS_OK && staged) { st = admin__stage_prepare(call, &command, &err); }
-    if (st == STATUS_OK && command.ttl_ms != 0) {
-        st = catalog_ttl_check(node_core_catalog(admin__core(call)), command.ttl_ms, &err);
+    enum status st = take_policy(request->policy, &command, &err);
+    if (st == STATUS_OK) {
+        st = catalog_creation_check(node_core_catalog(admin__core(call)), &command, &err);
     }
     if (st != STATUS_OK) {
         admin__fail(call, st, "keyspace", err.message);
@@ -164,14 +188,8 @@ void admin__keyspace_create(struct admin_call *call) {
                     "the split keys of all keyspaces together take more than 8 MiB");
         return;
     }
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
-    catalog_create_keyspace_encode(&w, &command);
-    if (w.status != STATUS_OK) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
-        return;
-    }
-    admin__wait_before(call, has_nodes, staged ? admin__stage_start : send_creation);
+    call->progress = memcpy(admin__alloc(call, sizeof(command)), &command, sizeof(command));
+    admin__wait_before(call, has_nodes, send_creation);
 }
 
 void admin__keyspace_list(struct admin_call *call) {

@@ -5,7 +5,6 @@
 #include "api/cli/commands.h"
 #include "api/cli/lifetime.h"
 #include "api/cli/policy.h"
-#include "api/cli/progress.h"
 #include "api/cli/rows_file.h"
 #include "api/cli/sample.h"
 #include "api/cli/session.h"
@@ -201,25 +200,6 @@ static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy 
     return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
 }
 
-// The node waits some seconds for the shards to move, and resumes when it gets the request again.
-static enum status request_creation(struct cli *cli, struct lc_client *client,
-                                    const Lightcone__V1__KeyspaceCreateRequest *request,
-                                    Lightcone__V1__KeyspaceCreateResponse **out, struct err *err) {
-    const uint64_t deadline_ns = operation_deadline_ns(cli);
-    for (;;) {
-        const enum status st = lc_admin_keyspace_create(client, 0, request, out, err);
-        if (st != STATUS_ABORTED_RETRY || progress_now_ns() >= deadline_ns) { return st; }
-        cli_warn(cli, "waiting: %s", err->message);
-    }
-}
-
-static const char *hint_for(enum status st, bool with_policy) {
-    if (st == STATUS_ALREADY_EXISTS) { return "lightcone keyspace list"; }
-    const bool interrupted = st == STATUS_ABORTED_RETRY || st == STATUS_UNAVAILABLE ||
-                             st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNKNOWN_OUTCOME;
-    return with_policy && interrupted ? "run the same command again to resume" : NULL;
-}
-
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
@@ -241,10 +221,14 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
     if (check_version(&session, ttl_ms, &err) != STATUS_OK ||
-        request_creation(cli, session.client, &request, &response, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, hint_for(err.status, request.policy != NULL));
+        lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err,
+                            err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
     } else {
         exit = follow_policy(cli, request.policy, response);
+        if (exit != CLI_OK && cli->format != CLI_JSON) {
+            cli_warn(cli, "keyspace %s was created", request.name);
+        }
         if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
     }
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
@@ -305,9 +289,7 @@ const struct cli_command commands_keyspace_create = {
     .summary = "create a keyspace",
     .details = "NAME has small letters, digits, '_' and '-'. Shards are placed on the live nodes,\n"
                "spread over regions. Keys that share a prefix, such as user/, need --sample or\n"
-               "--split-at to spread over shards. With a placement policy, the keyspace appears\n"
-               "only once its replicas are in place, so no row is stored outside --regions.\n"
-               "--wait also waits for --leaders.",
+               "--split-at to spread over shards. A placement policy holds from the first row.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"

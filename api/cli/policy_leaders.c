@@ -17,6 +17,7 @@ struct waiter {
     const char *regions;
     uint64_t deadline_ns;
     bool announced;
+    bool fell_back;       // a leader stays outside the first region
     uint64_t late_shard;  // at which the deadline passed; 0 = none
 };
 
@@ -32,7 +33,7 @@ static uint32_t rank_of(const char *regions, const Lightcone__V1__Node *node) {
 }
 
 // Tells whether the shard has a leader, and no fit voter in a better region.
-static bool is_led_best(const char *regions, const Lightcone__V1__NodeListResponse *nodes,
+static bool is_led_best(struct waiter *self, const Lightcone__V1__NodeListResponse *nodes,
                         const Lightcone__V1__ShardShowResponse *show) {
     struct shard_order_nodes voters;
     shard_order_members(show->shard, LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER, &voters);
@@ -42,22 +43,24 @@ static bool is_led_best(const char *regions, const Lightcone__V1__NodeListRespon
         const Lightcone__V1__ReplicaStatus *replica = show->replicas[i];
         const Lightcone__V1__Node *node = fitness_find(nodes, replica->node);
         if (node == NULL || !shard_order_has(&voters, node->id)) { continue; }
-        const uint32_t rank = rank_of(regions, node);
+        const uint32_t rank = rank_of(self->regions, node);
         const bool live = node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE;
         if (replica->role == LIGHTCONE__V1__RAFT_ROLE__RAFT_ROLE_LEADER) { leader = rank; }
         if (live && fitness_problem(node) == NULL && rank < best) { best = rank; }
     }
-    return leader != UINT32_MAX && leader <= best;
+    if (leader == UINT32_MAX || leader > best) { return false; }
+    self->fell_back |= leader > 0;
+    return true;
 }
 
-static bool poll_shard(const struct waiter *self, uint64_t shard) {
+static bool poll_shard(struct waiter *self, uint64_t shard) {
     const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
     Lightcone__V1__NodeListResponse *nodes = NULL;
     Lightcone__V1__ShardShowResponse *show = NULL;
     struct err err;
     const bool done = lc_admin_node_list(self->client, 0, &request, &nodes, &err) == STATUS_OK &&
                       shard_order_show(self->client, shard, &show, &err) == STATUS_OK &&
-                      is_led_best(self->regions, nodes, show);
+                      is_led_best(self, nodes, show);
     lightcone__v1__node_list_response__free_unpacked(nodes, NULL);
     lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     return done;
@@ -112,6 +115,9 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
                       "the leader of shard %" PRIu64 " is not in its preferred region yet",
                       self.late_shard);
         exit = cli_fail_err(cli, &err, "the policy is set: lightcone cluster status");
+    } else if (self.fell_back) {
+        cli_warn(cli, "warning: leaders stay outside %.*s until it has a fit voter",
+                 (int)strcspn(self.regions, ","), self.regions);
     }
     session_close(&session);
     return exit;

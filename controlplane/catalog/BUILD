@@ -11,6 +11,7 @@ lightcone_cc_library(
         "catalog_command.c",
         "catalog_delta.c",
         "catalog_internal.h",
+        "catalog_keyspace.c",
         "catalog_machine.c",
         "catalog_object.c",
         "catalog_policy.c",

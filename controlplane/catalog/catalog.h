@@ -203,6 +203,10 @@ struct catalog_create_keyspace {
     uint32_t split_count;  // explicit split keys, ascending, user keys
     const struct slice *splits;
     uint64_t ttl_ms;  // 0 = none
+    // The rest needs CLUSTER_VERSION_PLACED_CREATION.
+    struct catalog_policy policy;  // voters 0 = there is none
+    uint32_t unfit_count;
+    struct node_id unfit[CATALOG_NODES_MAX];  // get replicas only if no other node can
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
 // reports; until then no other intent is taken, but for the same one again.

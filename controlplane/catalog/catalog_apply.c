@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: applying is decide first, change after. All that may be refused is refused before the
 // first field changes, so there is nothing to undo and "anything but OK leaves the state unchanged"
-// holds by construction. Nothing here reads a clock, a random number or a leader hint: the load
-// that placement sees is counted from the replicated shards, where replicas[0] is the first leader.
+// holds by construction. Nothing here reads a clock, a random number or a leader hint.
 #include "controlplane/catalog/catalog_internal.h"
-#include "controlplane/placement/placement.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 
 #include <string.h>
 
-enum { PREFIX_SPACE = 1 << 16, PREFIX_SPACE_SIZE = 2, RECEIPT_SIZE_MAX = 64 };
+enum { RECEIPT_SIZE_MAX = 64 };
 
 // --- REGISTER_NODE ------------------------------------------------------------------------------
 
@@ -108,176 +106,6 @@ static enum status catalog_apply_register(struct catalog *self,
     return STATUS_OK;
 }
 
-// --- CREATE_KEYSPACE ----------------------------------------------------------------------------
-
-// Takes nodes that are not live only as far as it needs them: a voter that may return is worth more
-// than none.
-static uint32_t catalog_placement_nodes(const struct catalog *self, uint32_t wanted,
-                                        struct placement_node out[CATALOG_NODES_MAX]) {
-    static const enum catalog_node_state order[] = {CATALOG_NODE_LIVE, CATALOG_NODE_DRAINED,
-                                                    CATALOG_NODE_SUSPECT, CATALOG_NODE_DEAD};
-    const uint32_t states =
-        self->cluster_version >= CLUSTER_VERSION_6 ? sizeof(order) / sizeof(order[0]) : 1;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < states * self->node_count; i++) {
-        const struct catalog_node *node = &self->nodes[i % self->node_count];
-        if (node->state != order[i / self->node_count]) { continue; }
-        if (node->state != CATALOG_NODE_LIVE && count >= wanted) { break; }
-        out[count++] = (struct placement_node){.id = node->id,
-                                               .region = slice_from_string(node->region),
-                                               .zone = slice_from_string(node->zone)};
-    }
-    return count;
-}
-
-static void catalog_count_load(const struct catalog *self, struct placement_node *nodes,
-                               uint32_t node_count) {
-    for (uint32_t n = 0; n < node_count; n++) {
-        for (uint32_t i = 0; i < self->shard_count; i++) {
-            const struct shard_descriptor *shard = &self->shards[i];
-            if (!shard_descriptor_has_node(shard, nodes[n].id) &&
-                shard_descriptor_target(shard, nodes[n].id) == NULL) {
-                continue;
-            }
-            nodes[n].replica_count++;
-            if (node_id_equal(shard->leader, nodes[n].id)) { nodes[n].leader_count++; }
-        }
-    }
-}
-
-static void catalog_put_big_endian(uint8_t *out, uint32_t value, size_t size) {
-    for (size_t i = 0; i < size; i++) {
-        out[i] = (uint8_t)(value >> (8 * (size - 1 - i)));
-    }
-}
-
-// Boundary `i` of the keyspace's shards as a full key: 0 is the start of the keyspace, `count` the
-// start of the next one.
-static struct bytes *catalog_boundary(const struct catalog_create_keyspace *command,
-                                      uint32_t keyspace, uint32_t i, uint32_t count) {
-    uint8_t even[PREFIX_SPACE_SIZE];
-    struct slice user_key = SLICE_EMPTY;
-    if (i > 0 && i < count && command->split_count > 0) {
-        user_key = command->splits[i - 1];
-    } else if (i > 0 && i < count) {
-        catalog_put_big_endian(even, (uint32_t)((uint64_t)i * PREFIX_SPACE / count), sizeof(even));
-        user_key = slice_make(even, sizeof(even));
-    }
-    struct bytes *key = bytes_create(SHARD_KEYSPACE_PREFIX_SIZE + user_key.size);
-    catalog_put_big_endian(key->data, i == count ? keyspace + 1 : keyspace,
-                           SHARD_KEYSPACE_PREFIX_SIZE);
-    if (user_key.size > 0) {
-        memcpy(key->data + SHARD_KEYSPACE_PREFIX_SIZE, user_key.data, user_key.size);
-    }
-    return key;
-}
-
-static void catalog_create_shards(struct catalog *self,
-                                  const struct catalog_create_keyspace *command,
-                                  const struct catalog_keyspace *keyspace, uint32_t count) {
-    struct placement_node nodes[CATALOG_NODES_MAX];
-    uint32_t node_count = catalog_placement_nodes(self, keyspace->replicas, nodes);
-    catalog_count_load(self, nodes, node_count);
-    struct bytes *start = catalog_boundary(command, keyspace->id, 0, count);
-    for (uint32_t i = 0; i < count; i++) {
-        struct bytes *end = catalog_boundary(command, keyspace->id, i + 1, count);
-        struct shard_descriptor shard = {.id = {self->next_shard++},
-                                         .start = start,
-                                         .end = end,
-                                         .epoch = 1,
-                                         .config_epoch = 1,
-                                         .map_version = keyspace->version,
-                                         .replica_count = keyspace->replicas};
-        struct node_id chosen[SHARD_REPLICAS_MAX];
-        enum status st = placement_choose(nodes, node_count, keyspace->replicas, chosen);
-        ASSERT(st == STATUS_OK);
-        for (uint32_t k = 0; k < keyspace->replicas; k++) {
-            shard.replicas[k] =
-                (struct shard_replica){.node = chosen[k], .role = SHARD_VOTER, .incarnation = 1};
-        }
-        shard.leader = chosen[0];
-        st = catalog__put_shard(self, &shard);
-        ASSERT(st == STATUS_OK);
-        bytes_unref(start);
-        start = end;
-    }
-    bytes_unref(start);
-}
-
-static enum status catalog_check_room(const struct catalog *self, uint32_t shard_count,
-                                      struct err *err) {
-    if (self->keyspace_count == CATALOG_KEYSPACES_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "keyspaces: at most %d in a cluster",
-                       CATALOG_KEYSPACES_MAX);
-    }
-    if (self->shard_count + shard_count > CATALOG_SHARDS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "shards: %u more wanted, %u held, at most %d in a cluster", shard_count,
-                       self->shard_count, CATALOG_SHARDS_MAX);
-    }
-    return STATUS_OK;
-}
-
-// Odd and at most what the live nodes can hold.
-static enum status catalog_decide_replicas(uint32_t wanted, uint32_t live, uint32_t *out,
-                                           struct err *err) {
-    uint32_t replicas = wanted;
-    if (wanted == 0) {
-        replicas = live < CATALOG_REPLICAS_DEFAULT_MAX ? live : CATALOG_REPLICAS_DEFAULT_MAX;
-        if (replicas % 2 == 0 && replicas > 0) { replicas--; }
-        if (replicas == 0) { replicas = 1; }
-    }
-    if (replicas > live) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "replicas: %u wanted, but %u %s live",
-                       replicas, live, live == 1 ? "node is" : "nodes are");
-    }
-    *out = replicas;
-    return STATUS_OK;
-}
-
-static enum status catalog_apply_create(struct catalog *self,
-                                        const struct catalog_create_keyspace *command,
-                                        uint64_t *out_id, struct err *err) {
-    enum status st = catalog_create_keyspace_check(command, err);
-    if (st == STATUS_OK && command->ttl_ms != 0) {
-        st = catalog_ttl_check(self, command->ttl_ms, err);
-    }
-    if (st != STATUS_OK) { return st; }
-    const struct catalog_keyspace *held =
-        catalog_keyspace_by_name(self, slice_from_string(command->name));
-    if (held != NULL) {
-        *out_id = held->id;
-        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", held->name);
-    }
-    uint32_t shard_count =
-        command->split_count > 0 ? command->split_count + 1 : command->shard_count;
-    st = catalog_check_room(self, shard_count, err);
-    if (st != STATUS_OK) { return st; }
-    struct placement_node nodes[CATALOG_NODES_MAX];
-    struct catalog_keyspace keyspace = {.id = self->next_keyspace, .ttl_ms = command->ttl_ms};
-    const uint32_t wanted =
-        command->replicas != 0 ? command->replicas : CATALOG_REPLICAS_DEFAULT_MAX;
-    st = catalog_decide_replicas(command->replicas, catalog_placement_nodes(self, wanted, nodes),
-                                 &keyspace.replicas, err);
-    if (st != STATUS_OK) { return st; }
-    // Decided; from here on nothing is refused.
-    memcpy(keyspace.name, command->name, sizeof(keyspace.name));
-    self->next_keyspace++;
-    self->version++;
-    keyspace.version = self->version;
-    if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_6) {
-        keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
-    }
-    if (self->cluster_version >= CLUSTER_VERSION_8) {
-        keyspace.retention_ms = CATALOG_RETENTION_MS;
-    }
-    *out_id = keyspace.id;
-    st = catalog__put_keyspace(self, &keyspace);
-    ASSERT(st == STATUS_OK);
-    catalog_create_shards(self, command, &keyspace, shard_count);
-    return STATUS_OK;
-}
-
 // --- RAISE_VERSION ------------------------------------------------------------------------------
 
 static bool catalog_is_named(const struct catalog_raise_version *command, struct node_id node) {
@@ -356,7 +184,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             st = catalog_apply_register(self, &decoded.register_node, &id, &err);
             break;
         case CATALOG_CREATE_KEYSPACE:
-            st = catalog_apply_create(self, &decoded.create_keyspace, &id, &err);
+            st = catalog__apply_create(self, &decoded.create_keyspace, &id, &err);
             break;
         case CATALOG_PLACE_SHARD:
             id = decoded.place_shard.shard.v;

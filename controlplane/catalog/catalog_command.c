@@ -16,7 +16,8 @@ enum {
     PORT_MAX = 65535,
     PORT_DIGITS_MAX = 5,
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
-    CREATE_TTL_MARK = 1,  // behind the splits: a default ttl follows
+    CREATE_TTL_MARK = 1,        // behind the splits: a default ttl follows
+    CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy and the unfit nodes
 };
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -46,9 +47,16 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     for (uint32_t i = 0; i < self->split_count; i++) {
         codec_put_slice(w, self->splits[i]);
     }
-    if (self->ttl_ms == 0) { return; }
-    codec_put_u8(w, CREATE_TTL_MARK);
+    const bool placed = catalog__is_placed_creation(self);
+    if (self->ttl_ms == 0 && !placed) { return; }
+    codec_put_u8(w, placed ? CREATE_PLACEMENT_MARK : CREATE_TTL_MARK);
     codec_put_varint(w, self->ttl_ms);
+    if (!placed) { return; }
+    catalog__policy_encode(w, &self->policy);
+    codec_put_varint(w, self->unfit_count);
+    for (uint32_t i = 0; i < self->unfit_count; i++) {
+        codec_put_u32(w, self->unfit[i].v);
+    }
 }
 
 void catalog_raise_version_encode(struct codec_writer *w,
@@ -71,6 +79,16 @@ static void catalog_raise_version_decode(struct codec_reader *r,
     }
 }
 
+static void decode_placement(struct codec_reader *r, struct catalog_create_keyspace *out) {
+    catalog__policy_decode(r, &out->policy);
+    const uint64_t count = codec_get_count(r, sizeof(uint32_t));
+    if (count > CATALOG_NODES_MAX) { codec_fail(r); }
+    for (uint64_t i = 0; i < count && r->status == STATUS_OK; i++) {
+        out->unfit[out->unfit_count++].v = codec_get_u32(r);
+    }
+    if (!catalog__is_placed_creation(out)) { codec_fail(r); }
+}
+
 static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalog__command *out) {
     struct catalog_create_keyspace *create = &out->create_keyspace;
     catalog__get_text(r, create->name, sizeof(create->name));
@@ -86,9 +104,13 @@ static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalo
     create->split_count = (uint32_t)count;
     create->splits = out->splits;
     if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
-    if (codec_get_u8(r) != CREATE_TTL_MARK) { codec_fail(r); }
+    const uint8_t mark = codec_get_u8(r);
     create->ttl_ms = codec_get_varint(r);
-    if (create->ttl_ms == 0) { codec_fail(r); }
+    if (mark == CREATE_PLACEMENT_MARK) {
+        decode_placement(r, create);
+    } else if (mark != CREATE_TTL_MARK || create->ttl_ms == 0) {
+        codec_fail(r);
+    }
 }
 
 enum status catalog__command_decode(struct slice encoded, struct catalog__command *out,

@@ -233,3 +233,10 @@ NODISCARD enum status catalog__apply_cancel(struct catalog *self,
 NODISCARD enum status catalog__apply_report(struct catalog *self,
                                             const struct catalog_report_shard *command,
                                             struct err *err);
+
+// catalog_keyspace.c
+// Returns whether the command needs CLUSTER_VERSION_PLACED_CREATION.
+bool catalog__is_placed_creation(const struct catalog_create_keyspace *command);
+NODISCARD enum status catalog__apply_create(struct catalog *self,
+                                            const struct catalog_create_keyspace *command,
+                                            uint64_t *out_id, struct err *err);

@@ -87,3 +87,9 @@ const char *catalog_survive_name(enum catalog_survive survive);
 enum { CATALOG_REGIONS_MAX = 8 };
 // Returns the place of a region in a list of a policy, from 0; CATALOG_REGIONS_MAX = it is absent.
 uint32_t catalog_region_place(const char *list, struct slice region);
+// Checks a creation and the cluster version that it needs, but not its name or the nodes.
+NODISCARD enum status catalog_creation_check(const struct catalog *self,
+                                             const struct catalog_create_keyspace *command,
+                                             struct err *err);
+// Returns how many voters the new shards should have.
+uint32_t catalog_creation_voters(const struct catalog_create_keyspace *command);

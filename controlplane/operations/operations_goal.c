@@ -136,14 +136,16 @@ static const char *voter_problem(const struct operations *self, struct node_id n
     return operations_is_impaired(health) ? "has a slow or failing disk" : NULL;
 }
 
+bool operations_is_unfit(const struct operations *self, struct node_id node) {
+    return voter_problem(self, node) != NULL;
+}
+
 void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *listener) {
     struct operations_survey *survey = operations__survey_nodes(self);
     uint64_t unfit = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
-        if (voter_problem(self, survey->places[i].node->id) != NULL) {
-            unfit |= operations__bit(i);
-        }
+        if (operations_is_unfit(self, survey->places[i].node->id)) { unfit |= operations__bit(i); }
     }
     uint64_t used = 0;
     uint32_t shards = 0;

@@ -203,34 +203,6 @@ static void tell_keyspace_facts(const struct operations_survey *survey,
     operations_check_policy(self, keyspace, to);
 }
 
-static enum status check_shard_placed(struct operations_survey *survey,
-                                      const struct shard_descriptor *shard, struct err *err) {
-    struct operations_plan plan;
-    const bool differs = judge_shard(survey, shard, &plan) != NULL;
-    const bool inside = !operations__violates_regions(survey, shard) && shard->target_count == 0 &&
-                        !shard_descriptor_is_joint(shard);
-    if (inside && (!differs || plan.blocked)) { return STATUS_OK; }
-    if (plan.blocked) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "a shard cannot move into place: %s",
-                       plan.why);
-    }
-    return err_set(err, STATUS_ABORTED_RETRY, "shard %" PRIu64 " is moving into place",
-                   shard->id.v);
-}
-
-enum status operations_check_placed(const struct operations *self,
-                                    const struct catalog_keyspace *keyspace, struct err *err) {
-    struct operations_survey *survey = operations__survey(self);
-    enum status st = STATUS_OK;
-    for (uint32_t i = 0; i < catalog_shard_count(self->catalog) && st == STATUS_OK; i++) {
-        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if (operations__keyspace(self, shard) != keyspace) { continue; }
-        st = check_shard_placed(survey, shard, err);
-    }
-    mem_free(survey);
-    return st;
-}
-
 static void describe_exodus(struct operations_survey *survey, struct node_id node,
                             char why[LINE_SIZE]) {
     const struct catalog *catalog = survey->operations->catalog;

@@ -44,11 +44,8 @@ void operations_check_policy(const struct operations *self, const struct catalog
 // unreachable or have a bad disk.
 void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *listener);
-// OK: all replicas are in allowed regions, and no move is pending. ABORTED_RETRY: shards are
-// moving. FAILED_PRECONDITION: a replica cannot leave a region that is not allowed.
-NODISCARD enum status operations_check_placed(const struct operations *self,
-                                              const struct catalog_keyspace *keyspace,
-                                              struct err *err);
+// Returns whether the node is unreachable or has a bad disk.
+bool operations_is_unfit(const struct operations *self, struct node_id node);
 // FAILED_PRECONDITION: a region in this list of a policy has no node.
 NODISCARD enum status operations_check_regions(const struct catalog *catalog, const char *regions,
                                                struct err *err);

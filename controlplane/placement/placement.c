@@ -61,14 +61,15 @@ static uint32_t placement_next(const struct placement_node *nodes, uint32_t node
     return best;
 }
 
-// Position in chosen[] of the node that leads least; ties go to the smallest id.
+// Position in chosen[] of the best-ranked node that leads least; ties go to the smallest id.
 static uint32_t placement_leader(const struct placement_node *nodes, const uint32_t *chosen,
                                  uint32_t chosen_count) {
     uint32_t best = 0;
     for (uint32_t i = 1; i < chosen_count; i++) {
         const struct placement_node *a = &nodes[chosen[i]];
         const struct placement_node *b = &nodes[chosen[best]];
-        if (a->leader_count < b->leader_count ||
+        if (a->leader_rank > b->leader_rank) { continue; }
+        if (a->leader_rank < b->leader_rank || a->leader_count < b->leader_count ||
             (a->leader_count == b->leader_count && a->id.v < b->id.v)) {
             best = i;
         }

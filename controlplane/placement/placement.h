@@ -15,6 +15,7 @@ struct placement_node {
     struct slice zone;       // within the region
     uint32_t replica_count;  // placed so far
     uint32_t leader_count;
+    uint32_t leader_rank;  // a replica with the lowest leads first
 };
 
 // Chooses `replicas` nodes (1 to SHARD_REPLICAS_MAX) for one shard and its first leader

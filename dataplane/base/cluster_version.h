@@ -20,5 +20,9 @@ enum cluster_version {
     CLUSTER_VERSION_8 = 8,
     CLUSTER_VERSION_9 = 9,
     CLUSTER_VERSION_10 = 10,
-    CLUSTER_VERSION_MAX = CLUSTER_VERSION_10,
+    CLUSTER_VERSION_11 = 11,
+    CLUSTER_VERSION_MAX = CLUSTER_VERSION_11,
+
+    // From version 11 on, code names the feature that it needs.
+    CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation
 };

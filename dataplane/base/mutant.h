@@ -82,7 +82,8 @@
     X(SURVIVAL_QUEUES, 54, "a violated survival goal waits for other policy moves")            \
     X(CATALOG_REPAIR_WAITS, 54, "an exposed catalogue waits for catalog.grow_after_ms")        \
     X(CATALOG_OUTGROWS, 54, "the catalogue grows until one region has a majority")             \
-    X(NAMED_BEFORE_PLACED, 54, "a new keyspace takes rows before it meets its policy")         \
+    X(CREATED_ANYWHERE, 54, "new shards ignore the regions of their policy")                   \
+    X(CREATED_ON_UNFIT, 54, "new shards go to unreachable nodes and bad disks")                \
     X(REPAIR_TO_IMPAIRED, 54, "a repair prefers a slow disk to a healthy one")                 \
     X(UNKNOWN_REGION_BLOCKS, 54, "a policy whose regions have no node stops repairs")          \
     X(NO_GRACE, 54, "a node that is silent for a moment is replaced")                          \

@@ -52,7 +52,6 @@ SLOW = {
     "keyspace_test": [
         "FaultTest",
         "FullDiskTest",
-        "ManyShardsTest",
     ],
     "members_test": ["MembersTest.test_a_dead_node_is_replaced_and_lets_go_when_it_returns"],
     "metrics_test": ["ScaleTest"],
@@ -99,7 +98,6 @@ SLOW = {
 exports_files(
     [
         "backup_test.py",
-        "keyspace_test.py",
         "regions_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],

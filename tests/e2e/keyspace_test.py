@@ -6,7 +6,6 @@ import shutil
 import unittest
 
 from cluster import Cluster, cli, put, wait
-from stubs import pb
 
 RESERVE_MB_MAX = 1 << 20
 
@@ -34,10 +33,6 @@ class KeyspaceCase(unittest.TestCase):
 
     def holders(self, keyspace):
         return {item["node"] for shard in self.ask(f"shard list {keyspace}")["shards"] for item in shard["replicas"]}
-
-    def names(self, prefix):
-        listed = self.cluster.nodes[1].admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces
-        return {keyspace.name: keyspace.id for keyspace in listed if keyspace.name.startswith(prefix)}
 
 
 class KeyspaceTest(KeyspaceCase):
@@ -110,42 +105,18 @@ class KeyspaceTest(KeyspaceCase):
 
 
 class FaultTest(KeyspaceCase):
-    def stop_moves(self):
-        self.command("cluster settings repair=off")
-        self.addCleanup(self.command, "cluster settings repair=on")
-
-    def test_a_creation_resumes_after_its_node_died(self):
-        self.stop_moves()
-        one, two = self.cluster.nodes[:2]
-        request = pb.KeyspaceCreateRequest(name="resumed", shard_count=4, policy=pb.Policy(regions="region2,region3,region4"))
-        call = one.admin.KeyspaceCreate.future(request, timeout=60)
-        wait(lambda: self.names("resumed"), 30, "the staged keyspace")
-        one.kill()
-        self.assertIsNotNone(call.exception())
-        one.start()
-        self.cluster.wait_until_whole()
-        (name, staged), = self.names("resumed").items()
-        self.assertRegex(name, "^resumed-creating-")
-        self.assertEqual(cli("kv", "put", "resumed", "k", "v", address=two.rpc, check=False).returncode, 1)
-        self.command("cluster settings repair=on")
-        self.command("keyspace create resumed --shards 4 --binary-keys --regions region2,region3,region4")
-        self.assertEqual(self.names("resumed"), {"resumed": staged})
-        self.assertNotIn(self.ids[1], self.holders("resumed"))
-
-    def test_a_blocked_creation_names_the_cause_and_leaves_nothing(self):
-        self.stop_moves()
-        done = self.command("keyspace create blocked --shards 16 --regions region2", check=False)
-        self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stderr, "not created: .*repair is off")
-        wait(lambda: not self.names("blocked"), 30, "the deletion of the staged keyspace")
-
-
-class ManyShardsTest(KeyspaceCase):
-    def test_a_creation_outlasts_one_call(self):
-        words = "keyspace create many --shards 128 --voters 1 --regions region2".split()
-        self.assertIn("is moving into place", cli(*words, address=self.cluster.addresses, timeout=300).stderr)
-        self.assertEqual(list(self.names("many")), ["many"])
-        self.assertEqual(self.holders("many"), {self.ids[2]})
+    def test_a_creation_needs_no_move_and_avoids_a_node_that_is_down(self):
+        self.command("cluster settings repair=off balance=off")
+        self.command("keyspace create before --regions region4")
+        self.cluster.nodes[3].kill()
+        for node in self.cluster.nodes[:3]:
+            wait(lambda node=node: "is unreachable" in cli("keyspace", "show", "before", address=node.rpc, check=False).stdout, 60, "the loss")
+        for name, options, numbers in ("pinned", "--regions region2 --voters 1", [2]), ("plain", "--replicas 1", [1, 2, 3]):
+            self.command(f"keyspace create {name} --shards 16 {options}")
+            self.assertLessEqual(self.holders(name), {self.ids[number] for number in numbers})
+            put(self.cluster.nodes[0], name, b"key", b"value")
+        done = self.command("keyspace create led --regions region2,region3,region4 --leaders region4 --wait")
+        self.assertIn("warning: leaders stay outside region4", done.stderr)
 
 
 class FullDiskTest(KeyspaceCase):
@@ -157,7 +128,8 @@ class FullDiskTest(KeyspaceCase):
         node.config.write_text(node.config.read_text() + f"disk: {{reserve_mb: {RESERVE_MB_MAX}}}\n")
         node.start()
         wait(lambda: all(" full " in cli("node", "list", address=it.rpc, check=False).stdout for it in self.cluster.nodes), 60, "a full disk")
-        for line in ("keyspace create t --shards 4", f"--timeout 2000 shard transfer 16 --to {full}", f"shard place 16 --voters {full} --plan"):
+        for line in ("keyspace create t --regions region2,region3,region4", f"--timeout 2000 shard transfer 16 --to {full}", f"shard place 16 --voters {full} --plan"):
             self.assertRegex(self.command(line, check=False).stderr, f"warning: node {full} .*has a full disk")
         self.assertIn("has a full disk", self.command("keyspace show t").stdout)
-        self.assertRegex(self.command("keyspace create u --shards 8 --regions region4", check=False).stderr, "not created: .*its disk is full")
+        self.command("keyspace create u --shards 8")
+        self.assertNotIn(full, self.holders("u"))

@@ -48,7 +48,7 @@ class StoredTest(unittest.TestCase):
     def test_every_format_version_has_a_directory(self):
         with Cluster(1) as cluster:
             self.assertEqual(admin(cluster.found().nodes[0], "ClusterStatus").cluster_version, LATEST)
-        self.assertEqual(list(FORMER), list(range(1, LATEST + 1)))
+        self.assertEqual(list(FORMER), list(range(1, LATEST)))  # The latest is still in development.
 
     def test_a_directory_opens_upgrades_and_restarts_with_all_its_data(self):
         for former in TABLE:

@@ -477,6 +477,17 @@ class UpgradeTest(RollingCase):
             self.assertEqual(done.returncode, 1)
             self.assertIn("former release", done.stderr)
 
+    def test_a_creation_with_a_policy_waits_for_the_upgrade(self):
+        create = "keyspace create resident --regions region2 --voters 1".split()
+        with begin([NEW, NEW, FORMER[10].daemon()]) as cluster:
+            new = cluster.found().nodes[0]
+            self.assertIn("cluster upgrade", cli(*create, address=new.rpc, check=False).stderr)
+            restart(cluster, cluster.nodes[2], NEW)
+            self.assertEqual(upgrade(new).returncode, 0)
+            cli(*create, address=new.rpc)
+            restart(cluster, new, NEW)
+            self.assertIn("regions region2", cli("keyspace", "show", "resident", address=new.rpc).stdout)
+
     def test_a_new_cluster_begins_with_what_all_its_nodes_speak(self):
         for programs, wanted in (([NEW] * 3, LATEST), ([NEW, NEW, self.oldest], 1)):
             with begin(programs) as cluster:
