@@ -128,7 +128,8 @@ class FullDiskTest(KeyspaceCase):
         node.config.write_text(node.config.read_text() + f"disk: {{reserve_mb: {RESERVE_MB_MAX}}}\n")
         node.start()
         wait(lambda: all(" full " in cli("node", "list", address=it.rpc, check=False).stdout for it in self.cluster.nodes), 60, "a full disk")
-        for line in ("keyspace create t --regions region2,region3,region4", f"--timeout 2000 shard transfer 16 --to {full}", f"shard place 16 --voters {full} --plan"):
+        for line in ("keyspace create t --regions region2,region3,region4", f"--timeout 2000 shard transfer 16 --to {full}",
+                     f"shard place 16 --voters {full} --plan"):
             self.assertRegex(self.command(line, check=False).stderr, f"warning: node {full} .*has a full disk")
         self.assertIn("has a full disk", self.command("keyspace show t").stdout)
         self.command("keyspace create u --shards 8")
