@@ -196,12 +196,17 @@ class FullDiskTest(unittest.TestCase):
         node.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[pb.Mutation(delete=pb.Delete(key=b"k0"))]),
                                  timeout=10)
         self.assertIsNone(get(node, "t", b"k0"))
+        # A full leader hands over as long as it believes that another node has space.
+        wait(lambda: all(peer.disk_state == "full" for item in cluster.nodes for peer in item.admin.NodeList(pb.NodeListRequest(), timeout=10).nodes),
+             30, "three full disks, known to every node")
+        self.assertEqual(get(node, "t", b"before"), b"1")
         shard = Cluster.shards("t", node)[0]
         target = next(number for number in cluster.node_ids() if number != shard.leader)
-        node.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=shard.id, target_node=target), timeout=10)
+        cluster.node_ids()[shard.leader].admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=shard.id, target_node=target), timeout=10)
         wait(lambda: Cluster.shards("t", node)[0].leader == target, 10, "the transfer")
         cluster.create("u", shards=1)
         time.sleep(5)  # and the nodes stay up
+        self.assertEqual(Cluster.shards("t", node)[0].leader, target)
         self.assertTrue(all(item.alive for item in cluster.nodes))
         self.assertEqual(get(node, "t", b"before"), b"1")
         # Room again: writes come back by themselves.
