@@ -41,6 +41,7 @@ void backup_manifest_deinit(struct backup_manifest *self) {
     mem_free(self->cuts);
     mem_free(self->objects);
     bytes_unref(self->last_key);
+    json_decref(self->definition);
 }
 
 bool backup_manifest_has_ends(const struct backup_manifest *self) {
@@ -120,6 +121,7 @@ static json_t *encode(const struct backup_manifest *self) {
         cli_json_u64(object, "ttl_ms", self->ttl_ms);
         cli_json_u64(object, "rows_with_end", self->ending_rows);
     }
+    if (self->definition != NULL) { (void)json_object_set(object, "definition", self->definition); }
     (void)json_object_set_new(object, "crc32c", json_integer(crc_of(object)));
     return object;
 }
@@ -167,6 +169,8 @@ static struct bytes *get_key(const json_t *string) {
 static void decode(const json_t *object, struct backup_manifest *out) {
     const json_t *cuts = json_object_get(object, "cuts");
     const json_t *objects = json_object_get(object, "objects");
+    json_t *definition = json_object_get(object, "definition");
+    out->definition = json_is_object(definition) ? json_incref(definition) : NULL;
     get_text(object, "id", out->id, sizeof(out->id));
     get_text(object, "parent", out->parent, sizeof(out->parent));
     get_text(object, "keyspace", out->keyspace, sizeof(out->keyspace));

@@ -39,6 +39,7 @@ struct backup_manifest {
     struct bytes *last_key;  // of the last object; NULL without one
     struct digest state;   // of the keyspace at the timestamp, up to last_key until it is finished
     uint64_t ending_rows;  // those of `state` that have an end
+    json_t *definition;    // an object with the topics and the policy; NULL = none was saved
 };
 
 void backup_manifest_deinit(struct backup_manifest *self);
