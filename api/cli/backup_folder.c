@@ -1,70 +1,82 @@
 // SPDX-License-Identifier: Apache-2.0
-// The lock is the kernel's, on the folder itself, so it ends with its process.
+// The mark is an empty file, so that a full disk can still be pruned.
 #include "api/cli/backup_folder.h"
 
-#include "api/cli/output.h"
-
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <fnmatch.h>
-#include <string.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-enum status backup_folder_make(const char *path, struct err *err) {
-    char part[PATH_MAX];
-    const size_t size = strlen(path);
-    if (size == 0 || size >= sizeof(part) / 2) {
-        return backup_io_error(path, size == 0 ? ENOENT : ENAMETOOLONG, err);
+#define MARK_FILE     "REMOVING"
+#define PARTIAL_FILES "*.part-??????"
+
+static enum status remove_like(struct backup_store *store, struct backup_path pattern,
+                               json_t *names, struct err *err) {
+    enum status st = STATUS_OK;
+    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
+         it = json_object_iter_next(names, it)) {
+        const struct backup_path path = {pattern.folder, json_object_iter_key(it)};
+        if (fnmatch(pattern.file, path.file, 0) == 0) { st = store->remove(store, path, err); }
     }
-    for (size_t end = 1; end <= size; end++) {
-        if (end < size && path[end] != '/') { continue; }
-        (void)snprintf(part, sizeof(part), "%.*s", (int)end, path);
-        if (access(part, F_OK) == 0) { continue; }
-        if ((mkdir(part, 0777) != 0 && errno != EEXIST) || !output_sync_folder(part)) {
-            return backup_io_error(part, errno, err);
+    return st;
+}
+
+enum status backup_folder_lock(const struct backup_manifest *backup, struct err *err) {
+    struct backup_store *store = backup->store;
+    json_t *names = json_object();
+    enum status st = store->lock != NULL ? store->lock(store, backup->folder, err) : STATUS_OK;
+    if (st == STATUS_OK) { st = store->list(store, backup->folder, names, err); }
+    if (st == STATUS_OK && json_object_get(names, BACKUP_MANIFEST_FILE) != NULL) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION, "backup %s has just been finished",
+                     backup->id);
+    }
+    if (st == STATUS_OK) {
+        st = remove_like(store, (struct backup_path){backup->folder, PARTIAL_FILES}, names, err);
+    }
+    json_decref(names);
+    return st;
+}
+
+enum status backup_folder_check(const struct backup_manifest *backup, struct err *err) {
+    char name[BACKUP_NAME_SIZE];
+    json_t *names = json_object();
+    enum status st = backup->store->list(backup->store, backup->folder, names, err);
+    for (size_t i = 0; i < backup->object_count && st == STATUS_OK; i++) {
+        if (json_object_get(names, backup_object_name(&backup->objects[i], i, name)) == NULL) {
+            st = err_set(err, STATUS_CORRUPT, "backup %s: object %s is missing", backup->id, name);
         }
     }
-    return STATUS_OK;
+    json_decref(names);
+    return st;
 }
 
-// A file system without locks is used without one.
-enum status backup_folder_lock(const struct backup_manifest *backup, int *out_fd, struct err *err) {
-    const int fd = open(backup->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) { return backup_io_error(backup->path, errno, err); }
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        (void)close(fd);
-        return err_set(err, STATUS_FAILED_PRECONDITION, "backup %s is being written", backup->id);
-    }
-    if (!backup->finished && faccessat(fd, "MANIFEST", F_OK, 0) == 0) {
-        (void)close(fd);
-        return err_set(err, STATUS_FAILED_PRECONDITION, "backup %s has just been finished",
-                       backup->id);
-    }
-    *out_fd = fd;
-    return STATUS_OK;
+enum status backup_folder_mark(struct backup_store *store, const char *folder, struct err *err) {
+    return backup_store_put(store, (struct backup_path){folder, MARK_FILE}, SLICE_EMPTY, err);
 }
 
-static void remove_like(const struct backup_manifest *backup, const char *pattern) {
-    DIR *folder = opendir(backup->path);
-    if (folder == NULL) { return; }
-    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
-        if (fnmatch(pattern, entry->d_name, 0) == 0) {
-            (void)unlinkat(dirfd(folder), entry->d_name, 0);
+// Looks in the opposite order to a sweep, so that one cannot slip between the two steps.
+enum status backup_folder_stays(const struct backup_manifest *backup, bool *out, struct err *err) {
+    struct backup_path path = {backup->folder, MARK_FILE};
+    bool marked = false;
+    *out = false;
+    const enum status st = backup_store_has(backup->store, path, &marked, err);
+    path.file = BACKUP_MANIFEST_FILE;
+    return st == STATUS_OK && !marked ? backup_store_has(backup->store, path, out, err) : st;
+}
+
+enum status backup_folder_sweep(struct backup_store *store, const char *folder, struct err *err) {
+    static const char *const order[] = {BACKUP_PROGRESS_FILE, BACKUP_MANIFEST_FILE, "[0-9]*.rows",
+                                        PARTIAL_FILES, MARK_FILE};
+    json_t *names = json_object();
+    enum status st = store->list(store, folder, names, err);
+    if (json_object_get(names, MARK_FILE) != NULL) {
+        for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && st == STATUS_OK; i++) {
+            st = remove_like(store, (struct backup_path){folder, order[i]}, names, err);
         }
+        if (st == STATUS_OK) { st = store->remove(store, (struct backup_path){folder, ""}, err); }
     }
-    (void)closedir(folder);
-}
-
-void backup_folder_tidy(const struct backup_manifest *backup) {
-    remove_like(backup, "*.part-??????");
+    json_decref(names);
+    return st;
 }
 
 enum status backup_folder_remove(const struct backup_manifest *backup, struct err *err) {
-    backup_folder_tidy(backup);
-    remove_like(backup, "[0-9]*.rows");
-    remove_like(backup, "progress");
-    return rmdir(backup->path) == 0 ? STATUS_OK : backup_io_error(backup->path, errno, err);
+    const enum status st = backup_folder_mark(backup->store, backup->folder, err);
+    return st == STATUS_OK ? backup_folder_sweep(backup->store, backup->folder, err) : st;
 }

@@ -1,29 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_manifest.h - what one backup consists of, and the backups of a directory.
+// backup_manifest.h - what one backup consists of.
 // Invariants: a backup exists once its MANIFEST does. Until then the same text lies in `progress`,
 //             and names only objects that are durable.
-// Ownership:  a manifest owns all that it points to.
+// Ownership:  a manifest owns all that it points to, except its store.
 // Thread:     one.
 // See:        docs/BACKUP.md; tests/e2e/backup_test.py
 #pragma once
 
-#include "api/cli/cli.h"
+#include "api/cli/backup_store.h"
 #include "api/cli/digest.h"
 
 #include <limits.h>
 
-enum { BACKUP_ID_SIZE = 96, BACKUP_NAME_SIZE = 64, BACKUP_SHA256_TEXT_SIZE = 65 };
+#define BACKUP_MANIFEST_FILE "MANIFEST"
+#define BACKUP_PROGRESS_FILE "progress"
 
-// One file of rows. Its name is its place in the list.
+enum {
+    BACKUP_ID_SIZE = 96,
+    BACKUP_NAME_SIZE = 64,
+    BACKUP_SHA256_TEXT_SIZE = 65,
+    BACKUP_CLUSTER_ID_SIZE = 33,
+};
+
+// One file of rows. Its name is its place in the list, and its salt.
 struct backup_object {
     uint64_t size;
     uint64_t rows;
     char sha256[BACKUP_SHA256_TEXT_SIZE];
+    char salt[BACKUP_SALT_TEXT_SIZE];  // empty before format 3
 };
 
 struct backup_manifest {
-    char path[PATH_MAX];  // of its folder
+    struct backup_store *store;
+    char folder[NAME_MAX + 1];
     bool finished;
+    bool salted;  // format 3
+    bool compressed;
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];  // in hexadecimal; empty = not recorded
     char id[BACKUP_ID_SIZE];
     char parent[BACKUP_ID_SIZE];  // empty = a full backup
     char keyspace[BACKUP_NAME_SIZE];
@@ -45,25 +58,20 @@ struct backup_manifest {
 void backup_manifest_deinit(struct backup_manifest *self);
 // Writes `progress`, or the MANIFEST of a finished one.
 NODISCARD enum status backup_manifest_write(const struct backup_manifest *self, struct err *err);
+// Reads one of the two, given `store` and `folder`. NOT_FOUND: the folder has neither.
+// FAILED_PRECONDITION: the store's key, or its lack of one, does not fit.
+NODISCARD enum status backup_manifest_read(struct backup_manifest *self, struct err *err);
+// The same without I/O. Decoding also needs `finished`, and changes nothing if it fails.
+void backup_manifest_encode(const struct backup_manifest *self, struct buf *out);
+NODISCARD enum status backup_manifest_decode(struct backup_manifest *self, struct slice text,
+                                             struct err *err);
+// Returns the age of its timestamp by this machine's clock; 0 if it is in the future.
+uint64_t backup_manifest_age_us(const struct backup_manifest *self);
 // Returns whether the keyspace had a ttl, or a row with an end.
 bool backup_manifest_has_ends(const struct backup_manifest *self);
 // Returns the bytes of its own objects.
 uint64_t backup_manifest_size(const struct backup_manifest *self);
 // Returns what the commands print of it.
 json_t *backup_manifest_json(const struct backup_manifest *self);
-void backup_object_path(const struct backup_manifest *self, size_t place, char out[PATH_MAX]);
-// Sets STATUS_IO, with the path and the text of an errno.
-enum status backup_io_error(const char *path, int error, struct err *err);
-
-// The backups of a directory, finished or not, the oldest first.
-struct backup_shelf {
-    struct backup_manifest *items;
-    size_t count;
-    uint32_t unreadable;  // manifests that are left out
-    struct err why;       // of the first of them
-};
-// Passes over folders with neither file. The caller ends the shelf, whatever the status.
-NODISCARD enum status backup_shelf_read(const char *dir, struct backup_shelf *out, struct err *err);
-void backup_shelf_deinit(struct backup_shelf *self);
-// Finds a finished backup; NULL = none has this id.
-const struct backup_manifest *backup_shelf_find(const struct backup_shelf *self, const char *id);
+const char *backup_object_name(const struct backup_object *object, size_t place,
+                               char out[BACKUP_NAME_SIZE]);

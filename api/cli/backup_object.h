@@ -10,7 +10,8 @@
 
 #include <openssl/evp.h>
 
-// block: u32 size | u32 CRC32C of the rows | rows        little-endian
+// block: u32 size | u32 CRC32C of the object's salt and the body | body        little-endian
+// body:  rows, in format 3 optionally compressed and then encrypted
 // row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value | varint end
 //        The end is there only when the type has the bit BACKUP_ENDS.
 enum {
@@ -20,6 +21,20 @@ enum {
     BACKUP_ENDS = 64,
     BACKUP_GONE = 255,
 };
+
+// Encodes or decodes the blocks of one object, in their order.
+struct backup_codec {
+    bool compressed;
+    bool encrypted;
+    uint32_t crc;  // of the salt
+    struct backup_cipher cipher;
+};
+void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,
+                       size_t place, const char *salt);
+// Both replace the contents of `out`. A block includes its head. CORRUPT.
+void backup_block_encode(struct backup_codec *self, struct slice rows, struct buf *out);
+NODISCARD enum status backup_block_decode(struct backup_codec *self, struct slice block,
+                                          struct buf *out);
 
 // The SHA-256 of an object. All zero at first.
 struct backup_sum {

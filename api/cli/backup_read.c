@@ -7,7 +7,10 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
 
-#include <errno.h>
+#include <string.h>
+
+// Large reads save requests to S3. The backups of a chain share a budget for them.
+enum { READ_SIZE_MAX = 4 << 20, CHAIN_READ_SIZE_MAX = 32 << 20 };
 
 void backup_row_digest(struct digest *digest, const struct backup_row *row) {
     digest_add(digest, row->key, row->value);
@@ -29,24 +32,41 @@ bool backup_digests_equal(const struct digest *a, const struct digest *b) {
 struct reader {
     const struct backup_manifest *manifest;
     size_t place;  // of the object that is open, or the next
-    FILE *file;
+    size_t read_size;
+    uint64_t offset;  // of the next read from the store
+    bool at_end;      // the store has no more of the object
+    struct buf window;
+    struct slice unread;  // the end of the window
+    struct backup_codec codec;
     struct backup_sum sum;
-    uint8_t *block;
+    struct buf block;
     struct codec_reader rows;
     struct backup_row row;
     bool used;  // the row has been passed, or none has been read yet
 };
 
+static void reader_init(struct reader *self, const struct backup_manifest *manifest,
+                        uint32_t chain_length) {
+    const size_t share = CHAIN_READ_SIZE_MAX / chain_length;
+    *self = (struct reader){.manifest = manifest,
+                            .read_size = share < READ_SIZE_MAX ? share : READ_SIZE_MAX,
+                            .used = true};
+    buf_init(&self->window, TEXT_BUF_MAX);
+    buf_init(&self->block, TEXT_BUF_MAX);
+}
+
 static enum status damaged(const struct reader *self, const char *how, struct err *err) {
-    return err_set(err, STATUS_CORRUPT, "backup %s: object %06zu.rows %s", self->manifest->id,
-                   self->place + 1, how);
+    char name[BACKUP_NAME_SIZE];
+    return err_set(err, STATUS_CORRUPT, "backup %s: object %s %s", self->manifest->id,
+                   backup_object_name(&self->manifest->objects[self->place], self->place, name),
+                   how);
 }
 
 static enum status end_object(struct reader *self, struct err *err) {
     char sum[BACKUP_SHA256_TEXT_SIZE];
     backup_sum_end(&self->sum, sum);
-    (void)fclose(self->file);
-    self->file = NULL;
+    self->offset = 0;
+    self->at_end = false;
     if (!slice_equal(slice_from_string(sum),
                      slice_from_string(self->manifest->objects[self->place].sha256))) {
         return damaged(self, "is not the one that the manifest names", err);
@@ -55,28 +75,46 @@ static enum status end_object(struct reader *self, struct err *err) {
     return STATUS_OK;
 }
 
+// Makes `size` bytes unread, unless the object ends first.
+static enum status fill(struct reader *self, size_t size, struct err *err) {
+    const struct backup_manifest *manifest = self->manifest;
+    const size_t kept = self->unread.size;
+    if (kept >= size || self->at_end) { return STATUS_OK; }
+    char name[BACKUP_NAME_SIZE];
+    const struct backup_path path = {
+        manifest->folder, backup_object_name(&manifest->objects[self->place], self->place, name)};
+    const struct backup_range range = {self->offset, size - kept + self->read_size};
+    if (kept > 0) { memmove(self->window.data, self->unread.data, kept); }
+    buf_reset(&self->window);
+    buf_filled(&self->window, kept);
+    const enum status st = manifest->store->get(manifest->store, path, range, &self->window, err);
+    self->unread = buf_slice(&self->window);
+    self->offset += self->window.size - kept;
+    self->at_end = self->window.size - kept < range.size;
+    return st == STATUS_NOT_FOUND ? damaged(self, "is missing", err) : st;
+}
+
 static enum status read_block(struct reader *self, struct err *err) {
-    char path[PATH_MAX];
-    uint8_t head[BACKUP_BLOCK_HEAD_SIZE] = {0};
-    backup_object_path(self->manifest, self->place, path);
-    if (self->file == NULL) { self->file = fopen(path, "re"); }
-    if (self->file == NULL) { return backup_io_error(path, errno, err); }
-    const size_t got = fread(head, 1, sizeof(head), self->file);
-    if (ferror(self->file)) { return backup_io_error(path, errno, err); }
-    if (got == 0) { return end_object(self, err); }
-    const uint64_t word = codec_load_u64(head);
-    const size_t size = (uint32_t)word;
-    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
-    self->block = mem_realloc(self->block, size);
-    if (got < sizeof(head) || fread(self->block, 1, size, self->file) < size) {
-        return ferror(self->file) ? backup_io_error(path, errno, err)
-                                  : damaged(self, "ends too early", err);
+    const struct backup_manifest *manifest = self->manifest;
+    if (self->offset == 0) {
+        backup_codec_init(&self->codec, manifest, self->place, manifest->objects[self->place].salt);
     }
-    const struct slice rows = slice_make(self->block, size);
-    if (crc32c_extend(0, rows) != word >> 32) { return damaged(self, "is damaged", err); }
-    backup_sum_add(&self->sum, slice_make(head, sizeof(head)));
-    backup_sum_add(&self->sum, rows);
-    codec_reader_init(&self->rows, rows);
+    enum status st = fill(self, BACKUP_BLOCK_HEAD_SIZE, err);
+    if (st != STATUS_OK) { return st; }
+    if (self->unread.size == 0) { return end_object(self, err); }
+    if (self->unread.size < BACKUP_BLOCK_HEAD_SIZE) { return damaged(self, "ends too early", err); }
+    const size_t size = codec_load_u32(self->unread.data);
+    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
+    st = fill(self, BACKUP_BLOCK_HEAD_SIZE + size, err);
+    if (st != STATUS_OK) { return st; }
+    const struct slice block = slice_make(self->unread.data, BACKUP_BLOCK_HEAD_SIZE + size);
+    if (self->unread.size < block.size) { return damaged(self, "ends too early", err); }
+    if (backup_block_decode(&self->codec, block, &self->block) != STATUS_OK) {
+        return damaged(self, manifest->salted ? "is damaged or was replaced" : "is damaged", err);
+    }
+    backup_sum_add(&self->sum, block);
+    self->unread = slice_make(block.data + block.size, self->unread.size - block.size);
+    codec_reader_init(&self->rows, buf_slice(&self->block));
     return STATUS_OK;
 }
 
@@ -148,10 +186,10 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
 static void rewind_chain(struct backup_source *source) {
     struct chain *self = (struct chain *)source;
     for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
-        if (it->file != NULL) { (void)fclose(it->file); }
+        buf_deinit(&it->window);
         backup_sum_deinit(&it->sum);
-        mem_free(it->block);
-        *it = (struct reader){.manifest = it->manifest, .used = true};
+        buf_deinit(&it->block);
+        reader_init(it, it->manifest, self->count);
     }
     digest_init(&self->state);
 }
@@ -185,7 +223,7 @@ enum status backup_source_open(const struct backup_shelf *shelf,
     struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
     self->source = (struct backup_source){next, rewind_chain, close_chain};
     for (; self->count < count; backup = backup_shelf_find(shelf, backup->parent)) {
-        self->readers[self->count++] = (struct reader){.manifest = backup, .used = true};
+        reader_init(&self->readers[self->count++], backup, count);
     }
     *out = &self->source;
     return STATUS_OK;

@@ -7,7 +7,7 @@
 // See:        docs/BACKUP.md; tests/e2e/backup_test.py
 #pragma once
 
-#include "api/cli/backup_manifest.h"
+#include "api/cli/backup_shelf.h"
 #include "api/client/lightcone.h"
 
 enum { BACKUP_CHAIN_MAX = 256 };

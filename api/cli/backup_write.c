@@ -1,23 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // An object gets its name when it is whole and durable; only then `progress` lists it.
+#include "api/cli/backup_folder.h"
 #include "api/cli/backup_object.h"
-#include "api/cli/output.h"
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
-
-#include <errno.h>
 
 struct backup_writer {
     struct backup_manifest *manifest;
     uint64_t object_size;
-    char path[PATH_MAX];  // of the object that is open; empty = none is
-    struct output output;
+    bool open;  // the store has begun the object
+    struct backup_codec codec;
     struct backup_object object;
     struct backup_sum sum;
     struct buf block;
+    struct buf encoded;
     struct buf last_key;
 };
 
@@ -51,52 +49,51 @@ struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uin
     self->manifest = manifest;
     self->object_size = object_size;
     buf_init(&self->block, BACKUP_BLOCK_SIZE_MAX);
+    buf_init(&self->encoded, TEXT_BUF_MAX);
     buf_init(&self->last_key, TEXT_BUF_MAX);
     return self;
 }
 
 void backup_writer_destroy(struct backup_writer *self) {
-    if (self->path[0] != '\0') { (void)output_close(&self->output, false); }
+    if (self->open) { self->manifest->store->abort(self->manifest->store); }
     backup_sum_deinit(&self->sum);
     buf_deinit(&self->block);
+    buf_deinit(&self->encoded);
     buf_deinit(&self->last_key);
     mem_free(self);
 }
 
-static bool put(struct backup_writer *self, struct slice bytes) {
-    backup_sum_add(&self->sum, bytes);
-    self->object.size += bytes.size;
-    return fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size;
+// With the salt in the name, two processes that resume one backup cannot overwrite each other.
+static enum status begin_object(struct backup_writer *self, struct err *err) {
+    const struct backup_manifest *manifest = self->manifest;
+    char name[BACKUP_NAME_SIZE];
+    if (manifest->salted) { backup_salt_make(self->object.salt); }
+    backup_codec_init(&self->codec, manifest, manifest->object_count, self->object.salt);
+    const struct backup_path path = {
+        manifest->folder, backup_object_name(&self->object, manifest->object_count, name)};
+    const enum status st = manifest->store->begin(manifest->store, path, err);
+    self->open = st == STATUS_OK;
+    return st;
 }
 
 static enum status end_block(struct backup_writer *self, struct err *err) {
-    const struct slice rows = buf_slice(&self->block);
-    if (rows.size == 0) { return STATUS_OK; }
-    if (self->path[0] == '\0') {
-        backup_object_path(self->manifest, self->manifest->object_count, self->path);
-        const int error = output_open(&self->output, self->path);
-        if (error != 0) {
-            (void)backup_io_error(self->path, error, err);
-            self->path[0] = '\0';
-            return STATUS_IO;
-        }
-    }
-    uint8_t head[BACKUP_BLOCK_HEAD_SIZE];
-    codec_store_u64(head, rows.size | (uint64_t)crc32c_extend(0, rows) << 32);
-    if (!put(self, slice_make(head, sizeof(head))) || !put(self, rows)) {
-        return backup_io_error(self->path, errno, err);
-    }
+    struct backup_store *store = self->manifest->store;
+    if (self->block.size == 0) { return STATUS_OK; }
+    const enum status st = self->open ? STATUS_OK : begin_object(self, err);
+    if (st != STATUS_OK) { return st; }
+    backup_block_encode(&self->codec, buf_slice(&self->block), &self->encoded);
     buf_reset(&self->block);
-    return STATUS_OK;
+    backup_sum_add(&self->sum, buf_slice(&self->encoded));
+    self->object.size += self->encoded.size;
+    return store->append(store, buf_slice(&self->encoded), err);
 }
 
 static enum status end_object(struct backup_writer *self, struct err *err) {
     struct backup_manifest *manifest = self->manifest;
     enum status st = end_block(self, err);
-    if (st != STATUS_OK || self->path[0] == '\0') { return st; }
-    const int error = output_close(&self->output, true);
-    if (error != 0) { st = backup_io_error(self->path, error, err); }
-    self->path[0] = '\0';
+    if (st != STATUS_OK || !self->open) { return st; }
+    self->open = false;
+    st = manifest->store->commit(manifest->store, err);
     if (st != STATUS_OK) { return st; }
     backup_sum_end(&self->sum, self->object.sha256);
     manifest->objects =
@@ -130,7 +127,8 @@ enum status backup_writer_add(struct backup_writer *self, const struct backup_ro
 }
 
 enum status backup_writer_finish(struct backup_writer *self, struct err *err) {
-    const enum status st = end_object(self, err);
+    enum status st = end_object(self, err);
+    if (st == STATUS_OK) { st = backup_folder_check(self->manifest, err); }
     self->manifest->finished = st == STATUS_OK;
     return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
 }

@@ -3,6 +3,7 @@
 // which are read beside it. So the cluster keeps nothing between two backups.
 #include "api/cli/backup_folder.h"
 #include "api/cli/backup_live.h"
+#include "api/cli/backup_origin.h"
 #include "api/cli/commands.h"
 #include "api/cli/progress.h"
 #include "api/cli/retain.h"
@@ -13,7 +14,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 struct creating {
     struct cli *cli;
@@ -21,7 +21,6 @@ struct creating {
     struct backup_shelf shelf;
     struct backup_manifest fresh;
     struct backup_manifest *backup;  // that one, or one of the shelf
-    int lock;
     struct backup_writer *writer;
     struct backup_source *parent;  // NULL for a full backup
     struct backup_row old;         // at which the parent stands
@@ -34,7 +33,7 @@ static struct backup_manifest *latest(struct creating *self, bool finished) {
     for (size_t i = self->shelf.count; i > 0; i--) {
         struct backup_manifest *it = &self->shelf.items[i - 1];
         if (strcmp(it->keyspace, args_operand(&self->cli->args, 0)) == 0 &&
-            (it->finished || !finished)) {
+            !backup_is_foreign(it, self->fresh.cluster_id) && (it->finished || !finished)) {
             return it->finished == finished ? it : NULL;
         }
     }
@@ -51,6 +50,10 @@ static enum status choose_parent(struct creating *self) {
         return err_set(&self->err, STATUS_NOT_FOUND, "--since: the directory has no backup %.100s",
                        since);
     }
+    if (parent != NULL && backup_is_foreign(parent, self->fresh.cluster_id)) {
+        cli_warn(self->cli, "this is a full backup: %s is from another cluster", parent->id);
+        return STATUS_OK;
+    }
     const uint32_t length = parent != NULL ? backup_chain_length(&self->shelf, parent) : 0;
     if (length == 0 || length >= BACKUP_CHAIN_MAX) {
         cli_warn(self->cli, "this is a full backup: %s",
@@ -63,7 +66,7 @@ static enum status choose_parent(struct creating *self) {
     return STATUS_OK;
 }
 
-static void give_name(struct backup_manifest *backup, const char *dir) {
+static void give_name(struct backup_manifest *backup) {
     const uint64_t us = hlc_wall_us((struct hlc_ts){backup->timestamp});
     const time_t seconds = (time_t)(us / 1000000);
     char time_text[20];
@@ -71,7 +74,7 @@ static void give_name(struct backup_manifest *backup, const char *dir) {
     (void)strftime(time_text, sizeof(time_text), "%Y%m%d-%H%M%S", gmtime_r(&seconds, &parts));
     (void)snprintf(backup->id, sizeof(backup->id), "%s-%s-%04x", backup->keyspace, time_text,
                    (unsigned)(backup->pin >> 48));
-    (void)snprintf(backup->path, sizeof(backup->path), "%s/%s", dir, backup->id);
+    memcpy(backup->folder, backup->id, sizeof(backup->id));
 }
 
 static enum status begin_anew(struct creating *self) {
@@ -80,9 +83,12 @@ static enum status begin_anew(struct creating *self) {
     if (st == STATUS_OK) { st = backup_describe(&self->session, backup, &self->err); }
     if (st == STATUS_OK) { st = backup_pin(&self->session, backup, &self->err); }
     if (st != STATUS_OK) { return st; }
-    give_name(backup, args_text(&self->cli->args, "to"));
-    st = backup_folder_make(backup->path, &self->err);
-    if (st == STATUS_OK) { st = backup_folder_lock(backup, &self->lock, &self->err); }
+    give_name(backup);
+    backup->store = self->shelf.store;
+    backup->compressed = args_flag(&self->cli->args, "compress");
+    backup->salted =
+        backup->compressed || backup->store->key.size > 0 || backup->store->lock == NULL;
+    st = backup_folder_lock(backup, &self->err);
     return st == STATUS_OK ? backup_manifest_write(backup, &self->err) : st;
 }
 
@@ -90,30 +96,60 @@ static enum status begin_anew(struct creating *self) {
 static enum status resume(struct creating *self) {
     struct backup_manifest *backup = latest(self, false);
     if (backup == NULL || backup->keyspace_id != self->session.keyspace) { return STATUS_OK; }
-    enum status st = backup_folder_lock(backup, &self->lock, &self->err);
+    enum status st = backup_folder_lock(backup, &self->err);
     if (st == STATUS_OK) { st = backup_pin(&self->session, backup, &self->err); }
-    if (st == STATUS_OK) {
-        backup_folder_tidy(backup);
-        self->backup = backup;
-    }
+    if (st == STATUS_OK) { self->backup = backup; }
     if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
     cli_warn(self->cli, "backup %s begins anew: the cluster no longer has its timestamp",
              backup->id);
     st = retain_release(&self->session, backup->pin, &self->err);
     if (st == STATUS_OK) { st = backup_folder_remove(backup, &self->err); }
-    (void)close(self->lock);
-    self->lock = -1;
     return st;
 }
 
+// Call it once `progress` names the parent; command_backup_prune.c explains why. A backup that
+// has objects passed this check before it wrote them.
+static enum status confirm_parent(struct creating *self) {
+    struct backup_manifest *backup = self->backup;
+    if (backup->parent[0] == '\0' || backup->object_count > 0) { return STATUS_OK; }
+    const struct backup_manifest *parent = backup_shelf_find(&self->shelf, backup->parent);
+    bool stays = false;
+    const enum status st =
+        parent != NULL ? backup_folder_stays(parent, &stays, &self->err) : STATUS_OK;
+    if (st != STATUS_OK || stays || MUTANT(BUILDS_ON_PRUNED)) { return st; }
+    cli_warn(self->cli, "this is a full backup: %s is being removed", backup->parent);
+    backup->parent[0] = '\0';
+    return backup_manifest_write(backup, &self->err);
+}
+
+static enum status open_shelf(struct creating *self) {
+    const struct args *args = &self->cli->args;
+    struct backup_shelf *shelf = &self->shelf;
+    const enum status st = backup_shelf_open(args, args_text(args, "to"), true, shelf, &self->err);
+    if (st != STATUS_OK) { return st; }
+    if (args_number(args, "object-size") > shelf->store->object_size_max) {
+        return err_set(&self->err, STATUS_INVALID_ARGUMENT,
+                       "--object-size: this destination allows at most %" PRIu64,
+                       shelf->store->object_size_max);
+    }
+    // A forgotten --key-file must not put plain rows among encrypted backups.
+    if (shelf->why.status == STATUS_FAILED_PRECONDITION) {
+        return err_set(&self->err, shelf->why.status,
+                       "%.190s; all backups in a directory must use the same key",
+                       shelf->why.message);
+    }
+    if (shelf->unreadable > 0) { cli_warn(self->cli, "%s", shelf->why.message); }
+    return STATUS_OK;
+}
+
 static enum status begin(struct creating *self) {
-    const char *dir = args_text(&self->cli->args, "to");
-    enum status st = backup_folder_make(dir, &self->err);
-    if (st == STATUS_OK) { st = backup_shelf_read(dir, &self->shelf, &self->err); }
-    if (self->shelf.unreadable > 0) { cli_warn(self->cli, "%s", self->shelf.why.message); }
+    enum status st = open_shelf(self);
+    if (st == STATUS_OK) {
+        st = backup_origin_ask(&self->session, self->fresh.cluster_id, &self->err);
+    }
     if (st == STATUS_OK && args_flag(&self->cli->args, "resume")) { st = resume(self); }
     if (st == STATUS_OK && self->backup == NULL) { st = begin_anew(self); }
-    return st;
+    return st == STATUS_OK ? confirm_parent(self) : st;
 }
 
 // --- The rows
@@ -226,13 +262,12 @@ static enum cli_exit create(struct creating *self) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct creating self = {.cli = cli, .lock = -1};
+    struct creating self = {.cli = cli};
     if (!args_has(&cli->args, "to")) { return cli_usage(cli, "give the directory: --to DIR"); }
     enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &self.session);
     if (exit != CLI_OK) { return exit; }
     exit = create(&self);
-    if (self.lock >= 0) { (void)close(self.lock); }
     backup_manifest_deinit(&self.fresh);
     backup_shelf_deinit(&self.shelf);
     session_close(&self.session);
@@ -243,7 +278,7 @@ static const struct args_option options[] = {
     {.name = "to",
      .kind = ARGS_TEXT,
      .placeholder = "DIR",
-     .help = "the directory of backups; it is made if it is missing"},
+     .help = "a directory, which is created if missing, or s3://BUCKET/PREFIX"},
     {.name = "since",
      .kind = ARGS_TEXT,
      .placeholder = "last|ID",
@@ -259,6 +294,9 @@ static const struct args_option options[] = {
      .fallback = "64M",
      .number_min = 1000,
      .number_max = 4000000000},
+    {.name = "compress", .kind = ARGS_FLAG, .help = "compress the rows with zstd"},
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
 };
 
 const struct cli_command commands_backup_create = {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads manifests only, and needs no cluster.
-#include "api/cli/backup_manifest.h"
+#include "api/cli/backup_shelf.h"
 #include "api/cli/commands.h"
 #include "api/cli/text.h"
 
@@ -11,7 +11,8 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf) {
                                                   {.title = "TIMESTAMP"},
                                                   {.title = "ROWS", .right = true},
                                                   {.title = "SIZE", .right = true},
-                                                  {.title = "KIND", .elastic = true}};
+                                                  {.title = "KIND", .elastic = true},
+                                                  {.title = "CLUSTER"}};
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
@@ -23,6 +24,7 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf) {
         table_cell(&table, "%s", text_format_size(backup_manifest_size(it), text));
         table_cell(&table, "%s%s%s", it->finished ? "" : "unfinished, ",
                    it->parent[0] != '\0' ? "on top of " : "full", it->parent);
+        table_cell(&table, "%.8s", it->cluster_id[0] != '\0' ? it->cluster_id : "-");
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -41,7 +43,9 @@ static void print_json(struct cli *cli, const struct backup_shelf *shelf) {
 static enum cli_exit run(struct cli *cli) {
     struct backup_shelf shelf;
     struct err err = {0};
-    if (backup_shelf_read(args_operand(&cli->args, 0), &shelf, &err) != STATUS_OK) {
+    if (backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err) !=
+        STATUS_OK) {
+        backup_shelf_deinit(&shelf);
         return cli_fail_err(cli, &err, NULL);
     }
     (cli->format == CLI_JSON ? print_json : print_table)(cli, &shelf);
@@ -49,6 +53,11 @@ static enum cli_exit run(struct cli *cli) {
     backup_shelf_deinit(&shelf);
     return CLI_OK;
 }
+
+static const struct args_option options[] = {
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
+};
 
 const struct cli_command commands_backup_list = {
     .noun = "backup",
@@ -59,5 +68,6 @@ const struct cli_command commands_backup_list = {
     .examples = "  lightcone backup list /srv/backups\n",
     .operand_min = 1,
     .operand_max = 1,
+    .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
 };

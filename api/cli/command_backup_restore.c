@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
+#include "api/cli/backup_origin.h"
 #include "api/cli/backup_restore.h"
 #include "api/cli/commands.h"
 #include "api/cli/read_options.h"
@@ -21,44 +22,64 @@ static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
     return exit;
 }
 
+struct wanted {
+    uint64_t at;  // 0 = the newest
+    char origin[BACKUP_CLUSTER_ID_SIZE];
+};
+
 // Takes the newest that fits. A manifest that cannot be read may be that one, so it is an error.
-static enum status choose(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
-                          const struct backup_manifest **out, struct err *err) {
+static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
+                          const struct wanted *wanted, const struct backup_manifest **out,
+                          struct err *err) {
     const char *id = args_text(&cli->args, "backup");
     const char *keyspace = args_text(&cli->args, "keyspace");
-    if (id == NULL && shelf->unreadable > 0) {
-        return err_set(err, shelf->why.status, "%.150s; name another with --backup",
-                       shelf->why.message);
+    const struct backup_manifest *any = NULL;  // of whichever cluster
+    if (shelf->unreadable > 0 && (id == NULL || backup_shelf_find(shelf, id) == NULL)) {
+        return err_set(err, shelf->why.status, "%.220s%s", shelf->why.message,
+                       shelf->count > 0 ? "; name another with --backup" : "");
     }
     for (size_t n = 0; n < shelf->count; n++) {
         const struct backup_manifest *it = &shelf->items[n];
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
             (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) ||
-            (at != 0 && it->timestamp > at)) {
+            (wanted->at != 0 && it->timestamp > wanted->at)) {
             continue;
         }
-        if (*out != NULL && strcmp((*out)->keyspace, it->keyspace) != 0) {
+        if (any != NULL && strcmp(any->keyspace, it->keyspace) != 0) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "there are backups of %s and of %s: give --keyspace", (*out)->keyspace,
+                           "there are backups of %s and of %s: give --keyspace", any->keyspace,
                            it->keyspace);
         }
-        *out = it;
+        any = it;
+        if (backup_origin_fits(it, wanted->origin)) { *out = it; }
     }
+    if (*out == NULL && any != NULL) { return backup_origin_ambiguous(err); }
     return *out != NULL ? STATUS_OK
                         : err_set(err, STATUS_NOT_FOUND, "there is no such finished backup");
 }
 
-static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
-    struct backup_shelf shelf;
+static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
+    struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
     struct backup_source *rows = NULL;
     struct err err = {0};
-    enum status st = backup_shelf_read(args_operand(&cli->args, 0), &shelf, &err);
-    if (st == STATUS_OK) { st = choose(cli, &shelf, at, &backup, &err); }
-    if (st == STATUS_OK) { st = backup_source_open(&shelf, backup, &rows, &err); }
-    const enum cli_exit exit = st == STATUS_OK && backup != NULL && rows != NULL
-                                   ? restore(cli, backup, rows)
-                                   : cli_fail_err(cli, &err, "lightcone backup list DIR");
+    const enum cli_exit exit =
+        backup_origin_required(cli, shelf, args_text(&cli->args, "keyspace"), wanted.origin);
+    if (exit != CLI_OK) { return exit; }
+    enum status st = choose(cli, shelf, &wanted, &backup, &err);
+    if (st == STATUS_OK) { st = backup_source_open(shelf, backup, &rows, &err); }
+    return st == STATUS_OK && backup != NULL && rows != NULL
+               ? restore(cli, backup, rows)
+               : cli_fail_err(cli, &err, "lightcone backup list DIR");
+}
+
+static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
+    struct backup_shelf shelf;
+    struct err err = {0};
+    const enum status st =
+        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
+    const enum cli_exit exit =
+        st == STATUS_OK ? from_shelf(cli, &shelf, at) : cli_fail_err(cli, &err, NULL);
     backup_shelf_deinit(&shelf);
     return exit;
 }
@@ -138,6 +159,8 @@ static const struct args_option options[] = {
      .number_min = 1,
      .number_max = 7},
     BACKUP_RATE_OPTION,
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
 };
 
 const struct cli_command commands_backup_restore = {

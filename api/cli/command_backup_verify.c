@@ -2,10 +2,13 @@
 // Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
 #include "api/cli/backup_folder.h"
 #include "api/cli/backup_live.h"
+#include "api/cli/backup_origin.h"
 #include "api/cli/commands.h"
 
 #include <string.h>
-#include <unistd.h>
+
+// Without locks, only its age suggests that nobody is writing a backup.
+#define ABANDONED_US (UINT64_C(24) * 3600 * 1000000)
 
 static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest *backup) {
     struct session session;
@@ -26,18 +29,20 @@ static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest 
 }
 
 static enum status clean(struct cli *cli, const struct backup_manifest *backup, struct err *err) {
-    int lock = -1;
-    enum status st = backup_folder_lock(backup, &lock, err);
+    if (backup->store->lock == NULL && backup_manifest_age_us(backup) < ABANDONED_US) {
+        return STATUS_OK;
+    }
+    enum status st = backup_folder_lock(backup, err);
     if (st != STATUS_OK) { return st == STATUS_FAILED_PRECONDITION ? STATUS_OK : st; }
     st = backup_folder_remove(backup, err);
-    (void)close(lock);
     if (st == STATUS_OK) { cli_warn(cli, "removed the unfinished backup %s", backup->id); }
     return st;
 }
 
 struct verdicts {
     json_t *sound;
-    const struct backup_manifest *newest;  // of them
+    const struct backup_manifest *newest;  // of those that fit `origin`
+    char origin[BACKUP_CLUSTER_ID_SIZE];
     uint32_t bad;
     struct err first;  // of the bad ones
 };
@@ -57,7 +62,7 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
     if (st != STATUS_OK && out->bad++ == 0) { out->first = err; }
     if (st == STATUS_OK && backup->finished) {
         (void)json_array_append_new(out->sound, backup_manifest_json(backup));
-        out->newest = backup;
+        if (backup_origin_fits(backup, out->origin)) { out->newest = backup; }
     }
     if (cli->format == CLI_TABLE && backup->finished) {
         (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "sound" : err.message);
@@ -66,16 +71,25 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
 
 static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shelf) {
     const char *only = args_text(&cli->args, "backup");
-    struct verdicts verdicts = {json_array(), .bad = only == NULL ? shelf->unreadable : 0,
-                                .first = shelf->why};
+    const bool found = only != NULL && backup_shelf_find(shelf, only) != NULL;
+    struct verdicts verdicts = {.bad = !found ? shelf->unreadable : 0, .first = shelf->why};
+    enum cli_exit exit = args_flag(&cli->args, "live")
+                             ? backup_origin_required(cli, shelf, NULL, verdicts.origin)
+                             : CLI_OK;
+    if (exit != CLI_OK) { return exit; }
+    verdicts.sound = json_array();
     for (size_t i = 0; i < shelf->count; i++) {
         if (only == NULL || strcmp(only, shelf->items[i].id) == 0) {
             verify(cli, shelf, &shelf->items[i], &verdicts);
         }
     }
-    enum cli_exit exit = CLI_OK;
     if (verdicts.bad > 0) {
-        exit = cli_fail_err(cli, &verdicts.first, "take a new full backup");
+        const bool damaged =
+            verdicts.first.status == STATUS_CORRUPT || verdicts.first.status == STATUS_NOT_FOUND;
+        exit = cli_fail_err(cli, &verdicts.first, damaged ? "take a new full backup" : NULL);
+    } else if (verdicts.newest == NULL && verdicts.origin[0] != '\0') {
+        (void)backup_origin_ambiguous(&verdicts.first);
+        exit = cli_fail_err(cli, &verdicts.first, "lightcone backup list DIR");
     } else if (verdicts.newest == NULL && !args_flag(&cli->args, "clean")) {
         exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND,
                                                  .message = "there is no such finished backup",
@@ -94,7 +108,7 @@ static enum cli_exit run(struct cli *cli) {
     struct backup_shelf shelf;
     struct err err = {0};
     const enum cli_exit exit =
-        backup_shelf_read(args_operand(&cli->args, 0), &shelf, &err) == STATUS_OK
+        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err) == STATUS_OK
             ? verify_all(cli, &shelf)
             : cli_fail_err(cli, &err, NULL);
     backup_shelf_deinit(&shelf);
@@ -112,7 +126,9 @@ static const struct args_option options[] = {
          "also compare the newest with the cluster; its timestamp must be within the retention"},
     {.name = "clean",
      .kind = ARGS_FLAG,
-     .help = "remove unfinished backups that no process is writing"},
+     .help = "remove unfinished backups that no process is writing; in S3, after a day"},
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
 };
 
 const struct cli_command commands_backup_verify = {

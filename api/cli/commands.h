@@ -88,6 +88,7 @@ bool commands_stands_alone(const char *noun);
     X(backup_create)         \
     X(backup_list)           \
     X(backup_verify)         \
+    X(backup_prune)          \
     X(backup_restore)        \
     X(pin_list)              \
     X(pin_release)           \

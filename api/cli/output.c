@@ -18,7 +18,7 @@ static char unfinished[PATH_MAX + 16];
 bool output_sync_folder(const char *path) {
     char *copy = mem_strdup(path);
     const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
+    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP);
     if (fd >= 0) { (void)close(fd); }
     mem_free(copy);
     return synced;

@@ -23,5 +23,5 @@ struct output {
 int output_open(struct output *self, const char *path);
 int output_close(struct output *self, bool keep);
 
-// Makes the name of a file durable.
+// Makes the name of a file durable, if its file system can sync a directory.
 bool output_sync_folder(const char *path);

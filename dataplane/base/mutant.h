@@ -210,6 +210,11 @@
     X(STREAM_UNCHECKED, 46, "a change stream goes on from below the frontier")                 \
     X(FRONTIER_NOT_SENT, 61, "a snapshot does not carry the frontier")                         \
     X(OUTCOMES_UNFLUSHED, 18, "filters drop outcomes by a timestamp that is not flushed")      \
+    X(ANY_CLUSTERS_BACKUP, 61, "another cluster's backup passes as this one's")                \
+    X(NONCE_REUSED, 61, "a rewritten backup file is encrypted under the same key")             \
+    X(TAG_UNCHECKED, 61, "an encrypted block is accepted without authentication")              \
+    X(PRUNE_TAKES_PARENT, 61, "prune removes the parent of a backup that stays")               \
+    X(BUILDS_ON_PRUNED, 61, "a new backup builds on one that is being pruned")                 \
     X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \
     X(EXPIRED_TOO_EARLY, 59, "a filter drops what has expired now, not at the frontier")       \
     X(BORN_EXPIRED, 26, "a version ends below its own timestamp")                              \

@@ -16,6 +16,7 @@ lightcone_cc_binary(
 
 # What a test reads besides the harness.
 DATA = {
+    "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "distance_test": ["//tests/bench:load"],
     "everyday_test": [
@@ -35,6 +36,7 @@ DATA = {
 }
 
 TAGS = {
+    "backup_s3_test": ["full"],
     "cold_test": ["full"],
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
@@ -97,6 +99,7 @@ SLOW = {
 
 exports_files(
     [
+        "backup_store_test.py",
         "backup_test.py",
         "regions_test.py",
     ],

@@ -6,6 +6,7 @@ lightcone_cc_library(
     name = "targets",
     testonly = True,
     srcs = [
+        "backup_targets.c",
         "command_targets.c",
         "fuzz.c",
         "request_targets.c",
@@ -34,6 +35,7 @@ lightcone_cc_library(
         "//dataplane/replica",
         "//dataplane/support",
         "//dataplane/transport",
+        "//deploy/bazel/sys:jansson",
         "//storage/raftlog",
         "//tests/unit/controlplane/catalog:catalog_kit",
         "//tests/unit/txn/apply:apply_fixture",

@@ -63,6 +63,8 @@ THIRD_PARTY = [
     ("microhttpd.h", ["api/http", "api/console"]),
     ("curl/", ["api", "tests"]),
     ("librdkafka/", ["api", "tests"]),
+    ("zstd.h", ["api/cli"]),
+    ("expat.h", ["api/cli"]),
     ("histedit.h", ["api/cli"]),
     ("popt.h", ["api/daemon", "tests"]),
     ("cmocka.h", ["tests"]),

@@ -12,6 +12,7 @@ package(default_visibility = ["//visibility:public"])
     "cmocka": ["-lcmocka"],
     "curl": ["-lcurl"],
     "edit": ["-ledit"],
+    "expat": ["-lexpat"],
     "grpc": [
         "-lgrpc",
         "-lgpr",
@@ -33,6 +34,7 @@ package(default_visibility = ["//visibility:public"])
     "xxhash": ["-lxxhash"],
     "yaml": ["-lyaml"],
     "z": ["-lz"],
+    "zstd": ["-lzstd"],
 }.items()]
 
 # The allocator of every program (the macros add it); a sanitizer brings its own instead.

@@ -31,6 +31,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
         "//deploy/bazel/sys:jansson",
     ],
 ) for name in [
+    "backup_format_test",
     "cli_test",
     "commands_test",
     "findings_test",

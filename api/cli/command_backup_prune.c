@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// S3 has no locks, so prune and create each write before they read. Prune marks what it wants to
+// remove, and then reads the manifests again. Create names its parent in `progress`, and then looks
+// for the mark. At least one of them sees the other. A mark is never taken back, since a second
+// prune may rely on it.
+#include "api/cli/backup_folder.h"
+#include "api/cli/backup_rows.h"
+#include "api/cli/commands.h"
+#include "api/cli/text.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+struct pruning {
+    struct cli *cli;
+    struct backup_shelf shelf;
+    uint64_t age_us;  // 0 = any age
+    json_t *victims;  // an object: folder -> the length of its chain
+    json_t *removed;  // an array, for the report
+    struct err err;
+};
+
+static bool is_victim(const struct pruning *self, const struct backup_manifest *backup) {
+    return json_object_get(self->victims, backup->folder) != NULL;
+}
+
+// A backup counts towards --keep only if its chain has all its manifests and objects.
+static enum status is_complete(struct pruning *self, const struct backup_manifest *backup,
+                               json_t *checked, bool *out) {
+    const uint32_t length = backup_chain_length(&self->shelf, backup);
+    *out = length > 0;
+    for (uint32_t i = 0; i < length && *out; i++) {
+        if (json_object_get(checked, backup->folder) == NULL) {
+            const enum status st = backup_folder_check(backup, &self->err);
+            if (st != STATUS_OK && st != STATUS_CORRUPT) { return st; }
+            if (st != STATUS_OK) { cli_warn(self->cli, "%s", self->err.message); }
+            (void)json_object_set_new_nocheck(checked, backup->folder,
+                                              json_boolean(st == STATUS_OK));
+        }
+        *out = json_is_true(json_object_get(checked, backup->folder));
+        backup = backup_shelf_find(&self->shelf, backup->parent);
+    }
+    return STATUS_OK;
+}
+
+static enum status choose(struct pruning *self) {
+    const char *keyspace = args_text(&self->cli->args, "keyspace");
+    json_t *counts = json_object();
+    json_t *checked = json_object();
+    enum status st = STATUS_OK;
+    for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
+        const struct backup_manifest *it = &self->shelf.items[i - 1];
+        char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE];
+        if (!it->finished || (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0)) {
+            continue;
+        }
+        (void)snprintf(series, sizeof(series), "%s/%s", it->cluster_id, it->keyspace);
+        const json_int_t kept = json_integer_value(json_object_get(counts, series));
+        if ((uint64_t)kept < args_number(&self->cli->args, "keep")) {
+            bool complete = false;
+            st = is_complete(self, it, checked, &complete);
+            (void)json_object_set_new(counts, series, json_integer(kept + complete));
+        } else if (backup_manifest_age_us(it) >= self->age_us) {
+            (void)json_object_set_new_nocheck(self->victims, it->folder,
+                                              json_integer(backup_chain_length(&self->shelf, it)));
+        }
+    }
+    json_decref(counts);
+    json_decref(checked);
+    return st;
+}
+
+static enum status spare_ancestors(struct pruning *self) {
+    const struct backup_shelf *shelf = &self->shelf;
+    if (shelf->unreadable > 0) {
+        return err_set(&self->err, shelf->why.status,
+                       "%.190s; it may need other backups, so none was removed",
+                       shelf->why.message);
+    }
+    for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_TAKES_PARENT); i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (is_victim(self, it)) { continue; }
+        while ((it = backup_shelf_find(shelf, it->parent)) != NULL && is_victim(self, it)) {
+            (void)json_object_del(self->victims, it->folder);
+        }
+    }
+    return STATUS_OK;
+}
+
+static enum status mark(struct pruning *self) {
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (is_victim(self, it)) { st = backup_folder_mark(it->store, it->folder, &self->err); }
+    }
+    if (st == STATUS_OK) { st = backup_shelf_reload(&self->shelf, &self->err); }
+    return st == STATUS_OK ? spare_ancestors(self) : st;
+}
+
+static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool dry_run) {
+    for (size_t i = 0; i < self->shelf.count; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        const json_t *length = json_object_get(self->victims, it->folder);
+        if (length == NULL || json_integer_value(length) != depth) { continue; }
+        const enum status st =
+            dry_run ? STATUS_OK : backup_folder_sweep(it->store, it->folder, &self->err);
+        if (st != STATUS_OK) { return st; }
+        (void)json_array_append_new(self->removed, backup_manifest_json(it));
+        if (self->cli->format == CLI_TABLE) {
+            (void)fprintf(self->cli->out, "%s %s\n", dry_run ? "would remove" : "removed", it->id);
+        }
+    }
+    return STATUS_OK;
+}
+
+// Children go before their parents, so an interrupted run leaves only complete chains.
+static enum status prune(struct pruning *self, bool dry_run) {
+    enum status st = choose(self);
+    if (st == STATUS_OK) { st = spare_ancestors(self); }
+    if (st == STATUS_OK && !dry_run) { st = mark(self); }
+    for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {
+        st = remove_at_depth(self, depth, dry_run);
+    }
+    for (size_t i = 0; i < json_array_size(self->shelf.others) && st == STATUS_OK && !dry_run;
+         i++) {
+        const char *leftover = json_string_value(json_array_get(self->shelf.others, i));
+        st = backup_folder_sweep(self->shelf.store, leftover, &self->err);
+    }
+    return st;
+}
+
+static void report(const struct pruning *self, bool dry_run) {
+    const size_t kept = self->shelf.count - json_array_size(self->removed);
+    if (self->cli->format == CLI_TABLE) {
+        (void)fprintf(self->cli->out, "backups kept: %zu\n", kept);
+        return;
+    }
+    cli_print_json(self->cli, json_pack("{s:O,s:I,s:b}", "removed", self->removed, "kept",
+                                        (json_int_t)kept, "dry_run", dry_run));
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct pruning self = {.cli = cli};
+    const char *age = args_text(&cli->args, "older-than");
+    const bool dry_run = args_flag(&cli->args, "dry-run");
+    if (age == NULL && !args_has(&cli->args, "keep")) {
+        return cli_usage(cli, "give --keep, --older-than or both");
+    }
+    if (age != NULL && text_parse_duration(age, &self.age_us) != STATUS_OK) {
+        return cli_usage(cli, "--older-than: expected a duration such as 12h or 30d");
+    }
+    self.victims = json_object();
+    self.removed = json_array();
+    enum status st =
+        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &self.shelf, &self.err);
+    if (st == STATUS_OK) { st = prune(&self, dry_run); }
+    if (st == STATUS_OK) { report(&self, dry_run); }
+    json_decref(self.victims);
+    json_decref(self.removed);
+    backup_shelf_deinit(&self.shelf);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);
+}
+
+static const struct args_option options[] = {
+    {.name = "keep",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "keep the newest N backups of each keyspace and cluster",
+     .fallback = "1",
+     .number_min = 1,
+     .number_max = 1000000},
+    {.name = "older-than",
+     .kind = ARGS_TEXT,
+     .placeholder = "DURATION",
+     .help = "remove only backups older than this, such as 30d"},
+    {.name = "keyspace",
+     .kind = ARGS_TEXT,
+     .placeholder = "NAME",
+     .help = "remove only backups of this keyspace"},
+    {.name = "dry-run", .kind = ARGS_FLAG, .help = "only list what would be removed"},
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
+};
+
+const struct cli_command commands_backup_prune = {
+    .noun = "backup",
+    .verb = "prune",
+    .operands = "DIR",
+    .summary = "remove old backups that no other backup needs",
+    .details = "Unfinished backups stay, and so do the parents of every backup that stays. Take a\n"
+               "full backup regularly, so that older chains can be removed.",
+    .examples = "  lightcone backup prune /srv/backups --keep 7 --older-than 30d\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

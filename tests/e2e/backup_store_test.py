@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backups in a directory: compression, encryption, several clusters and pruning."""
+import base64
+import json
+import random
+
+from cluster import Cluster, get, put
+from command_case import CommandCase
+
+
+class StoreCase(CommandCase):
+    """The cases in this class hold for every kind of store. $TO names it, and `saved` has its files."""
+
+    def setUp(self):
+        super().setUp()
+        self.environment["TO"], self.saved = "saved", self.folder / "saved"
+        for name in "key", "wrong":
+            (self.folder / name).write_bytes(base64.encodebytes(random.randbytes(32)))
+
+    def replace(self, path, content):
+        if content is None:
+            path.unlink()
+        else:
+            path.write_bytes(content)
+
+    def ask(self, line):
+        return json.loads(self.sh(f"lightcone --format json backup {line}"))
+
+    def refused(self, line, says):
+        self.sh(f"lightcone backup {line}", code=1, says=says)
+
+    def create(self, options=""):
+        put(self.node, self.keyspace, b"private-%d" % random.getrandbits(60), b"private" * 1000)
+        return self.ask(f'create $KS --to "$TO" {options}')["backup"]
+
+    def check_restore(self, options=""):
+        self.ask(f'restore "$TO" --into $KS-copy {options}')
+        self.assertEqual(self.sh("lightcone kv export $KS-copy"), self.sh("lightcone kv export $KS"))
+
+    def test_an_encrypted_chain_restores_only_with_its_key(self):
+        first = self.create("--key-file key")
+        self.assertLess(self.create("--key-file key --compress --since last")["size"], first["size"] / 10)
+        for path in self.saved.glob("*/*"):
+            self.assertNotRegex(path.read_bytes(), b"private|last_key")
+        for line in 'verify "$TO"', 'restore "$TO" --into $KS --replace', 'create $KS --to "$TO"', 'prune "$TO" --keep 1':
+            self.refused(line, "give --key-file")
+            self.refused(line + " --key-file wrong", "wrong key")
+        self.check_restore("--key-file key")
+
+    def test_damage_leaves_the_target_alone(self):
+        older, newer = (self.saved / self.create("--key-file key --compress --object-size 1000")["id"] for _ in range(2))
+        first, second, manifest = sorted(newer.iterdir())
+        data = first.read_bytes()
+        put(self.node, self.keyspace, b"later", b"kept")
+        before = self.rows()
+        for path, content, says in ((first, data[:-1] + bytes([data[-1] ^ 1]), "is damaged"), (first, data[:-1], "ends too early"),
+                                    (first, b"", "is not the one"), (first, second.read_bytes(), "was replaced"),
+                                    (manifest, (older / "MANIFEST").read_bytes(), "belongs in folder"), (manifest, b"{", "is damaged")):
+            original = path.read_bytes()
+            self.replace(path, content)
+            self.refused('restore "$TO" --key-file key --into $KS --replace --resume', says)
+            self.replace(path, original)
+        self.replace(second, None)
+        self.refused('verify "$TO" --key-file key', "is missing")
+        self.assertEqual(self.rows(), before)
+
+    def test_prune_keeps_every_parent(self):
+        ids = [self.create(options)["id"] for options in ("", "--since last", "--compress", "--since last", "--since last")]
+        for options in "--keep 4", "--older-than 1d", "--keep 1 --keyspace other":
+            self.assertEqual(self.ask(f'prune "$TO" {options}')["removed"], [])
+        for options in "--keep 1 --dry-run", "--older-than 1us":
+            self.assertEqual([item["id"] for item in self.ask(f'prune "$TO" {options}')["removed"]], [ids[1], ids[0]])
+        self.assertEqual({path.parent.name for path in self.saved.glob("*/*")}, set(ids[2:]))
+        self.replace(next((self.saved / self.create()["id"]).glob("*.rows")), None)
+        self.assertEqual(self.ask('prune "$TO" --keep 1')["removed"], [])
+
+    def test_no_backup_builds_on_one_that_is_being_pruned(self):
+        self.replace(self.saved / self.create()["id"] / "REMOVING", b"")
+        self.assertIsNone(self.create("--since last")["parent"])
+
+    def test_clusters_keep_to_their_own_backups(self):
+        other = self.enterContext(Cluster(1)).found().create(self.keyspace, 1, 1)
+        put(other.nodes[0], self.keyspace, b"staging", b"1")
+        ours, there = self.create(), f"--address {other.addresses}"
+        self.assertIsNone(self.ask(f'create $KS --to "$TO" --since last --resume {there}')["backup"]["parent"])
+        self.check_restore()
+        self.ask('verify "$TO" --live')
+        self.refused(f'restore "$TO" --into copy --at {ours["timestamp"]} {there}', "several clusters")
+        self.ask(f'restore "$TO" --into copy --backup {ours["id"]} {there}')
+        self.assertEqual(get(other.nodes[0], "copy", *self.rows()), b"private" * 1000)
+        self.assertEqual(self.ask('prune "$TO" --keep 1')["removed"], [])
+        self.assertEqual(self.create("--since last")["parent"], ours["id"])
+
+
+class DirectoryTest(CommandCase):
+    def test_a_url_never_becomes_a_directory(self):
+        self.environment["AWS_ENDPOINT_URL"] = f"http://{self.node.rpc}"
+        for url, says in ((f"https://{self.node.rpc}/b", "unsupported URL"), ("s3:/b", "unsupported URL"), ("s3://b/../c", "expected s3"),
+                          ("s3://b", "AWS_ACCESS_KEY_ID")):
+            self.sh(f"lightcone backup create $KS --to {url}", code=1, says=says)
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_only_the_owner_can_read_a_backup(self):
+        self.sh("umask 022; lightcone kv put $KS a 1; lightcone backup create $KS --to saved")
+        self.assertEqual({path.stat().st_mode & 0o777 for path in self.folder.rglob("*")}, {0o600, 0o700})
+
+    def test_a_directory_that_cannot_be_synced_takes_a_backup(self):
+        shim = b"int fsync(int fd) { struct stat s; fstat(fd, &s); errno = EINVAL; return -S_ISDIR(s.st_mode); }"
+        self.sh("gcc -shared -fPIC -include errno.h -include sys/stat.h -o shim.so -x c -", shim)
+        self.sh("LD_PRELOAD=$PWD/shim.so lightcone backup create $KS --to saved; lightcone backup verify saved")

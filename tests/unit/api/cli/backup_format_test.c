@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the cipher of backups and the reader of S3 listings must refuse.
+#include "api/cli/backup_cipher.h"
+#include "api/cli/s3_xml.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+// Goal: a block does not decrypt at another position, in another file, or in a rewritten file.
+static void test_backup_cipher_binds_a_block_to_its_place(void **state) {
+    (void)state;
+    const struct backup_key key = {.size = BACKUP_KEY_SIZE};
+    char salt[BACKUP_SALT_TEXT_SIZE];
+    struct backup_cipher cipher;
+    struct buf block;
+    struct buf rows;
+    buf_init(&block, 1024);
+    buf_init(&rows, 1024);
+    backup_salt_make(salt);
+    backup_cipher_init(&cipher, &key, salt, "a/1");
+    backup_cipher_encrypt(&cipher, SLICE_LITERAL("rows"), &block);
+    backup_cipher_init(&cipher, &key, salt, "a/1");
+    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_OK);
+    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    backup_cipher_init(&cipher, &key, salt, "a/2");
+    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    backup_salt_make(salt);
+    backup_cipher_init(&cipher, &key, salt, "a/1");
+    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    assert_true(slice_equal(buf_slice(&rows), SLICE_LITERAL("rows")));
+    buf_deinit(&block);
+    buf_deinit(&rows);
+}
+
+// Goal: a listing that may lack backups is an error.
+static void test_s3_xml_refuses_an_incomplete_listing(void **state) {
+    (void)state;
+    const char *pages[] = {"", "<html/>", "<ListBucketResult><IsTruncated>false</IsTruncated>",
+                           "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"};
+    json_t *names = json_object();
+    struct buf token;
+    buf_init(&token, 1024);
+    for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
+        assert_int_equal(s3_xml_listing(slice_from_string(pages[i]), names, &token),
+                         STATUS_CORRUPT);
+    }
+    buf_deinit(&token);
+    json_decref(names);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_backup_cipher_binds_a_block_to_its_place),
+        cmocka_unit_test(test_s3_xml_refuses_an_incomplete_listing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
