@@ -65,6 +65,11 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
                               .row = write_row,
                               .ctx = &export};
+    if (args_flag(&cli->args, "rescue")) {
+        walk.one_snapshot = false;
+        walk.read.consistency = LC_ANY;
+        cli_warn(cli, "this is not one snapshot: commits may be missing or partial");
+    }
     if (session.cluster_version < CLUSTER_VERSION_5) {
         cli_warn(cli,
                  "until `lightcone cluster upgrade`, counters, sets and registers are "
@@ -86,6 +91,9 @@ static enum cli_exit run_range(struct cli *cli, const struct range *range) {
     if (exit != CLI_OK) { return exit; }
     if (at == 0 && args_has(&cli->args, "at")) {
         return cli_usage(cli, "--at: 0 is no time to read at");
+    }
+    if (at != 0 && args_flag(&cli->args, "rescue")) {
+        return cli_usage(cli, "--rescue excludes --at");
     }
     if (path == NULL || strcmp(path, "-") == 0) { return export_to(cli, range, at, cli->out); }
     struct output output;
@@ -115,6 +123,9 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
      .help = "the state at that time, as in kv get"},
+    {.name = "rescue",
+     .kind = ARGS_FLAG,
+     .help = "without a majority: what a replica of each shard has"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "jsonl",

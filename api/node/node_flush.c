@@ -24,7 +24,7 @@ enum {
 #define FLUSH_LOOK_NS        UINT64_C(20000000)
 #define FLUSH_CHECK_NS       UINT64_C(1000000000)
 #define FLUSH_PERIOD_NS      UINT64_C(60000000000)
-#define FLUSH_PERIOD_FULL_NS UINT64_C(5000000000)
+#define FLUSH_PERIOD_SOON_NS UINT64_C(5000000000)
 #define SUPPORT_RETRY_NS     UINT64_C(10000000000)
 
 static void flush_run(struct worker_job *job) {
@@ -46,6 +46,13 @@ static bool memtable_is_nearly_full(struct node *self, uint64_t now_ns) {
     return engine_memtable_percent(self->data_engine) >= FLUSH_MEMTABLE_PERCENT;
 }
 
+// After a crash, only a leader can tell which of the unflushed entries were committed.
+static bool catalog_is_leaderless(struct node *self) {
+    const struct replica *replica = replica_table_find(node_core_table(self->core), SHARD_CATALOG);
+    uint64_t term = 0;
+    return replica != NULL && replica_leader(replica, &term).v == 0;
+}
+
 static bool flush_wanted(struct node *self, uint64_t now_ns) {
     uint64_t version = catalog_version(node_core_catalog(self->core));
     uint64_t growth = raftlog_stats(self->log).bytes - self->flush_logged;
@@ -53,7 +60,8 @@ static bool flush_wanted(struct node *self, uint64_t now_ns) {
     bool catalog = version != self->flush_catalog_version;
     // What is flushed lets the raft log be trimmed, which is what makes room.
     bool full = self->room != REPLICA_ROOM_ENOUGH;
-    bool period = now_ns >= self->flush_due_ns + (full ? FLUSH_PERIOD_FULL_NS : FLUSH_PERIOD_NS);
+    bool soon = full || catalog_is_leaderless(self);
+    bool period = now_ns >= self->flush_due_ns + (soon ? FLUSH_PERIOD_SOON_NS : FLUSH_PERIOD_NS);
     if (!full && replica_table_debt(node_core_table(self->core)).slows) {
         return ripe || growth > FLUSH_LOG_GROWTH_SLOWED;
     }

@@ -31,6 +31,7 @@ DATA = {
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "lock_test": ["//:docs/LOCKS.md"],
     "outbox_test": ["//tests/bench:load"],
+    "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
     "users_test": ["//:docs/USERS.md"],
 }
@@ -77,6 +78,7 @@ SLOW = {
         "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",
         "SubscribeTest.test_a_full_shard_refuses_emits_but_lets_a_pipeline_drain",
     ],
+    "survivor_test": ["SurvivorTest.test_the_export_is_the_same_after_a_kill"],
     "tls_client_test": ["ChangeTest"],
     "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
     "verdict_test": [

@@ -365,6 +365,27 @@ static bool may_close_soon(const struct participant_exec *self, const struct rep
            !hlc_before(hlc_add_us(frontiers.closed, CLOSED_US_MAX), wanted);
 }
 
+// The closed timestamp is not stored, and without a leader nothing raises it after a restart. But
+// later entries lie above the last applied one, so the state below the oldest prepare is final.
+static bool read_without_leader(struct participant_exec *self, const struct replica *replica) {
+    if (self->snapshot.consistency != COMMAND_ANY || self->read.at.v != 0) { return false; }
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (f.leader.v != 0 || f.health != RAFT_WHOLE) { return false; }
+    struct apply *apply = self->participant->config.apply;
+    const struct hlc_ts prepared = lock_table_min_prepared(apply_locks(apply, self->shard));
+    const struct hlc_ts final =
+        hlc_smaller(apply_latest(apply, self->shard), (struct hlc_ts){prepared.v - 1});
+    // A shard that has applied no command is empty at the first timestamp.
+    const struct hlc_ts at = hlc_larger(final, (struct hlc_ts){f.applied > 0});
+    if (!hlc_before(f.closed, at) || hlc_before(at, self->read.at_least)) { return false; }
+    self->read.timestamp = at;
+    self->read.closed = at;
+    self->read.term = f.term;
+    self->read.index = f.applied;
+    return true;
+}
+
 static bool exec_closed(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
     // After a restart, closed begins below the frontier.
@@ -372,7 +393,8 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
         self->read.at_least =
             hlc_larger(self->read.at_least, apply_gc(self->participant->config.apply, self->shard));
     }
-    if (replica_read_closed(replica, &self->read) == STATUS_OK) {
+    if (read_without_leader(self, replica) ||
+        replica_read_closed(replica, &self->read) == STATUS_OK) {
         check_closed(self);
         self->method = self->snapshot.consistency == COMMAND_ANY ? COMMAND_METHOD_APPLIED
                                                                  : COMMAND_METHOD_CLOSED;
