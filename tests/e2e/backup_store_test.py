@@ -2,6 +2,7 @@
 """Backups in a directory: compression, encryption, several clusters and pruning."""
 import base64
 import json
+import os
 import random
 
 from cluster import Cluster, get, put
@@ -14,6 +15,7 @@ class StoreCase(CommandCase):
     def setUp(self):
         super().setUp()
         self.environment["TO"], self.saved = "saved", self.folder / "saved"
+        self.environment.update({name: value for name, value in os.environ.items() if name == "LIGHTCONE_MUTANT"})
         for name in "key", "wrong":
             (self.folder / name).write_bytes(base64.encodebytes(random.randbytes(32)))
 
