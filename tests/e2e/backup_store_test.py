@@ -78,13 +78,13 @@ class StoreCase(CommandCase):
 
     def test_no_backup_builds_on_one_that_is_being_pruned(self):
         self.replace(self.saved / self.create()["id"] / "REMOVING", b"")
-        self.assertIsNone(self.create("--since last")["parent"])
+        self.assertEqual(self.create("--since last")["parent"], None)
 
     def test_clusters_keep_to_their_own_backups(self):
         other = self.enterContext(Cluster(1)).found().create(self.keyspace, 1, 1)
         put(other.nodes[0], self.keyspace, b"staging", b"1")
         ours, there = self.create(), f"--address {other.addresses}"
-        self.assertIsNone(self.ask(f'create $KS --to "$TO" --since last --resume {there}')["backup"]["parent"])
+        self.assertEqual(self.ask(f'create $KS --to "$TO" --since last --resume {there}')["backup"]["parent"], None)
         self.check_restore()
         self.ask('verify "$TO" --live')
         self.refused(f'restore "$TO" --into copy --at {ours["timestamp"]} {there}', "several clusters")
