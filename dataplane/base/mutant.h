@@ -113,6 +113,7 @@
     X(LOCK_IGNORED, 42, "locks of others are not looked at when a prepare is applied")         \
     X(READ_NOT_VALIDATED, 31, "a commit does not check that its reads still stand")            \
     X(READ_LOCK_SKIPPED, 34, "reads of a prepared transaction are not locked")                 \
+    X(ALONE_PASSES_PREPARED, 26, "a replica without a leader reads above a prepare")           \
     X(CLOSED_ABOVE_PREPARED, 26, "the closed timestamp passes a prepared transaction")         \
     X(COMMIT_TS_LOCAL, 32, "versions get the local timestamp, not that of the commit")         \
     X(PREPARED_TS_LOST, 30, "a version forgets when it was prepared here")                     \

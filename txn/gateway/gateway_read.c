@@ -461,6 +461,10 @@ static void keep_within_retention(struct gateway_read *read) {
     const uint64_t half_us =
         config->retention_us != NULL ? config->retention_us(config->ctx, read->call->key) / 2 : 0;
     const uint64_t wall_us = env_wall_us(config->env);
+    // A shard without writes and without a leader answers at timestamp 1, where all are empty.
+    if (read->snapshot.consistency == COMMAND_ANY) {
+        read->snapshot.at_least = hlc_larger(read->snapshot.at_least, (struct hlc_ts){2});
+    }
     if (half_us == 0 || half_us > wall_us) { return; }
     read->snapshot.at_least = hlc_larger(read->snapshot.at_least, hlc_from_wall(wall_us - half_us));
 }

@@ -368,19 +368,25 @@ static bool may_close_soon(const struct participant_exec *self, const struct rep
 // The closed timestamp is not stored, and without a leader nothing raises it after a restart. But
 // later entries lie above the last applied one, so the state below the oldest prepare is final.
 static bool read_without_leader(struct participant_exec *self, const struct replica *replica) {
-    if (self->snapshot.consistency != COMMAND_ANY || self->read.at.v != 0) { return false; }
+    if (self->snapshot.consistency != COMMAND_ANY && self->read.at.v == 0) { return false; }
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
     if (f.leader.v != 0 || f.health != RAFT_WHOLE) { return false; }
     struct apply *apply = self->participant->config.apply;
-    const struct hlc_ts prepared = lock_table_min_prepared(apply_locks(apply, self->shard));
+    const struct hlc_ts prepared = MUTANT(ALONE_PASSES_PREPARED)
+                                       ? HLC_MAX
+                                       : lock_table_min_prepared(apply_locks(apply, self->shard));
     const struct hlc_ts final =
         hlc_smaller(apply_latest(apply, self->shard), (struct hlc_ts){prepared.v - 1});
     // A shard that has applied no command is empty at the first timestamp.
-    const struct hlc_ts at = hlc_larger(final, (struct hlc_ts){f.applied > 0});
-    if (!hlc_before(f.closed, at) || hlc_before(at, self->read.at_least)) { return false; }
+    const struct hlc_ts closed = hlc_larger(final, (struct hlc_ts){f.applied > 0});
+    const struct hlc_ts at = self->read.at.v != 0 ? self->read.at : closed;
+    if (!hlc_before(f.closed, at) || hlc_before(closed, at) ||
+        hlc_before(at, self->read.at_least)) {
+        return false;
+    }
     self->read.timestamp = at;
-    self->read.closed = at;
+    self->read.closed = closed;
     self->read.term = f.term;
     self->read.index = f.applied;
     return true;

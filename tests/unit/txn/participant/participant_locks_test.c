@@ -393,6 +393,23 @@ static void test_locks_closed_lies_below_what_is_prepared(void **state) {
     world_call_deinit(&calls[0]);
 }
 
+static void test_locks_a_lone_replica_reads_below_what_is_prepared(void **state) {
+    (void)state;
+    (void)put(1, KEY("a"), "old");
+    const struct hlc_ts p = prepared(1, 2, KEY("a"));
+    (void)put(3, KEY("b"), "later");
+    world_run(world, 100);
+    world->cut = 3;
+    world_run(world, 3000);
+    struct world_call call;
+    world_read(node(3), &call, KEY("a"),
+               &(struct command_read){.snapshot.consistency = COMMAND_ANY});
+    run_until(&call, 20);
+    shows(&call, "old");
+    assert_true(hlc_before(call.certificate.timestamp, p));
+    world_call_deinit(&call);
+}
+
 // --- Commits of one shard ---
 
 static void test_locks_a_commit_waits_whatever_its_age(void **state) {
@@ -747,6 +764,7 @@ int main(void) {
         TEST(test_locks_what_was_prepared_after_contact_is_certain),
         TEST(test_locks_a_scan_is_uncertain_where_it_looked),
         TEST(test_locks_closed_lies_below_what_is_prepared),
+        TEST(test_locks_a_lone_replica_reads_below_what_is_prepared),
         TEST(test_locks_a_commit_waits_whatever_its_age),
         TEST(test_locks_a_commit_behind_a_prepare_in_flight_waits_too),
         TEST(test_locks_a_lock_that_applying_finds_is_waited_for),
