@@ -260,7 +260,9 @@ static void test_gateway_read_bounded_at_the_smallest(void **state) {
         assert_int_equal(a.consistency, asked[i].consistency);
         assert_int_equal(a.staleness_us, asked[i].staleness_us);
         // Nobody's present may pull the others into the past.
-        assert_int_equal(a.at_least.v != 0, asked[i].consistency == COMMAND_BOUNDED);
+        assert_int_equal(a.at_least.v > 2, asked[i].consistency == COMMAND_BOUNDED);
+        assert_int_equal(a.at_least.v == 2, asked[i].consistency == COMMAND_ANY);
+        assert_int_equal(a.at_least.v == 0, asked[i].consistency == COMMAND_SESSION);
         reply(f, WORLD_A, &(struct reply){.version = 9, .ts = 90, .closed = 90});
         reply(f, WORLD_B, &(struct reply){.version = 2, .ts = 60, .closed = 60});
         reply(f, WORLD_C, &(struct reply){.version = 9, .ts = 61, .closed = 61});
