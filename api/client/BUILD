@@ -53,6 +53,7 @@ lightcone_cc_library(
         "lightcone_lock.h",
         "lightcone_stream.h",
         "lightcone_txn.h",
+        "lock_value.h",
     ],
     alwayslink = True,
     visibility = ["//visibility:public"],

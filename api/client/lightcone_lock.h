@@ -72,7 +72,8 @@ bool lc_lock_wait_lost(struct lc_lock *self, uint64_t wait_ms);
 int lc_lock_lost_fd(const struct lc_lock *self);
 
 // Gives the lock back, or resigns, and frees it whatever the status. CONDITION_FAILED: the key did
-// not name this owner any more. After other errors the key ends with its ttl. NULL is allowed.
+// not name this owner any more, or its keyspace is gone. After other errors the key expires with
+// its ttl. NULL is allowed.
 enum status lc_lock_release(struct lc_lock *self, struct err *err);
 
 // --- Looking on ---

@@ -2,6 +2,7 @@
 // Takes a lock and gives it back. Each take has an owner of its own, so a commit of an earlier one
 // that arrives late finds no key that names it.
 #include "api/client/lock_internal.h"
+#include "api/client/lock_value.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -49,9 +50,8 @@ static enum status give_back(struct lc_lock *self, uint32_t timeout_ms, struct e
     struct lc_reply reply;
     (void)!lc_commit_wait(self->client, &commit, timeout_ms, &reply);
     const enum status st = lc__lock_result(&reply, err);
-    return st == STATUS_CONDITION_FAILED
-               ? err_set(err, st, "the key has expired, or was deleted or overwritten")
-               : st;
+    const char *loss = lc__lock_loss(st);
+    return loss != NULL ? err_set(err, STATUS_CONDITION_FAILED, "%s", loss) : st;
 }
 
 static void destroy(struct lc_lock *self) {
@@ -100,6 +100,7 @@ static void draw_owner(struct lc_lock *self) {
         FATAL("the kernel gives no random bytes");
     }
     (void)snprintf(digits, sizeof(digits), "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
+    (void)snprintf(digits + LC_LOCK_MARK_AT, sizeof(LC_LOCK_MARK), LC_LOCK_MARK);
     memcpy(self->owner, digits, LC_OWNER_DIGITS);
 }
 

@@ -47,6 +47,8 @@ uint64_t lc__lock_now_ns(void);
 uint64_t lc__lock_after(uint64_t wait_ms);
 // Returns the milliseconds until a time, rounded up, and ms_max at most.
 uint32_t lc__lock_ms_until(uint64_t until_ns, uint32_t ms_max);
+// Returns why the lock is lost if a renewal or release ends with this status, or NULL.
+const char *lc__lock_loss(enum status st);
 // Moves the status and message of a reply to err, and frees the reply.
 enum status lc__lock_result(struct lc_reply *reply, struct err *err);
 // Returns the node that a request for the key goes to now. The map may change during the request.

@@ -64,11 +64,17 @@ static bool set_timer(struct lc_lock *self, uint64_t at_ns) {
     return before.it_value.tv_sec != 0 || before.it_value.tv_nsec != 0;
 }
 
+const char *lc__lock_loss(enum status st) {
+    if (st == STATUS_NOT_FOUND) { return "its keyspace was deleted or replaced"; }
+    return st == STATUS_CONDITION_FAILED ? "the key has expired, or was deleted or overwritten"
+                                         : NULL;
+}
+
 // Mutex held.
 static void lose(struct lc_lock *self) {
-    if (self->cause.status == STATUS_CONDITION_FAILED) {
-        (void)err_set(&self->cause, STATUS_CONDITION_FAILED,
-                      "the key has expired, or was deleted or overwritten");
+    const char *loss = lc__lock_loss(self->cause.status);
+    if (loss != NULL) {
+        (void)err_set(&self->cause, STATUS_CONDITION_FAILED, "%s", loss);
     } else {
         (void)err_set(&self->cause, STATUS_DEADLINE_EXCEEDED,
                       "it could not be kept within its ttl of %u ms%s%s", self->ttl_ms,
@@ -154,7 +160,7 @@ static void note(struct lc_lock *self, const struct err *result) {
     if (!self->lost) {
         self->cause = *result;
         // A timer that ran out just before it was moved may have been seen: that counts as a loss.
-        if (await(self->timer_fd, 0) || result->status == STATUS_CONDITION_FAILED ||
+        if (await(self->timer_fd, 0) || lc__lock_loss(result->status) != NULL ||
             (result->status == STATUS_OK && !set_timer(self, deadline_ns(self)))) {
             lose(self);
             (void)set_timer(self, 1);

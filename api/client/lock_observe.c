@@ -2,10 +2,10 @@
 // Only strong reads say which owner a key names. The watch and the timer tell when to read again: a
 // watch is silent when a key expires, and the timer counts by the cluster's own timestamps.
 #include "api/client/lock_internal.h"
+#include "api/client/lock_value.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/hlc/hlc.h"
 
-#include <ctype.h>
 #include <poll.h>
 #include <string.h>
 
@@ -17,15 +17,8 @@ bool lc__lock_is_passing(enum status st) {
            st == STATUS_CANCELLED || status_is_retryable(st);
 }
 
-static bool is_owner(struct slice value) {
-    for (size_t i = 0; i < LC_OWNER_DIGITS; i++) {
-        if (i == value.size || !isxdigit(value.data[i]) || isupper(value.data[i])) { return false; }
-    }
-    return value.size == LC_OWNER_DIGITS || value.data[LC_OWNER_DIGITS] == ' ';
-}
-
 static enum status holder_of(const struct lc_row *row, struct lc_holder *out, struct err *err) {
-    if (row->found && !is_owner(row->value)) {
+    if (row->found && !lc_lock_value_has_form(row->value)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "the key holds a value that is no lock");
     }
     *out = (struct lc_holder){.found = row->found};

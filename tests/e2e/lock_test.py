@@ -149,6 +149,15 @@ class LockTest(CommandCase):
         self.assertEqual([runs(pid) for pid in family], [False] * 3)
         self.assertEqual(self.row().value, b"f" * 32)
 
+    def test_a_lock_is_lost_with_its_keyspace(self):
+        for ttl, number in (("9s", None), ("1h", signal.SIGTERM)):  # noticed by a renewal, and by the release
+            self.renew()
+            holder, owner = self.hold("--ttl", ttl)
+            self.assertRegex(owner, r"\A[0-9a-f]{20}10cc10cc10cc\Z")
+            self.sh("lightcone keyspace delete $KS --quiet")
+            self.assertEqual(holder.end(number), 76)
+            self.assertIn("the lock was lost: its keyspace was deleted or replaced", holder.remark())
+
     def test_a_command_that_stays_is_killed_after_the_grace_even_while_lightcone_is_frozen(self):
         script = "trap 'echo term' TERM; echo $$; while :; do read -t 0.1; done"
         holder = self.start("lock", "--ttl", "2s", "--grace", "1s", "--", "bash", "-c", script)

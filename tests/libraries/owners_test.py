@@ -4,7 +4,7 @@ import itertools
 import signal
 import unittest
 
-from cluster import wait
+from cluster import cli, wait
 from job_case import JobCase
 
 LONG = 600  # seconds, for a lock that must not end by itself
@@ -72,6 +72,16 @@ class Owners:
         self.db.put("lock", "f" * 32)
         self.await_loss(job)
         self.assertEqual(self.db.leader("lock"), ("f" * 32, "", 0))
+
+    def test_a_lock_is_lost_with_its_keyspace(self):
+        relay = self.relay()
+        job = self.own(9, url=self.url(relay.address))
+        self.assertRegex(job.lines[0]["owner"], r"\A[0-9a-f]{20}10cc10cc10cc\Z")
+        cli("keyspace", "delete", self.name, address=self.cluster.addresses)
+        before = len(relay.steps)
+        self.await_loss(job)
+        self.assertLessEqual([step.name for step in relay.steps[before:]].count("Commit"), 1)
+        self.assertEqual(self.ask(job, "held", "release"), [False, False])
 
     def test_a_take_whose_answer_is_lost_has_the_lock(self):
         relay = self.relay()

@@ -8,13 +8,14 @@ const holder = require('./holder.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { mayRepeat } = require('./call.js');
-const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, UnknownOutcome } = require('./errors.js');
+const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, UnknownOutcome } = require('./errors.js');
 const { toMs } = require('./expiry.js');
 
 const TTL_MIN_MS = 100;
 const TTL_MAX_MS = 86400000;
 const TEXT_MAX = 1024;
 const PAUSE_MS = 100;
+const MARK = '10cc10cc10cc'; // tells a restore that the value is a lock
 
 // Reads a clock that is never set and, on Linux, runs on while the machine sleeps.
 const now = process.platform === 'linux' ? () => uptime() * 1000 : () => performance.now();
@@ -33,7 +34,7 @@ class Lock {
 
   constructor(call, key, ttlMs, text) {
     this.key = key;
-    this.owner = randomBytes(16).toString('hex');
+    this.owner = randomBytes(10).toString('hex') + MARK;
     this.value = Buffer.from(text === undefined ? this.owner : `${this.owner} ${text}`);
     this.condition = mutations.equals(key, this.value);
     this.lost = this.#lost.signal;
@@ -121,6 +122,7 @@ class Lock {
       this.#plan();
     } catch (error) {
       if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`"${this.key}": the lock has ended, or is another's`, { key: this.key }));
+      else if (error instanceof NotFound) this.#lose(error);
       else this.#plan(Math.min(PAUSE_MS, this.#ttlMs / 10));
     }
   }

@@ -9,12 +9,13 @@ from collections.abc import Callable
 from . import holder, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
-from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy
+from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound
 from .expiry import Duration, to_seconds
 
 _TTL_MIN, _TTL_MAX = 0.1, 86400
 _TEXT_MAX = 1024
 _PAUSE = 0.1
+_MARK = "10cc10cc10cc"  # tells a restore that the value is a lock
 
 
 def _now() -> float:
@@ -30,7 +31,7 @@ class Lock:
 
     def __init__(self, call: Call, key: bytes, ttl: float, text: str | None) -> None:
         self.key = key
-        self.owner = os.urandom(16).hex()
+        self.owner = os.urandom(10).hex() + _MARK
         self.value = (self.owner if text is None else f"{self.owner} {text}").encode()  # of the key
         self.token = 0  # the fencing token: larger than that of each owner before
         self.condition = mutations.equals(key, self.value)  # holds in a commit while the key is this owner's
@@ -102,7 +103,7 @@ class Lock:
         sent = _now()
         try:
             self._commit(self._put, self.condition, max(0.001, self._left()))
-        except ConditionFailed:
+        except (ConditionFailed, NotFound):
             self._lose()
         except LightconeError:
             self._over.wait(max(0, min(_PAUSE, self._ttl / 10, self._left())))
