@@ -88,6 +88,7 @@ static const struct access_method METHODS[] = {
     {ADMIN "KeyspaceDelete", ACCESS_ADMIN, .change = REQUEST(keyspace_retire)},
     {ADMIN "KeyspaceRestore", ACCESS_ADMIN, .change = REQUEST(keyspace_retire)},
     {ADMIN "KeyspaceErase", ACCESS_ADMIN, .change = REQUEST(keyspace_retire)},
+    {ADMIN "KeyspaceFence", ACCESS_ADMIN, .change = REQUEST(keyspace_fence)},
     {ADMIN "TopicCreate", ACCESS_ADMIN, .change = REQUEST(topic_create)},
     {ADMIN "TopicAlter", ACCESS_ADMIN, .change = REQUEST(topic_alter)},
     {ADMIN "ShardCancel", ACCESS_ADMIN, .change = REQUEST(shard_cancel)},

@@ -47,6 +47,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__keyspace_restore, false},
     {"/lightcone.v1.Admin/KeyspaceErase", &lightcone__v1__keyspace_retire_request__descriptor,
      admin__keyspace_erase, false},
+    {"/lightcone.v1.Admin/KeyspaceFence", &lightcone__v1__keyspace_fence_request__descriptor,
+     admin__keyspace_fence, false},
     {"/lightcone.v1.Admin/KeyspaceList", &lightcone__v1__keyspace_list_request__descriptor,
      admin__keyspace_list, false},
     {"/lightcone.v1.Admin/TopicCreate", &lightcone__v1__topic_create_request__descriptor,

@@ -148,3 +148,13 @@ Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_d
     }
     return out;
 }
+
+void admin__add_warning(struct admin_call *call, char ***warnings, size_t *count,
+                        const char *text) {
+    char **longer = admin__alloc(call, (*count + 1) * sizeof(*longer));
+    for (size_t i = 0; i < *count; i++) {
+        longer[i] = (*warnings)[i];
+    }
+    longer[(*count)++] = admin__text(call, text);
+    *warnings = longer;
+}

@@ -24,6 +24,7 @@ struct admin_call {
     struct node_status_call status;
     uint64_t asked_ns;  // of a health check of the cluster
     uint64_t keyspace_id;
+    struct hlc_ts created;  // of that keyspace
     struct catalog_place_shard place;
     uint64_t version;     // of the shard's entry in the catalogue when it was asked for
     void *progress;       // of a call that works in portions, in the call's arena
@@ -79,6 +80,7 @@ struct node_core *admin__core(const struct admin_call *call);
 // Conversions; memory comes from the call's arena.
 void *admin__alloc(struct admin_call *call, size_t size);
 char *admin__text(struct admin_call *call, const char *text);
+void admin__add_warning(struct admin_call *call, char ***warnings, size_t *count, const char *text);
 // Copies a text of the request into an array. INVALID_ARGUMENT: it is too long, or not printable.
 NODISCARD enum status admin__take_text(const char *field, const char *text, char *out, size_t size,
                                        struct err *err);
@@ -142,6 +144,8 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
+// admin_fence.c
+void admin__keyspace_fence(struct admin_call *call);
 // admin_delete.c
 void admin__keyspace_delete(struct admin_call *call);
 void admin__keyspace_restore(struct admin_call *call);

@@ -5,6 +5,7 @@
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
 
+#include "api/admin/admin_fence.h"
 #include "api/admin/admin_permit.h"
 #include "api/node/node_operations.h"
 #include "controlplane/catalog/catalog_orders.h"
@@ -23,7 +24,7 @@ static bool is_known(struct admin_call *call) {
     return keyspace != NULL && node_core_all_hold(admin__core(call), keyspace->version);
 }
 
-static void reply_created(struct admin_call *call) {
+static void reply_created(struct admin_call *call, const struct fence_result *marked) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = keyspace_here(call);
     if (keyspace == NULL) {
@@ -35,7 +36,27 @@ static void reply_created(struct admin_call *call) {
     response.keyspace = admin__keyspace(call, keyspace);
     response.warnings =
         admin__keyspace_warnings(call, keyspace, request->policy != NULL, &response.n_warnings);
+    if (marked != NULL && marked->skipped > 0) {
+        admin__add_warning(call, &response.warnings, &response.n_warnings,
+                           "a shard did not answer: reads there from before now "
+                           "return no rows instead of an error");
+    }
     admin__reply(call, &response.base);
+}
+
+// The name had other rows before, so an empty answer about that time would be wrong.
+static void mark_creation(struct admin_call *call) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct catalog_keyspace *keyspace = keyspace_here(call);
+    if (keyspace == NULL || admin__deleted_last(catalog, keyspace->name) == NULL ||
+        catalog_cluster_version(catalog) < CLUSTER_VERSION_FENCE) {
+        reply_created(call, NULL);
+        return;
+    }
+    const struct fence_config job = {.keyspace = keyspace->id,
+                                     .goal = FENCE_BROADCAST,
+                                     .order = {COMMAND_FENCE_CREATED, .at = call->created}};
+    admin__fence_run(call, job, reply_created);
 }
 
 struct admin_call *admin__keyspace_changed(struct router_call *router,
@@ -76,7 +97,7 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
 
 static void created(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__keyspace_changed(router, result);
-    if (call != NULL) { admin__wait(call, is_known, reply_created); }
+    if (call != NULL) { admin__wait(call, is_known, mark_creation); }
 }
 
 // The catalogue goes to nodes in one message, with both borders of each shard.
@@ -124,6 +145,8 @@ static void send_creation(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
         return;
     }
+    call->created =
+        hlc_peek(node_core_hlc(admin__core(call)), node_core_wall_us(admin__core(call)));
     admin__propose(call, created);
 }
 

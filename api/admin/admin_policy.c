@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_policy.c - the policy of a keyspace is shown and changed, and its retention, ttl and name.
 
+#include "api/admin/admin_fence.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "dataplane/base/assert.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -79,12 +79,11 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
 
 static void reply(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
-    const uint32_t *id = call->progress;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
         return;
     }
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", *id);
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", admin__altered(call));
     if (keyspace == NULL) { return; }
     Lightcone__V1__KeyspaceAlterResponse response = LIGHTCONE__V1__KEYSPACE_ALTER_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
@@ -92,6 +91,7 @@ static void reply(struct admin_call *call) {
     if (request->policy != NULL) {
         response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
+    admin__add_swap_warnings(call, &response);
     admin__reply(call, &response.base);
 }
 
@@ -112,11 +112,5 @@ void admin__keyspace_alter(struct admin_call *call) {
         admin__fail(call, st, NULL, err.message);
         return;
     }
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
-    catalog_alter_keyspace_encode(&w, &command);
-    ASSERT(w.status == STATUS_OK);
-    call->progress =
-        memcpy(admin__alloc(call, sizeof(keyspace->id)), &keyspace->id, sizeof(keyspace->id));
-    admin__change(call, reply);
+    admin__alter(call, &command, reply);
 }

@@ -18,6 +18,20 @@ static void add_pins(struct admin_call *call, const struct command_held *held,
     }
 }
 
+static void add_fences(struct admin_call *call, const struct command_fence *fence,
+                       Lightcone__V1__ShardRetainResponse *out) {
+    const struct command_gap open = {.after = command_fence_read_limit(fence)};
+    out->n_fences = fence->gap_count + fence->raised;
+    out->fences = admin__alloc(call, out->n_fences * sizeof(Lightcone__V1__FenceInterval *));
+    for (size_t i = 0; i < out->n_fences; i++) {
+        const struct command_gap gap = i < fence->gap_count ? fence->gaps[i] : open;
+        out->fences[i] = admin__alloc(call, sizeof(*out->fences[i]));
+        lightcone__v1__fence_interval__init(out->fences[i]);
+        out->fences[i]->after = gap.after.v;
+        out->fences[i]->before = gap.before.v;
+    }
+}
+
 // A deleted keyspace may be restored, so its pins can still be released.
 static const struct catalog_keyspace *keyspace_of(struct admin_call *call) {
     const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
@@ -38,6 +52,7 @@ static void reply(struct admin_call *call, const struct command_space *space,
     }
     response.gc = space->held.gc.v;
     add_pins(call, &space->held, &response);
+    add_fences(call, &space->held.fence, &response);
     response.timestamp = timestamp.v;
     response.versions_size = space->versions_size;
     response.effects_size = space->effects_size;

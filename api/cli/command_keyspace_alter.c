@@ -120,7 +120,8 @@ const struct cli_command commands_keyspace_alter = {
     .details = "What is not given stays. A policy that cannot be met is no error: the shards keep\n"
                "the best places there are, and `op why keyspace NAME` says what is missing.\n"
                "A longer retention brings nothing back. A keyspace that --replace has deleted\n"
-               "can be restored. A new ttl leaves the keys that are there as they are.",
+               "can be restored; its successor gets its topics, and loses its own history.\n"
+               "A new ttl leaves the keys that are there as they are.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
                 "  lightcone keyspace alter users --retention 7d\n"

@@ -5,8 +5,9 @@
 #include "api/cli/text.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
-enum { ATTEMPTS = 3 };
+enum { ATTEMPTS = 3, FENCE_ATTEMPTS = 8 };
 
 enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetainRequest *request,
                        uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
@@ -48,6 +49,35 @@ enum status retain_release(const struct session *session, uint64_t id, struct er
     request.keyspace_id = session->keyspace;
     request.release = id;
     return retain_walk(session->client, request, NULL, NULL, err);
+}
+
+enum status retain_fence(struct lc_client *client,
+                         const Lightcone__V1__KeyspaceFenceRequest *request,
+                         Lightcone__V1__KeyspaceFenceResponse **out, struct err *err) {
+    const struct lc_admin_call call = {.method = "KeyspaceFence",
+                                       .request = &request->base,
+                                       .response =
+                                           &lightcone__v1__keyspace_fence_response__descriptor,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    enum status st = lc_admin(client, &call, &response, err);
+    for (int attempt = 1; attempt < FENCE_ATTEMPTS; attempt++) {
+        if (!status_is_retryable(st) && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        (void)sleep(1);
+        st = lc_admin(client, &call, &response, err);
+    }
+    if (st == STATUS_OK) { *out = (Lightcone__V1__KeyspaceFenceResponse *)(void *)response; }
+    return st;
+}
+
+enum status retain_floor(const struct session *session, struct err *err) {
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *response = NULL;
+    request.keyspace_id = session->keyspace;
+    request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FLOOR;
+    const enum status st = retain_fence(session->client, &request, &response, err);
+    lightcone__v1__keyspace_fence_response__free_unpacked(response, NULL);
+    return st;
 }
 
 json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {

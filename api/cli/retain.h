@@ -21,6 +21,14 @@ NODISCARD enum status retain_walk(struct lc_client *client,
                                   void *ctx, struct err *err);
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
 
+// Calls KeyspaceFence, and retries while shards are unavailable. The caller frees the answer.
+NODISCARD enum status retain_fence(struct lc_client *client,
+                                   const Lightcone__V1__KeyspaceFenceRequest *request,
+                                   Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);
+// Makes every time up to now an error in the session's keyspace. FAILED_PRECONDITION: a pin or a
+// fence is in the way. NOT_SUPPORTED: a node runs an older release.
+NODISCARD enum status retain_floor(const struct session *session, struct err *err);
+
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
 json_t *retain_pin_json(const Lightcone__V1__Pin *pin);
 void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard);

@@ -70,6 +70,10 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
 LC_ADMIN_METHODS(LC_ADMIN_DECLARE)
 #undef LC_ADMIN_DECLARE
 
+// Makes later commits of this client, in any keyspace, carry the restore and run of KeyspaceFence.
+// Unless the run is 0, its reads ignore fences. Restore 0 ends both.
+void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run);
+
 // Lists effects that wait in a topic.
 NODISCARD enum status lc_outbox_show(struct lc_client *self,
                                      const Lightcone__V1__OutboxShowRequest *request,

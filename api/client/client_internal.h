@@ -81,6 +81,8 @@ struct lc_request {
     bool handed;             // the attempt was given to the transport
     uint64_t hlc;            // the client's when the request was made
     uint64_t session;        // likewise
+    uint32_t restore;        // likewise
+    uint64_t run;            // likewise
     lc_done_fn done;
     void *ctx;
 };
@@ -196,10 +198,12 @@ struct lc_client {
     uint32_t map_rotor;
     uint32_t near_rotor;
     uint32_t witness_rotor;
-    uint64_t tick_ns;    // of the next liveness tick; UINT64_MAX = none
-    bool any_answered;   // since the last tick
-    uint64_t hlc;        // largest seen
-    uint64_t session;    // largest timestamp of a snapshot or commit seen
+    uint64_t tick_ns;   // of the next liveness tick; UINT64_MAX = none
+    bool any_answered;  // since the last tick
+    uint64_t hlc;       // largest seen
+    uint64_t session;   // largest timestamp of a snapshot or commit seen
+    uint32_t restore;   // see lc_set_restore
+    uint64_t run;
     struct buf message;  // being encoded
     struct lc_stats stats;
     // The client's thread only.

@@ -92,6 +92,7 @@ enum status lc__encode_read(struct lc_request *request, const struct lc_read *re
         snapshot.at_least = request->session;
     }
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, request->hlc);
+    proto_put_uint(&w, PROTO_IGNORE_FENCE, request->run != 0);
     request->any_replica = !lc__is_strong(read->consistency);
     for (uint32_t i = 0; w.status == STATUS_OK && read->key_count > 1 && i < read->key_count; i++) {
         w.status = lc_touches(request, read->keyspace, read->keys[i]);
@@ -247,6 +248,8 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     proto_put_bytes(&w, 3, slice_make(request->txn, LC_TXN_ID_SIZE));
     proto_put_fixed64(&w, 6, request->hlc);
     lc_put_commit(&w, commit);
+    proto_put_uint(&w, 9, request->restore);
+    proto_put_fixed64(&w, 10, request->run);
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;
     return st == STATUS_OK ? lc_route(request, commit->keyspace, lc_commit_key(commit)) : st;
 }

@@ -10,6 +10,7 @@
 //
 // An attempt that ends without an answer leaves a commit `maybe_applied`. It is tried again under
 // the same transaction id, and if no attempt learns its fate the result is UNKNOWN.
+#include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "dataplane/base/assert.h"
@@ -55,6 +56,8 @@ struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
         }
         request->hlc = self->hlc;
         request->session = self->session;
+        request->restore = self->restore;
+        request->run = self->run;
         self->in_flight++;
         self->stats.requests++;
     }
@@ -76,6 +79,13 @@ struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
     buf_reset(&request->low);
     buf_reset(&request->high);
     return request;
+}
+
+void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run) {
+    (void)pthread_mutex_lock(&self->mu);
+    self->restore = restore;
+    self->run = restore != 0 ? run : 0;
+    (void)pthread_mutex_unlock(&self->mu);
 }
 
 static void lc_buf_trim(struct buf *buf, size_t size_max) {

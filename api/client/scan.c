@@ -51,7 +51,8 @@ struct lc_scan {
 
 // --- The stream ---
 
-static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, struct buf *out) {
+static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignores_fence,
+                           struct buf *out) {
     struct proto_writer w;
     proto_writer_init(&w, out);
     proto_put_uint(&w, 2, self->options.keyspace);
@@ -65,6 +66,7 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, struct buf 
     const struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(self->options)};
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
+    proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
     ASSERT(w.status == STATUS_OK);  // the bounds were checked at open
 }
 
@@ -114,9 +116,10 @@ static void lc_scan_connect(struct lc_scan *self) {
                      ? lc__map_route(client, route, lc__now_ns())
                      : lc__map_route_any(client, route, self->failures, lc__now_ns());
     const uint64_t hlc = client->hlc;
+    const bool ignores_fence = client->run != 0;
     (void)pthread_mutex_unlock(&client->mu);
     buf_init(&request, LC_SCAN_REQUEST_MAX);
-    lc_scan_encode(self, hlc, &request);
+    lc_scan_encode(self, hlc, ignores_fence, &request);
     self->out = lc__byte_buffer(buf_slice(&request));
     buf_deinit(&request);
     self->details = grpc_empty_slice();
@@ -381,6 +384,7 @@ enum status lc_count(struct lc_client *self, const struct lc_scan_options *optio
     proto_put_bytes(&w, 4, options->end);
     (void)pthread_mutex_lock(&self->mu);
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, self->hlc);
+    proto_put_uint(&w, PROTO_IGNORE_FENCE, self->run != 0);
     (void)pthread_mutex_unlock(&self->mu);
     ASSERT(w.status == STATUS_OK);
     const struct lc_admin_call call = {.method = "Data/Count",

@@ -308,6 +308,7 @@ static enum status data_read_span(struct data_scratch *scratch, struct slice mes
 struct data_commit_fields {
     struct data_common common;
     struct slice txn;
+    struct command_restore restore;
     struct hlc_ts snapshot;
     uint32_t read_count;
     uint32_t condition_count;
@@ -383,6 +384,12 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
         }
         case 8:
             out->snapshot.v = proto_get_fixed64(&r, &field);
+            break;
+        case 9:
+            out->restore.id = proto_get_uint32(&r, &field);
+            break;
+        case 10:
+            out->restore.run = proto_get_fixed64(&r, &field);
             break;
         default:
             break;
@@ -478,6 +485,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     data__settle_ends(scratch, keyspace, fields.mutation_count);
     struct command_commit commit = {.txn = out->txn,
                                     .snapshot = fields.snapshot,
+                                    .restore = fields.restore,
                                     .read_count = fields.read_count,
                                     .reads = scratch->reads,
                                     .condition_count = fields.condition_count,

@@ -55,6 +55,7 @@ enum status data__get_common(struct proto_reader *r, const struct proto_field *f
     if (number == numbers.consistency) { return data_get_consistency(r, field, common, refusal); }
     if (number == 1) { common->keyspace = proto_get_bytes(r, field); }
     if (number == 2) { common->keyspace_id = proto_get_uint32(r, field); }
+    if (number == PROTO_IGNORE_FENCE) { snapshot->ignores_fence = proto_get_bool(r, field); }
     if (number == numbers.hlc) { common->hlc.v = proto_get_fixed64(r, field); }
     if (number == numbers.at_least) { snapshot->at_least.v = proto_get_fixed64(r, field); }
     if (number == numbers.at) { snapshot->at.v = proto_get_fixed64(r, field); }
@@ -71,8 +72,10 @@ static void data_pin_snapshot(struct command_snapshot *snapshot) {
         snapshot->contact = COMMAND_CONTACT_EXACT;
         return;
     }
-    *snapshot = (struct command_snapshot){
-        .consistency = COMMAND_AT, .at_least = snapshot->at_least, .at = snapshot->at};
+    *snapshot = (struct command_snapshot){.consistency = COMMAND_AT,
+                                          .at_least = snapshot->at_least,
+                                          .at = snapshot->at,
+                                          .ignores_fence = snapshot->ignores_fence};
 }
 
 enum status data__check_snapshot(struct command_snapshot *snapshot, struct data_refusal *refusal) {

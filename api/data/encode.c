@@ -154,6 +154,9 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
         const uint32_t named_ms = answer->result->retry_after_ms;
         error.retry_after_ms = named_ms != 0 ? named_ms : DATA_RETRY_AFTER_MS;
     }
+    if (error.status == STATUS_UNAVAILABLE) {
+        error.retry_after_ms = answer->result->retry_after_ms;
+    }
     if (error.status == STATUS_ABORTED_RETRY) { data_conflict(answer, &error); }
     return error;
 }

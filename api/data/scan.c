@@ -225,8 +225,10 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         data_scan_fail(state, &error);
     } else if (state->request.pins) {
         state->request.pins = false;
-        state->request.scan.snapshot = (struct command_snapshot){
-            .consistency = COMMAND_AT, .at = result->certificate.timestamp};
+        state->request.scan.snapshot =
+            (struct command_snapshot){.consistency = COMMAND_AT,
+                                      .at = result->certificate.timestamp,
+                                      .ignores_fence = state->request.scan.snapshot.ignores_fence};
         data_scan_post(state);
     } else {
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;

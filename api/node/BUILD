@@ -22,6 +22,7 @@ lightcone_cc_library(
         "node_register.c",
         "node_replicas.c",
         "node_retain.c",
+        "node_seal.c",
         "node_skew.c",
         "node_split.c",
         "node_status.c",

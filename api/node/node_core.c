@@ -402,6 +402,7 @@ void node_core_on_time(struct node_core *self) {
     if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
     node_core__splits_begin(self);
     node_core__retain_on_time(self, now);
+    node_core__seal_on_time(self, now);
     node_core__gossip_on_time(self, now);
     node_core__register_on_time(self, now);
     node_core__members_on_time(self, now);
@@ -425,6 +426,7 @@ void node_core_turn(struct node_core *self) {
     bool again = true;
     for (uint32_t pass = 0; again; pass++) {
         take_catalog(self);
+        node_core__seal_turn(self);
         replica_table_turn(self->table);
         node_core__skew_complete(self);
         const bool woke = pass == 0 && wake_requests(self);

@@ -55,6 +55,14 @@ struct node_retain {
     struct node_frontier *proposed;
 };
 
+struct node_seal {
+    uint64_t due_ns;
+    uint64_t catalog_version;  // that was last seen
+    uint32_t position;         // in the table of replicas
+    uint32_t left;             // shards still to check
+    uint32_t in_flight;
+};
+
 struct node_core {
     struct node_core_config config;  // its env is the one below
     const struct env *outer;         // as given
@@ -109,6 +117,7 @@ struct node_core {
     struct node_splits *splits;
     struct node_erase erase;
     struct node_retain retain;
+    struct node_seal seal;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     uint64_t gossip_due_ns;
@@ -224,6 +233,10 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 // node_erase.c
 // After a change of the catalogue.
 void node_core__take_removals(struct node_core *self);
+
+// node_seal.c
+void node_core__seal_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__seal_turn(struct node_core *self);
 
 // node_retain.c
 // Looks once a second, at a time that gossip sets.

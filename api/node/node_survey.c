@@ -134,6 +134,21 @@ static void add(struct node_survey *self, const struct replica *replica,
     self->worst.closed_age_us = larger(self->worst.closed_age_us, trouble->closed_age_us);
 }
 
+// A staging keyspace is fenced under its own id, and has no clients.
+static void add_fence(struct node_survey *self, struct node_core *core,
+                      const struct shard_descriptor *shard) {
+    const struct command_fence *fence = apply_fence(core->apply, shard->id);
+    const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
+    if (fence->raised && fence->restore.id != keyspace) {
+        self->fenced_keyspace = keyspace;
+        self->fenced_by = fence->restore.id;
+    }
+    if (fence->sealed &&
+        fence->seal_version >= catalog_keyspace_by_id(core->catalog, keyspace)->version) {
+        self->sealed_keyspace = keyspace;
+    }
+}
+
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
@@ -167,6 +182,9 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         const struct replica *replica = replica_table_find(core->table, shard->id);
         if (in_doubt && wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             note(&self->in_doubt, shard->id);
+        }
+        if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
+            add_fence(self, core, shard);
         }
         add(self, replica, &trouble);
         add_voters(self, shard, wanted, &hearing, &disks);

@@ -41,6 +41,9 @@ struct node_survey {
     struct node_shards unwritable;        // no quorum is left once full disks are discounted
     struct node_shards under_replicated;  // fewer voters are heard and able than are wanted
     struct node_shards incomplete;        // led here, with a replica that awaits a snapshot
+    uint32_t fenced_keyspace;  // one that a restore has fenced, going by the shards led here
+    uint32_t fenced_by;
+    uint32_t sealed_keyspace;  // likewise, one that waits to be replaced
     struct operations_audit placement;
     struct node_trouble worst;
 };

@@ -43,6 +43,7 @@ static const struct {
     [NODE_CHECK_CLUSTER_TIME] = {"cluster_time", "node skew"},
     [NODE_CHECK_CERTIFICATE] = {"certificate", "cert show ADDRESS"},
     [NODE_CHECK_LOCKS] = {"locks", "txn list"},
+    [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
     [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
 };
 
@@ -235,6 +236,26 @@ static void check_replicas(struct node_verdict *self, struct node *node,
     }
 }
 
+static void check_fences(struct node_verdict *self, const struct catalog *catalog,
+                         const struct node_survey *survey) {
+    const struct catalog_keyspace *fenced =
+        catalog_keyspace_by_id(catalog, survey->fenced_keyspace);
+    const struct catalog_keyspace *sealed =
+        catalog_keyspace_by_id(catalog, survey->sealed_keyspace);
+    if (fenced != NULL) {
+        report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
+               "keyspace %s is fenced by restore %" PRIu32
+               "; if that has stopped, run the same `backup restore` with --resume or --abort",
+               fenced->name, survey->fenced_by);
+    }
+    if (sealed != NULL) {
+        report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
+               "keyspace %s is being replaced; if that has stopped, repeat it, "
+               "or cancel it with `keyspace alter %s --name %s`",
+               sealed->name, sealed->name, sealed->name);
+    }
+}
+
 static void check_time(struct node_verdict *self, struct node *node) {
     const struct hlc_skew *skew = node_core_skew(node->core);
     if (skew->state == HLC_SKEW_DEGRADED) {
@@ -272,6 +293,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_node(self, node->core, node->self.id);
     if (!self->local) { check_shards(self, catalog, survey); }
     check_replicas(self, node, survey);
+    check_fences(self, catalog, survey);
     check_time(self, node);
     check_certificate(self, node);
 }

@@ -66,6 +66,7 @@ struct catalog_alter_keyspace {
     uint32_t replaced;
     struct catalog_deletion deletion;  // of that one: since and by
     uint64_t ttl_ms;                   // 0 = none
+    uint64_t replaced_version;         // that `replaced` must still have; 0 = any
 };
 void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self);

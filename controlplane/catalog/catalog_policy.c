@@ -3,6 +3,7 @@
 // may come later, and until then the shards stay where they are.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_expiry.h"
 
 #include <string.h>
@@ -61,6 +62,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
     codec_put_u32(w, self->replaced);
     codec_put_u64(w, self->deletion.since.v);
     catalog__put_text(w, self->deletion.by, sizeof(self->deletion.by));
+    if (self->replaced_version != 0) { codec_put_u64(w, self->replaced_version); }
 }
 
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
@@ -74,6 +76,9 @@ void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter
     out->replaced = codec_get_u32(r);
     out->deletion.since.v = codec_get_u64(r);
     catalog__get_text(r, out->deletion.by, sizeof(out->deletion.by));
+    if (codec_remaining(r) == 0) { return; }
+    out->replaced_version = codec_get_u64(r);
+    if (out->replaced_version == 0) { codec_fail(r); }
 }
 
 static struct catalog_policy merged(struct catalog_policy policy,
@@ -141,6 +146,11 @@ static enum status check_name(const struct catalog *catalog,
     }
     if (holder != NULL && holder->id != self->replaced) {
         return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", holder->name);
+    }
+    if (holder != NULL && self->replaced_version != 0 &&
+        holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s has changed meanwhile",
+                       holder->name);
     }
     return catalog__check_name(slice_from_string(self->name), err);
 }

@@ -165,6 +165,11 @@ static enum status check_new_name(const struct catalog *catalog, const char *tex
                    "keyspace \"%s\" already exists; restore under another name", other->name);
 }
 
+static bool deletes_under_name(const struct catalog *catalog, const struct catalog_retire *self) {
+    return self->step == CATALOG_RETIRE_DELETE && self->name[0] != '\0' &&
+           catalog->cluster_version >= CLUSTER_VERSION_FENCE;
+}
+
 enum status catalog_retire_check(const struct catalog *catalog, const struct catalog_retire *self,
                                  struct err *err) {
     const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_7, err);
@@ -176,6 +181,9 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
     if (version != self->deletion.version && !MUTANT(ERASE_UNGUARDED)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s has changed meanwhile",
                        held->name);
+    }
+    if (deletes_under_name(catalog, self)) {
+        return catalog__check_name(slice_from_string(self->name), err);
     }
     return self->step == CATALOG_RETIRE_RESTORE ? check_new_name(catalog, self->name, err)
                                                 : STATUS_OK;
@@ -221,6 +229,9 @@ enum status catalog__apply_retire(struct catalog *self, const struct catalog_ret
         keyspace.deletion = command->deletion;
         keyspace.deletion.version = self->version;
         keyspace.deletion.kept_ms = 0;
+        if (deletes_under_name(self, command)) {
+            memcpy(keyspace.name, command->name, sizeof(keyspace.name));
+        }
     } else if (command->step == CATALOG_RETIRE_AGE) {
         keyspace.deletion.kept_ms = command->deletion.kept_ms;
     } else {

@@ -24,5 +24,6 @@ enum cluster_version {
     CLUSTER_VERSION_MAX = CLUSTER_VERSION_11,
 
     // From version 11 on, code names the feature that it needs.
+    CLUSTER_VERSION_FENCE = CLUSTER_VERSION_11,            // in-place restores, sealed keyspaces
     CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation
 };

@@ -203,6 +203,32 @@
     X(RAW_DIGEST, 14, "digests cover what is there instead of what counts")                    \
     X(SNAPSHOT_OLD, 26, "reads below the frontier are answered")                               \
     X(VALIDATED_BELOW, 31, "reads below the frontier are validated")                           \
+    X(FENCE_AT_GATEWAY, 61, "the log does not check the fence")                                \
+    X(FENCE_NOT_SPLIT, 61, "the right half has no fence")                                      \
+    X(RUN_NOT_SPLIT, 61, "the right half forgets a finished restore")                          \
+    X(FENCE_NOT_SENT, 61, "a snapshot leaves out the fence")                                   \
+    X(FENCE_EXPIRES, 61, "a fence expires like a pin")                                         \
+    X(GC_PASSES_FENCE, 61, "a fence does not hold the frontier")                               \
+    X(FENCE_SKIPS_PREPARED, 61, "a fence does not wait for prepared transactions")             \
+    X(F_CHOSEN_AGAIN, 61, "each run chooses the frozen timestamp anew")                        \
+    X(STALE_RUN_WRITES, 61, "a superseded run may write")                                      \
+    X(STALE_RUN_DECIDES, 61, "a superseded run may decide")                                    \
+    X(DECISION_VOLATILE, 61, "a later run changes the decision")                               \
+    X(WRITE_AFTER_UNFENCE, 61, "a restore may write to a reopened shard")                      \
+    X(RUN_FORGOTTEN, 61, "a reopened shard forgets its restore")                               \
+    X(SAME_RUN_REFENCES, 61, "a late order fences a reopened shard")                           \
+    X(FILL_AFTER_SEAL, 61, "staging takes rows after its fence")                               \
+    X(READS_HALF, 61, "reads pass a fence")                                                    \
+    X(GAP_FORGOTTEN, 61, "a finished restore can be read halfway")                             \
+    X(PIN_IN_FENCE, 61, "a pin may lie within a restore")                                      \
+    X(UNFENCE_BELOW_F, 61, "a leader ignores the timestamp of a fence")                        \
+    X(OLD_TOKEN_FAILS, 61, "a session token below the floor is an error")                      \
+    X(SEAL_UNORDERED, 61, "a late order undoes a newer seal")                                  \
+    X(SWAP_AFTER_UNDO, 61, "a cancelled swap still applies")                                   \
+    X(DELETED_UNSEALED, 61, "a deleted keyspace takes commits")                                \
+    X(SENDS_WHILE_FENCED, 61, "a fenced shard dispatches effects")                             \
+    X(NO_FLOOR, 61, "a restored keyspace is empty at earlier times")                           \
+    X(READS_BEFORE_CREATION, 61, "a reused name is empty at earlier times")                    \
     X(ABOVE_CLOSED, 26, "the frontier may pass what is still to commit")                       \
     X(PINS_AT_LEADER, 26, "only the leader bounds the frontier by pins")                       \
     X(PIN_TOO_LATE, 26, "a pin below the frontier is accepted")                                \

@@ -103,6 +103,7 @@ exports_files(
     [
         "backup_store_test.py",
         "backup_test.py",
+        "fence_test.py",
         "regions_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],

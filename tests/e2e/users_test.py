@@ -173,7 +173,7 @@ ROWS = [
     *((ADMIN + name, ADMINS, b"") for name in (
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",
         "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardTransferLeader", "GrantAdd", "GrantRemove", "TokenCreate",
-        "TokenRevoke", "NodeTrustClock", "DevBlock", "DevClock")),
+        "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "DevBlock", "DevClock")),
 ]
 
 

@@ -149,6 +149,7 @@ def admin(side: Side, method: str) -> str:
         "KeyspaceDelete": {"keyspace": "to-delete"},
         "KeyspaceRestore": {"keyspace": "to-restore"},
         "KeyspaceErase": {"keyspace": "to-erase"},
+        "KeyspaceFence": {"keyspace_id": 1},
         "TopicCreate": {"keyspace": "notes", "name": "fresh"},
         "TopicAlter": {"keyspace": "shop", "name": "mail", "refusals_max": 5},
         "ShardShow": {"shard": 16},

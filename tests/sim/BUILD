@@ -344,6 +344,20 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "fence_test",
+    srcs = ["fence_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//api/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/fence",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",

@@ -96,6 +96,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.clock_floor = at->mark;
     config.data = at->data_engine;
     config.log = at->log;
+    if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
     config.operates = true;
     config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;
     st = node_core_create(&config, &at->core, NULL);

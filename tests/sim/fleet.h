@@ -40,8 +40,9 @@ struct fleet {
     uint64_t sent[PEER_MESSAGE_TYPE_COUNT];  // bytes
     uint64_t (*cpu_ns)(void);                // may be NULL
     uint64_t txn_count;
-    struct buf payload;  // of the next call
-    struct buf answer;   // of the latest
+    uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
+    struct buf payload;     // of the next call
+    struct buf answer;      // of the latest
 };
 
 struct fleet *fleet_create(uint32_t founders);

@@ -13,6 +13,7 @@ lightcone_cc_library(
         "apply_effect.c",
         "apply_export.c",
         "apply_export.h",
+        "apply_fence.c",
         "apply_filter.c",
         "apply_garbage.h",
         "apply_internal.h",

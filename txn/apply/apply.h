@@ -137,6 +137,9 @@ void apply_txn_look(struct apply *self, struct shard_id shard, struct txn_id txn
 // Renews the reader too, so that the store can delete the files that it has compacted.
 uint32_t apply_collect(struct apply *self, uint32_t count_max);
 
+// Returns a view of the shard's fence. A commit or prepare that it refuses leaves no trace, and has
+// the status of command_fence_admit.
+const struct command_fence *apply_fence(struct apply *self, struct shard_id id);
 // Returns the shard's frontier: it answers no read below.
 struct hlc_ts apply_gc(struct apply *self, struct shard_id id);
 // Describes what the shard holds. The pins and the end are views until its next entry.

@@ -424,8 +424,9 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
     const enum status opened = command_commit_open(&reader, request.commit);
     ASSERT(opened == STATUS_OK);
     request.txn = reader.txn;
-    if (is_repeat(self, shard, &request, out) ||
-        is_locked(self, shard, reader.txn, request.commit, out)) {
+    if (is_repeat(self, shard, &request, out)) { return; }
+    out->status = apply__fence_admit(shard, reader.restore);
+    if (out->status != STATUS_OK || is_locked(self, shard, reader.txn, request.commit, out)) {
         return;
     }
     struct apply__verdict verdict;
@@ -470,6 +471,11 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
     if (entry->shard_epoch != shard->epoch && !MUTANT(EPOCH_UNCHECKED)) {
         MARK("apply.other_epoch");
         out->status = STATUS_STALE_SHARD_MAP;
+        return;
+    }
+    if (command_is_fence_order(entry->payload)) {
+        out->status = apply__fence_order(shard, entry);
+        apply__held_put(self, shard);
         return;
     }
     if (command_is_retain(entry->payload)) {

@@ -43,6 +43,19 @@ struct state_digest {
 };
 
 // Zero without a frontier and pins, as programs of before version 8 have it.
+static uint64_t fence_digest(const struct command_fence *fence) {
+    if (!command_fence_is_used(fence)) { return 0; }
+    struct buf encoded;
+    struct codec_writer w;
+    buf_init(&encoded, SNAPSHOT_META_SIZE_MAX);
+    codec_writer_init(&w, &encoded);
+    command_fence_encode(&w, fence);
+    if (w.status != STATUS_OK) { FATAL("no memory for the digest of a fence"); }
+    const uint64_t digest = hash64(buf_slice(&encoded), 0);
+    buf_deinit(&encoded);
+    return digest;
+}
+
 static uint64_t held_digest(const struct command_held *held) {
     uint64_t digest = held->gc.v;
     for (uint32_t i = 0; i < held->pin_count; i++) {
@@ -69,7 +82,7 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     (void)bytes_ref(state->age.end);
     apply__span_cursors(self, shard, &state->spans, state->cursors);
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
-    state->digest += held_digest(&shard->held);
+    state->digest += held_digest(&shard->held) + fence_digest(&shard->held.fence);
     if (!MUTANT(RAW_DIGEST)) { state->sieve.gc = shard->held.gc; }
     return state;
 }

@@ -179,6 +179,8 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
             answer = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
                                                  .reason = COMMAND_REASON_HORIZON};
         } else {
+            out->status = apply__fence_admit(shard, command_commit_restore(prepare.part));
+            if (out->status != STATUS_OK) { return; }
             prepare_anew(self, shard, &prepare, entry, &answer);
         }
     }

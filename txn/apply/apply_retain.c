@@ -40,7 +40,10 @@ static void put_held(struct apply *self, const struct apply_shard *shard, struct
 }
 
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
-    if (shard->held.gc.v != 0 || shard->held.pin_count > 0) { put_held(self, shard, HLC_ZERO); }
+    if (shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
+        command_fence_is_used(&shard->held.fence)) {
+        put_held(self, shard, HLC_ZERO);
+    }
 }
 
 void apply__held_load(struct apply *self, struct apply_shard *shard) {
@@ -71,6 +74,7 @@ void apply__held_load(struct apply *self, struct apply_shard *shard) {
 void apply__held_split(struct apply *self, const struct apply_shard *left,
                        struct apply_shard *right) {
     command_held_deinit(&right->held);
+    apply__fence_split(&left->held.fence, &right->held.fence);
     right->held.gc = left->held.gc;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
@@ -99,13 +103,16 @@ static void remove_pin(struct command_held *held, uint32_t at) {
     memmove(held->pins + at, held->pins + at + 1, (held->pin_count - at) * sizeof(*held->pins));
 }
 
-// Lowers the frontier to the pins that live at `now`.
+// Lowers the frontier to the pins that live at `now`, and to a raised fence.
 static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts frontier,
                                 struct hlc_ts now) {
     for (uint32_t i = 0; i < held->pin_count; i++) {
         if (!hlc_before(held->pins[i].until, now)) {
             frontier = hlc_smaller(frontier, held->pins[i].at);
         }
+    }
+    if (held->fence.raised && !MUTANT(GC_PASSES_FENCE)) {
+        frontier = hlc_smaller(frontier, held->fence.since);
     }
     return frontier;
 }
@@ -116,6 +123,7 @@ static void move_frontier(struct apply_shard *shard, const struct log_entry *ent
     if (!MUTANT(PINS_AT_LEADER)) { gc = below_pins(&shard->held, gc, entry->timestamp); }
     if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
     shard->held.gc = hlc_larger(shard->held.gc, gc);
+    apply__fence_trim(&shard->held);
     if (!hlc_before(shard->held.gc, shard->garbage.newest)) { shard->garbage.oldest = HLC_ZERO; }
 }
 
@@ -133,6 +141,14 @@ static enum status set_pin(struct command_held *held, const struct command_retai
     if (order->at.v != 0 && hlc_before(order->at, held->gc) && !MUTANT(PIN_TOO_LATE)) {
         MARK("apply.pin_too_late");
         return STATUS_SNAPSHOT_TOO_OLD;
+    }
+    if (at == held->pin_count && !MUTANT(PIN_IN_FENCE)) {
+        // A backup that names no time takes that of this entry.
+        const struct hlc_ts wanted = order->at.v != 0 ? order->at : now;
+        if (hlc_before(command_fence_read_limit(&held->fence), wanted)) {
+            return STATUS_UNAVAILABLE;
+        }
+        if (command_fence_gap_end(&held->fence, wanted).v != 0) { return STATUS_SNAPSHOT_TOO_OLD; }
     }
     if (at == COMMAND_PINS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
     if (at == held->pin_count) {
@@ -173,6 +189,10 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         if (ended || (order.action == COMMAND_RETAIN_UNPIN && pin->id == order.id)) {
             remove_pin(held, i - 1);
         }
+    }
+    if (MUTANT(FENCE_EXPIRES) &&
+        hlc_before(hlc_add_us(held->fence.since, COMMAND_PIN_TTL_US_MAX), entry->timestamp)) {
+        held->fence.raised = false;
     }
     if (order.action == COMMAND_RETAIN_FRONTIER) { move_frontier(shard, entry, order.at); }
     if (order.action == COMMAND_RETAIN_PIN) {

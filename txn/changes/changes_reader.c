@@ -152,11 +152,18 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
     return STATUS_OK;
 }
 
+static bool is_too_old(const struct changes_reader *reader) {
+    const struct command_place after = reader->request.after;
+    const struct command_fence *fence =
+        apply_fence(reader->shard->changes->config.apply, reader->shard->id);
+    return command_place_compare(after, (struct command_place){.ts = gc_of(reader)}) < 0 ||
+           (after.key.size == 0 && command_fence_predates_creation(fence, after.ts));
+}
+
 void changes__serve(struct changes_reader *reader, enum command_changes_state state, bool due) {
     struct command_watch *request = &reader->request;
     struct command_changes page = {request->feed, request->number, state, .next = request->after};
-    if (command_place_compare(request->after, (struct command_place){.ts = gc_of(reader)}) < 0 &&
-        !MUTANT(STREAM_UNCHECKED)) {
+    if (is_too_old(reader) && !MUTANT(STREAM_UNCHECKED)) {
         MARK("changes.too_old");
         changes__drop_walk(reader);
         page.state = COMMAND_CHANGES_TOO_OLD;

@@ -90,6 +90,12 @@ struct command_span {
     struct slice end;  // exclusive; empty = the key `start` alone
 };
 
+// One run of an in-place restore (command_fence.h).
+struct command_restore {
+    uint32_t id;   // of its staging keyspace; 0 = none
+    uint64_t run;  // 0 while the staging keyspace is filled
+};
+
 // `reads` were made at `snapshot`: the commit stands only while none of them has a newer version
 // (ABORTED_RETRY otherwise; nothing is kept of it).
 struct command_commit {
@@ -101,6 +107,7 @@ struct command_commit {
     const struct command_span *reads;
     const struct command_condition *conditions;
     const struct command_mutation *mutations;
+    struct command_restore restore;
 };
 
 // Checks every limit and names the field and the limit in err: zero id, empty or oversized
@@ -119,6 +126,7 @@ struct command_commit_reader {
     uint32_t read_count;
     uint32_t condition_count;
     uint32_t mutation_count;
+    struct command_restore restore;
     uint32_t reads_left;       // private
     uint32_t conditions_left;  // private
     uint32_t mutations_left;   // private
@@ -136,6 +144,8 @@ NODISCARD enum status command_commit_next_mutation(struct command_commit_reader 
 struct command_commit_reader command_commit_mutations(struct slice encoded);
 // Takes the next mutation of such a reader; false behind the last.
 bool command_commit_each(struct command_commit_reader *self, struct command_mutation *out);
+// Returns the restore that an encoded commit belongs to; zero for any other.
+struct command_restore command_commit_restore(struct slice encoded);
 // Walks everything: STATUS_OK, or STATUS_CORRUPT when opening or taking any operation would be.
 NODISCARD enum status command_commit_verify(struct slice encoded);
 // Smallest and largest key that the commit touches (delete_range: its end counts), for routing.
@@ -187,6 +197,7 @@ struct command_snapshot {
     // Reads over several shards: the leader's clock when this shard was first asked; zero = now.
     struct hlc_ts contact;
     uint64_t staleness_us;  // BOUNDED: 1 to COMMAND_STALENESS_US_MAX; else zero
+    bool ignores_fence;
 };
 // As `contact`: the caller has chosen `at`, and no version above it makes the snapshot uncertain.
 #define COMMAND_CONTACT_EXACT ((struct hlc_ts){1})

@@ -6,6 +6,7 @@
 //   [, slice value] [, expiry of a put: command_expiry.c]
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
+// The commit of a restore begins with u8 format | u32 restore | u64 run.
 // A trace may stand in front of it (command_trace.c), which readers of operations pass over.
 //
 // Disjointness of the mutations is checked by sorting pointers: 10^4 operations are some 10^5
@@ -25,6 +26,8 @@
 enum {
     COMMIT_FORMAT = 1,
     COMMIT_FORMAT_READS = 2,
+    RESTORE_FORMAT = 0x31,
+    RESTORE_SIZE = 13,
     SORT_ON_STACK_MAX = 32,
     // kind and an empty key: less than any operation takes, so the bytes present bound the counts.
     OP_SIZE_MIN = 2,
@@ -204,6 +207,7 @@ static enum status operations_check(const struct command_commit *self, size_t *o
                                     struct err *err) {
     size_t size = 1 + sizeof(self->txn.v) + varint_size(self->condition_count) +
                   varint_size(self->mutation_count);
+    if (self->restore.id != 0) { size += RESTORE_SIZE; }
     if (self->read_count > 0) { size += varint_size(self->read_count) + sizeof(uint64_t); }
     for (uint32_t i = 0; i < self->read_count; i++) {
         const enum status st = read_check(&self->reads[i], i, err);
@@ -268,6 +272,11 @@ static void mutation_encode(struct codec_writer *w, const struct command_mutatio
 
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self) {
     ASSERT(!txn_id_is_zero(self->txn));
+    if (self->restore.id != 0) {
+        codec_put_u8(w, RESTORE_FORMAT);
+        codec_put_u32(w, self->restore.id);
+        codec_put_u64(w, self->restore.run);
+    }
     codec_put_u8(w, self->read_count > 0 ? COMMIT_FORMAT_READS : COMMIT_FORMAT);
     codec_put_raw(w, slice_make(self->txn.v, sizeof(self->txn.v)));
     if (self->read_count > 0) {
@@ -292,7 +301,13 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
     *self = (struct command_commit_reader){0};
     struct codec_reader *r = &self->reader;
     codec_reader_init(r, command_trace_skip(encoded));
-    const uint8_t format = codec_get_u8(r);
+    uint8_t format = codec_get_u8(r);
+    if (format == RESTORE_FORMAT) {
+        self->restore.id = codec_get_u32(r);
+        self->restore.run = codec_get_u64(r);
+        if (self->restore.id == 0) { codec_fail(r); }
+        format = codec_get_u8(r);
+    }
     const bool reads_too = format == COMMIT_FORMAT_READS;
     if (encoded.size > SHARD_COMMIT_SIZE_MAX || (format != COMMIT_FORMAT && !reads_too)) {
         codec_fail(r);
@@ -321,6 +336,12 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
     self->conditions_left = self->condition_count;
     self->mutations_left = self->mutation_count;
     return STATUS_OK;
+}
+
+struct command_restore command_commit_restore(struct slice encoded) {
+    struct command_commit_reader reader;
+    return command_commit_open(&reader, encoded) == STATUS_OK ? reader.restore
+                                                              : (struct command_restore){0};
 }
 
 // After the last operation nothing may follow.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds what versions 5 and 10 of the cluster have added to entries of the log.
+// Finds what versions 5, 10 and 11 of the cluster have added to entries of the log.
 #include "txn/command/command.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_fence.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_txn.h"
 
@@ -91,7 +92,19 @@ static const char *needs_version_10(enum command_kind kind, struct slice payload
                    : NULL;
 }
 
+// The gateway checks a commit before it cuts it into prepares.
+static bool uses_fence(enum command_kind kind, struct slice payload) {
+    struct command_snapshot snapshot;
+    if (kind == COMMAND_COMMIT) { return command_commit_restore(payload).id != 0; }
+    if (kind == COMMAND_RETAIN) { return command_is_fence_order(payload); }
+    return command_has_snapshot(kind) && command_snapshot_peek(payload, &snapshot) == STATUS_OK &&
+           snapshot.ignores_fence;
+}
+
 const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version) {
+    if (version < CLUSTER_VERSION_FENCE && uses_fence(kind, payload)) {
+        return "fences need cluster version 11: run `lightcone cluster upgrade`";
+    }
     const char *why = version < CLUSTER_VERSION_5 ? needs_version_5(kind, payload) : NULL;
     return why == NULL && version < CLUSTER_VERSION_10 ? needs_version_10(kind, payload) : why;
 }

@@ -16,7 +16,8 @@ enum {
     SNAPSHOT_AT = 2,
     SNAPSHOT_CONTACT = 4,
     SNAPSHOT_STALENESS = 8,
-    SNAPSHOT_FIELDS = 15
+    SNAPSHOT_IGNORES_FENCE = 16,  // has no value
+    SNAPSHOT_FIELDS = 31
 };
 
 // --- The snapshot ---
@@ -65,6 +66,7 @@ void command__snapshot_encode(struct codec_writer *w, const struct command_snaps
     codec_put_u8(w, (uint8_t)self->consistency);
     codec_put_u8(w, (uint8_t)((self->at_least.v != 0 ? SNAPSHOT_AT_LEAST : 0) |
                               (self->at.v != 0 ? SNAPSHOT_AT : 0) |
+                              (self->ignores_fence ? SNAPSHOT_IGNORES_FENCE : 0) |
                               (self->contact.v != 0 ? SNAPSHOT_CONTACT : 0) |
                               (self->staleness_us != 0 ? SNAPSHOT_STALENESS : 0)));
     const uint64_t values[] = {self->at_least.v, self->at.v, self->contact.v, self->staleness_us};
@@ -87,6 +89,7 @@ void command__snapshot_decode(struct codec_reader *r, struct command_snapshot *o
     snapshot.consistency =
         (enum command_consistency)command__get_enum(r, COMMAND_STRONG, COMMAND_CONSISTENCY_COUNT);
     const uint8_t fields = command__get_enum(r, 0, SNAPSHOT_FIELDS + 1);
+    snapshot.ignores_fence = (fields & SNAPSHOT_IGNORES_FENCE) != 0;
     snapshot.at_least.v = snapshot_field(r, fields, SNAPSHOT_AT_LEAST);
     snapshot.at.v = snapshot_field(r, fields, SNAPSHOT_AT);
     snapshot.contact.v = snapshot_field(r, fields, SNAPSHOT_CONTACT);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
-//   held:  u64 gc | varint count | (u64 id | u64 at | u64 until | slice owner)*
+//   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -48,6 +48,7 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
 
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
     codec_put_u64(w, self->gc.v);
+    command_fence_encode(w, &self->fence);
     codec_put_varint(w, self->pin_count);
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
@@ -59,6 +60,7 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
+    command_fence_decode(r, &out->fence);
     const uint64_t count = codec_get_count(r, PIN_SIZE_MIN);
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK || count == 0) { return; }

@@ -8,6 +8,7 @@
 
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
+#include "txn/command/command_fence.h"
 
 enum { COMMAND_PINS_MAX = 64, COMMAND_PIN_OWNER_SIZE = 96 };
 #define COMMAND_PIN_TTL_US_MAX (UINT64_C(7) * 24 * 3600 * 1000 * 1000)
@@ -43,6 +44,7 @@ struct command_pin {
 // The frontier and the pins of a shard: the same on all replicas at one index.
 struct command_held {
     struct hlc_ts gc;
+    struct command_fence fence;
     uint32_t pin_count;
     struct command_pin *pins;  // in the order of their coming
 };

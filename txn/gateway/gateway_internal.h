@@ -233,6 +233,7 @@ struct gateway_read {
     struct hlc_ts raise;  // largest uncertain of this round
     bool changed;         // the validation met another version
     bool stale;           // a shard has been split: the read is cut anew after this round
+    bool made_strong;     // a shard did not have the snapshot that this gateway chose
     bool starting;        // the round is not complete until all have been asked
     uint32_t rounds;
     uint32_t waits;

@@ -48,6 +48,7 @@ static struct gateway_read *take_read(struct gateway *self) {
     read->calling = 0;
     read->rounds = 0;
     read->waits = 0;
+    read->made_strong = false;
     read->due_ns = UINT64_MAX;
     read->starting = false;
     return read;
@@ -361,7 +362,11 @@ static void part_done(struct router_call *call, const struct router_result *resu
     read->calling--;
     if (read->call == NULL) { return; }  // cancelled
     story_join(read->call->story, &part->story);
-    const bool stale = result->status == STATUS_STALE_SHARD_MAP;
+    // An old token or an idle shard may point below a floor, or into a restore.
+    const bool missed = result->status == STATUS_SNAPSHOT_TOO_OLD && read->snapshot.at.v == 0 &&
+                        !is_strong(read) && !MUTANT(OLD_TOKEN_FAILS);
+    const bool stale = missed || result->status == STATUS_STALE_SHARD_MAP;
+    read->made_strong = read->made_strong || missed;
     read->stale = read->stale || stale;
     if (!stale && result->status != STATUS_OK && result->uncertain.v == 0) {
         end(read, result);
@@ -395,7 +400,8 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
         }
         return out;
     }
-    out = (struct command_snapshot){.consistency = COMMAND_AT, .at = read->r};
+    out = (struct command_snapshot){
+        .consistency = COMMAND_AT, .at = read->r, .ignores_fence = read->snapshot.ignores_fence};
     if (is_strong(read) && !(read->shape->pins && read->round == GATEWAY_READ_ROWS)) {
         out.consistency = read->snapshot.consistency == COMMAND_STRONG_READ_INDEX
                               ? COMMAND_STRONG_READ_INDEX
@@ -478,6 +484,7 @@ static void begin(struct gateway_read *read) {
         self->config.hlc->lag_us > 0) {
         read->snapshot.consistency = COMMAND_STRONG;
     }
+    if (read->made_strong) { read->snapshot.consistency = COMMAND_STRONG; }
     switch (read->snapshot.consistency) {
     case COMMAND_STRONG:
     case COMMAND_STRONG_READ_INDEX:

@@ -287,6 +287,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     home_first(self, shard_map_find(map, home_key(&homes))->id);
     if (self->part_count == 1) { return STATUS_OK; }
     self->trace = command_trace_of(encoded);
+    self->restore = command_commit_restore(encoded);
     if (!lay_out(self)) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "no memory to split the commit");
     }
@@ -311,6 +312,7 @@ void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct c
         .reads = part->read_count > 0 ? self->reads + part->read_at : NULL,
         .conditions = part->condition_count > 0 ? self->conditions + part->condition_at : NULL,
         .mutations = part->mutation_count > 0 ? self->mutations + part->mutation_at : NULL,
+        .restore = self->restore,
     };
     command_trace_encode(w, &self->trace, &commit);
     command_commit_encode(w, &commit);

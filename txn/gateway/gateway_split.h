@@ -36,7 +36,8 @@ struct gateway_split {
     bool home_by_first_key;
     struct txn_id txn;
     struct hlc_ts snapshot;
-    struct command_trace trace;  // goes with each part that emits
+    struct command_trace trace;      // goes with each part that emits
+    struct command_restore restore;  // goes with each part
     uint32_t part_count;
     struct gateway_part parts[COMMAND_PARTICIPANTS_MAX];
     // Grouped by part.

@@ -445,8 +445,16 @@ static bool is_refusal(enum status st) {
            st != STATUS_CANCELLED && st != STATUS_STALE_SHARD_MAP && st != STATUS_OK;
 }
 
+// A fence ends the attempt, and another one follows.
+static bool waits_at_fence(const struct gateway_txn *txn, enum command_barrier barrier) {
+    const struct gateway *self = txn->gateway;
+    return barrier != COMMAND_BARRIER_NONE && self->txns_used <= self->config.txns_max / 2 &&
+           router_waits_at(self->config.router, barrier, txn->waits, txn->deadline_ns);
+}
+
 static void note_refusal(struct gateway_txn *txn, const struct router_result *result) {
     if (txn->refusal != STATUS_OK || !is_refusal(result->status)) { return; }
+    if (waits_at_fence(txn, result->barrier)) { return; }
     txn->refusal = result->status;
     txn->retry_after_ms = result->retry_after_ms;
     const size_t size =

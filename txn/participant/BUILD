@@ -8,6 +8,7 @@ lightcone_cc_library(
         "participant_claim.c",
         "participant_claims.c",
         "participant_exec.c",
+        "participant_fence.c",
         "participant_inflight.c",
         "participant_inflight.h",
         "participant_internal.h",

@@ -34,6 +34,7 @@ enum {
 struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
+    char fence_text[96];                    // detail of the latest refusal by a fence
     struct participant_peers peers;
     struct participant_served *served;
     struct participant_served *served_free;
@@ -228,6 +229,22 @@ NODISCARD bool participant__exec_retain(struct participant_exec *self, struct re
                                         struct command_response *out);
 // Completes the answer to a COMMAND_RETAIN whose status is set.
 void participant__answer_space(struct participant_exec *self, struct command_response *out);
+
+// --- participant_fence.c: each function returns true when *out is the answer ---
+
+const struct command_fence *participant__fence(const struct participant_exec *self);
+NODISCARD bool participant__exec_fence(struct participant_exec *self, struct replica *replica,
+                                       struct command_response *out);
+NODISCARD bool participant__fence_stops_write(const struct participant_exec *self,
+                                              struct txn_id txn, struct slice commit,
+                                              struct command_response *out);
+// Call it once the read has its timestamp.
+NODISCARD bool participant__fence_stops_read(struct participant_exec *self,
+                                             const struct replica *replica,
+                                             struct command_response *out);
+// Takes the status of the request's applied entry.
+NODISCARD bool participant__fence_refused(const struct participant_exec *self, enum status applied,
+                                          struct command_response *out);
 
 // --- participant_split.c ---
 

@@ -148,6 +148,10 @@ static void on_proposed(struct replica_proposal *proposal,
     unlatch(self, result);
     struct command_response response = {0};
     const bool applied = result->status == STATUS_OK;
+    if (applied && participant__fence_refused(self, result->applied.status, &response)) {
+        participant__exec_answer(self, &response);
+        return;
+    }
     if (applied && result->applied.status != STATUS_STALE_SHARD_MAP) {
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
@@ -309,6 +313,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     struct command_commit_reader reader;
     const enum status st = command_commit_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
+    if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
@@ -435,6 +440,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
                             "a key of this part of the transaction lies outside the shard");
         return true;
     }
+    if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
     if (!prepare.relays && participant__refuses_emits(self, prepare.txn, prepare.part, out)) {
         return true;
     }

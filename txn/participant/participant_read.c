@@ -119,17 +119,25 @@ static enum status txn_status_rows(struct participant_exec *self) {
 static enum status check_frontier(struct participant_exec *self, const char **out_detail) {
     const enum command_subject subject = command_traits(self->kind).subject;
     self->gc = apply_gc(self->participant->config.apply, self->shard);
-    if (!hlc_before(self->read.timestamp, self->gc) || subject == COMMAND_OF_OUTCOME ||
+    const struct hlc_ts gap_end =
+        self->snapshot.ignores_fence
+            ? HLC_ZERO
+            : command_fence_gap_end(participant__fence(self), self->read.timestamp);
+    const struct hlc_ts lowest = hlc_larger(self->gc, gap_end);
+    if (!hlc_before(self->read.timestamp, lowest) || subject == COMMAND_OF_OUTCOME ||
         subject == COMMAND_OF_EFFECTS || MUTANT(SNAPSHOT_OLD)) {
         return STATUS_OK;
     }
     if (self->contact.v != 0 && !hlc_equal(self->contact, COMMAND_CONTACT_EXACT)) {
         MARK("participant.raised_to_frontier");
-        self->uncertain = hlc_larger(self->gc, self->read.closed);
+        self->uncertain = hlc_larger(lowest, self->read.closed);
         return STATUS_OK;
     }
     MARK("participant.too_old");
-    *out_detail = "the timestamp is older than the retention of the keyspace; see `shard show`";
+    *out_detail =
+        gap_end.v != 0
+            ? "the timestamp lies within a restore, or before the keyspace was created"
+            : "the timestamp is older than the retention of the keyspace; see `shard show`";
     return STATUS_SNAPSHOT_TOO_OLD;
 }
 
@@ -245,6 +253,10 @@ static bool read_execute(struct participant_exec *self, struct replica *replica,
                          struct command_response *out) {
     const enum command_subject subject = command_traits(self->kind).subject;
     ASSERT(subject != COMMAND_NO_READ);
+    if (subject != COMMAND_OF_EFFECTS && subject != COMMAND_OF_OUTCOME &&
+        participant__fence_stops_read(self, replica, out)) {
+        return true;
+    }
     self->read_status = STATUS_OK;
     self->uncertain = HLC_ZERO;
     const char *detail = "";
@@ -398,6 +410,8 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
     if (self->read.at.v == 0) {
         self->read.at_least =
             hlc_larger(self->read.at_least, apply_gc(self->participant->config.apply, self->shard));
+        self->read.at_least =
+            hlc_larger(self->read.at_least, command_fence_last_gap_end(participant__fence(self)));
     }
     if (read_without_leader(self, replica) ||
         replica_read_closed(replica, &self->read) == STATUS_OK) {

@@ -6,7 +6,8 @@
 void participant__answer_space(struct participant_exec *self, struct command_response *out) {
     if (out->status == STATUS_SNAPSHOT_TOO_OLD) {
         out->detail =
-            SLICE_LITERAL("at: the timestamp is older than the retention of the keyspace");
+            SLICE_LITERAL("at: the timestamp is older than the retention of the keyspace, "
+                          "or than its creation, or lies within a restore");
     } else if (out->status == STATUS_RESOURCE_EXHAUSTED) {
         out->detail = SLICE_LITERAL("the shard has 64 pins; see `pin list`");
     }
@@ -23,9 +24,11 @@ void participant__answer_space(struct participant_exec *self, struct command_res
 
 bool participant__exec_retain(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
+    if (command_is_fence_order(self->payload)) {
+        return participant__exec_fence(self, replica, out);
+    }
     struct command_retain order;
-    if (command_retain_decode(self->payload, &order) != STATUS_OK ||
-        order.action == COMMAND_RETAIN_FRONTIER) {
+    if (command_retain_decode(self->payload, &order) != STATUS_OK) {
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "the order for a pin does not decode");
         return true;
     }

@@ -323,6 +323,40 @@ static bool waits_for_lock(struct node_id from, const struct command_response *r
            (response->status == STATUS_UNAVAILABLE && node_id_equal(response->leader, from));
 }
 
+enum {
+    FENCE_MARGIN_NS = 250000000,  // more than a back-off, so that the error names the fence
+    FENCE_RETRY_AFTER_MS = 1000,
+    SEAL_WAITS_MAX = 12,  // under a second; the client then has to look up the name again
+};
+
+// Half of the slots stay free for other keyspaces, and for the restore itself.
+bool router_waits_at(const struct router *self, enum command_barrier barrier, uint32_t waits,
+                     uint64_t deadline_ns) {
+    return router__now(self) + FENCE_MARGIN_NS < deadline_ns &&
+           self->stats.in_flight <= self->config.calls_max / 2 &&
+           (barrier == COMMAND_BARRIER_RESTORE || waits < SEAL_WAITS_MAX);
+}
+
+// A prepare never waits: its attempt may hold locks on other shards, which the restore waits for.
+static void on_fenced(struct router_slot *slot, const struct command_response *response) {
+    const struct router_call *call = slot->call;
+    const bool sealed = response->payload.data[0] == COMMAND_BARRIER_SEAL;
+    const enum command_barrier barrier = sealed ? COMMAND_BARRIER_SEAL : COMMAND_BARRIER_RESTORE;
+    const bool prepares = call->kind == COMMAND_PREPARE || call->kind == COMMAND_PREPARE_ALONE;
+    if (!prepares && router_waits_at(slot->router, barrier, slot->waits, call->deadline_ns)) {
+        participant_finish(&slot->exec);
+        slot->last_status = response->status;
+        back_off(slot, COMMAND_WAIT_LOCK, 0);
+        return;
+    }
+    const struct router_result result = {
+        .status = router_route_give_up(call->kind, slot->maybe_applied, STATUS_UNAVAILABLE),
+        .detail = response->detail,
+        .retry_after_ms = sealed ? 0 : FENCE_RETRY_AFTER_MS,
+        .barrier = barrier};
+    router__finish(slot, &result);
+}
+
 // What the answer to the present attempt leads to. True: try again at once.
 static bool on_answer(struct router_slot *slot, struct node_id from,
                       const struct command_response *response) {
@@ -332,6 +366,10 @@ static bool on_answer(struct router_slot *slot, struct node_id from,
                   verdict.step == ROUTER_FINISH ? "answered" : "refused");
     if (verdict.step == ROUTER_FINISH) {
         finish_with(slot, verdict.status, response);
+        return false;
+    }
+    if (response->status == STATUS_UNAVAILABLE && response->payload.size == 1) {
+        on_fenced(slot, response);
         return false;
     }
     participant_finish(&slot->exec);

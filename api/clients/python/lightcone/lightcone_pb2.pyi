@@ -38,6 +38,15 @@ CONSISTENCY_STRICT: Consistency
 CONSISTENCY_STRONG: Consistency
 CONSISTENCY_STRONG_READ_INDEX: Consistency
 DESCRIPTOR: _descriptor.FileDescriptor
+FENCE_ACTION_ABORT: FenceAction
+FENCE_ACTION_DECIDE: FenceAction
+FENCE_ACTION_FENCE: FenceAction
+FENCE_ACTION_FINISH: FenceAction
+FENCE_ACTION_FLOOR: FenceAction
+FENCE_ACTION_LOOK: FenceAction
+FENCE_DECISION_ABORT: FenceDecision
+FENCE_DECISION_FINISH: FenceDecision
+FENCE_DECISION_NONE: FenceDecision
 HEALTH_SCOPE_CLUSTER: HealthScope
 HEALTH_SCOPE_NODE: HealthScope
 HEALTH_SCOPE_UNSPECIFIED: HealthScope
@@ -321,13 +330,15 @@ class ClusterUpgradeResponse(_message.Message):
     def __init__(self, cluster_version: _Optional[int] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ["conditions", "hlc", "keyspace", "keyspace_id", "mutations", "reads", "snapshot", "txn_id"]
+    __slots__ = ["conditions", "hlc", "keyspace", "keyspace_id", "mutations", "reads", "restore", "run", "snapshot", "txn_id"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     MUTATIONS_FIELD_NUMBER: _ClassVar[int]
     READS_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[Condition]
@@ -336,9 +347,11 @@ class CommitRequest(_message.Message):
     keyspace_id: int
     mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
     reads: _containers.RepeatedCompositeFieldContainer[ReadSpan]
+    restore: int
+    run: int
     snapshot: int
     txn_id: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ["failed_condition", "header", "result", "timestamp", "txn_id"]
@@ -371,12 +384,13 @@ class Condition(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., absent: bool = ..., value_equals: _Optional[bytes] = ..., version_equals: _Optional[int] = ..., timestamp_at_most: _Optional[int] = ...) -> None: ...
 
 class CountRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "keyspace", "keyspace_id", "max_staleness_us", "start"]
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keyspace", "keyspace_id", "max_staleness_us", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
+    IGNORE_FENCE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
@@ -386,11 +400,12 @@ class CountRequest(_message.Message):
     consistency: Consistency
     end: bytes
     hlc: int
+    ignore_fence: bool
     keyspace: str
     keyspace_id: int
     max_staleness_us: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ...) -> None: ...
 
 class CountResponse(_message.Message):
     __slots__ = ["count", "header"]
@@ -500,6 +515,14 @@ class ErrorDetail(_message.Message):
     status: str
     txn_id: bytes
     def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ...) -> None: ...
+
+class FenceInterval(_message.Message):
+    __slots__ = ["after", "before"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    before: int
+    def __init__(self, after: _Optional[int] = ..., before: _Optional[int] = ...) -> None: ...
 
 class Grant(_message.Message):
     __slots__ = ["at", "by", "id", "keyspace", "keyspace_deleted", "keyspace_id", "prefix", "role", "user"]
@@ -736,6 +759,40 @@ class KeyspaceCreateResponse(_message.Message):
     keyspace: Keyspace
     warnings: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class KeyspaceFenceRequest(_message.Message):
+    __slots__ = ["action", "keyspace_id", "note", "restore", "run"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    action: FenceAction
+    keyspace_id: int
+    note: bytes
+    restore: int
+    run: int
+    def __init__(self, keyspace_id: _Optional[int] = ..., action: _Optional[_Union[FenceAction, str]] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., note: _Optional[bytes] = ...) -> None: ...
+
+class KeyspaceFenceResponse(_message.Message):
+    __slots__ = ["decision", "fenced", "frozen", "note", "opened", "reopened", "restore", "run"]
+    DECISION_FIELD_NUMBER: _ClassVar[int]
+    FENCED_FIELD_NUMBER: _ClassVar[int]
+    FROZEN_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    OPENED_FIELD_NUMBER: _ClassVar[int]
+    REOPENED_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    decision: FenceDecision
+    fenced: bool
+    frozen: int
+    note: bytes
+    opened: bool
+    reopened: int
+    restore: int
+    run: int
+    def __init__(self, restore: _Optional[int] = ..., run: _Optional[int] = ..., fenced: bool = ..., frozen: _Optional[int] = ..., decision: _Optional[_Union[FenceDecision, str]] = ..., note: _Optional[bytes] = ..., reopened: _Optional[int] = ..., opened: bool = ...) -> None: ...
 
 class KeyspaceListRequest(_message.Message):
     __slots__ = ["deleted"]
@@ -1204,11 +1261,12 @@ class PutExpiring(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "hlc", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
+    __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
+    IGNORE_FENCE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
@@ -1217,11 +1275,12 @@ class ReadRequest(_message.Message):
     at_least: int
     consistency: Consistency
     hlc: int
+    ignore_fence: bool
     keys: _containers.RepeatedScalarFieldContainer[bytes]
     keyspace: str
     keyspace_id: int
     max_staleness_us: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ...) -> None: ...
 
 class ReadResponse(_message.Message):
     __slots__ = ["header", "rows"]
@@ -1320,12 +1379,13 @@ class ResponseHeader(_message.Message):
     def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "reverse", "start"]
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "reverse", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
+    IGNORE_FENCE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
@@ -1340,6 +1400,7 @@ class ScanRequest(_message.Message):
     consistency: Consistency
     end: bytes
     hlc: int
+    ignore_fence: bool
     keys_only: bool
     keyspace: str
     keyspace_id: int
@@ -1349,7 +1410,7 @@ class ScanRequest(_message.Message):
     page_rows: int
     reverse: bool
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["header", "more", "resume", "rows"]
@@ -1586,10 +1647,11 @@ class ShardRetainRequest(_message.Message):
     def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ...) -> None: ...
 
 class ShardRetainResponse(_message.Message):
-    __slots__ = ["alive_size", "dead_size", "effects_size", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]
+    __slots__ = ["alive_size", "dead_size", "effects_size", "fences", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]
     ALIVE_SIZE_FIELD_NUMBER: _ClassVar[int]
     DEAD_SIZE_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_SIZE_FIELD_NUMBER: _ClassVar[int]
+    FENCES_FIELD_NUMBER: _ClassVar[int]
     GC_FIELD_NUMBER: _ClassVar[int]
     HISTORY_SIZE_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -1602,6 +1664,7 @@ class ShardRetainResponse(_message.Message):
     alive_size: int
     dead_size: int
     effects_size: int
+    fences: _containers.RepeatedCompositeFieldContainer[FenceInterval]
     gc: int
     history_size: int
     next: bytes
@@ -1611,7 +1674,7 @@ class ShardRetainResponse(_message.Message):
     swept_gc: int
     timestamp: int
     versions_size: int
-    def __init__(self, next: _Optional[bytes] = ..., gc: _Optional[int] = ..., pins: _Optional[_Iterable[_Union[Pin, _Mapping]]] = ..., timestamp: _Optional[int] = ..., versions_size: _Optional[int] = ..., effects_size: _Optional[int] = ..., outcomes_size: _Optional[int] = ..., swept_gc: _Optional[int] = ..., alive_size: _Optional[int] = ..., history_size: _Optional[int] = ..., dead_size: _Optional[int] = ..., retention_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, next: _Optional[bytes] = ..., gc: _Optional[int] = ..., pins: _Optional[_Iterable[_Union[Pin, _Mapping]]] = ..., timestamp: _Optional[int] = ..., versions_size: _Optional[int] = ..., effects_size: _Optional[int] = ..., outcomes_size: _Optional[int] = ..., swept_gc: _Optional[int] = ..., alive_size: _Optional[int] = ..., history_size: _Optional[int] = ..., dead_size: _Optional[int] = ..., retention_ms: _Optional[int] = ..., fences: _Optional[_Iterable[_Union[FenceInterval, _Mapping]]] = ...) -> None: ...
 
 class ShardShowRequest(_message.Message):
     __slots__ = ["shard"]
@@ -2406,6 +2469,12 @@ class HealthScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class NodeAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class FenceAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class FenceDecision(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class SkewState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+// KeyspaceFence, and the loop that drives a job of txn/fence for any admin call.
+#include "api/admin/admin_fence.h"
+
+#include "dataplane/loop/clock.h"
+
+#include <string.h>
+
+// A shard that is silent for so long, or for a third of the call's time, counts as lost.
+#define BROADCAST_NS UINT64_C(3000000000)
+
+struct running {
+    struct loop_task task;  // first
+    struct admin_call *call;
+    struct fence_job *job;
+    admin_fence_fn done;
+};
+
+static void step(struct loop_task *task) {
+    const struct running *self = (struct running *)task;
+    const struct fence_result *ended = fence_step(self->job);
+    if (ended == NULL) { return; }
+    const struct fence_result result = *ended;
+    fence_destroy(self->job);
+    self->done(self->call, &result);
+}
+
+static void wake(void *ctx) {
+    struct running *self = ctx;
+    loop_post_completion(node_loop(self->call->admin->node), &self->task);
+}
+
+void admin__fence_run(struct admin_call *call, struct fence_config config, admin_fence_fn done) {
+    struct running *self = admin__alloc(call, sizeof(*self));
+    const uint64_t now_ns = loop_monotonic_ns();
+    config.deadline_ns = admin__deadline_ns(call);
+    if (config.goal == FENCE_BROADCAST) {
+        const uint64_t third_ns = (config.deadline_ns - now_ns) / 3;
+        config.deadline_ns = now_ns + (third_ns < BROADCAST_NS ? third_ns : BROADCAST_NS);
+    }
+    config.router = node_core_router(admin__core(call));
+    config.map = catalog_shard_map(node_core_catalog(admin__core(call)));
+    config.random = (uint32_t)loop_entropy();
+    config.wake = wake;
+    config.ctx = self;
+    *self = (struct running){{.run = step}, call, fence_create(&config), done};
+    wake(self);
+}
+
+static void reply(struct admin_call *call, const struct fence_result *result) {
+    if (result->err.status != STATUS_OK) {
+        admin__fail(call, result->err.status, NULL, result->err.message);
+        return;
+    }
+    struct command_fence first = result->first;
+    Lightcone__V1__KeyspaceFenceResponse response = LIGHTCONE__V1__KEYSPACE_FENCE_RESPONSE__INIT;
+    response.restore = first.restore.id;
+    response.run = first.restore.run;
+    response.fenced = result->raised;
+    response.frozen = first.frozen.v;
+    response.decision = (Lightcone__V1__FenceDecision)first.decision;
+    response.note = (ProtobufCBinaryData){first.note.size, first.note.data};
+    response.reopened = first.reopened.v;
+    response.opened = result->open && first.decision != COMMAND_FENCE_UNDECIDED;
+    admin__reply(call, &response.base);
+}
+
+static enum status take_request(struct admin_call *call, struct fence_config *out,
+                                struct err *err) {
+    // By FenceAction.
+    static const enum fence_goal goals[] = {FENCE_LOOK, FENCE_RAISE, FENCE_LIFT,
+                                            FENCE_LIFT, FENCE_FLOOR, FENCE_DECIDE};
+    const Lightcone__V1__KeyspaceFenceRequest *request = (const void *)call->request;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    if ((size_t)request->action >= sizeof(goals) / sizeof(goals[0])) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "action: unknown value");
+    }
+    out->goal = goals[request->action];
+    const uint32_t version = out->goal == FENCE_FLOOR ? CLUSTER_VERSION_8 : CLUSTER_VERSION_FENCE;
+    if (catalog_cluster_version(catalog) < version) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this needs cluster version %u: run `lightcone cluster upgrade`", version);
+    }
+    if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
+    // An id from the future would supersede every later restore.
+    if (request->restore == 0 || request->restore >= catalog_keyspace_next(catalog)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "restore: give the id of the staging keyspace");
+    }
+    if ((request->run == 0 && out->goal != FENCE_RAISE) || request->run > INT64_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "run: give the one that FENCE returned");
+    }
+    if (request->note.len > COMMAND_NOTE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "note: it has at most %d bytes",
+                       COMMAND_NOTE_SIZE_MAX);
+    }
+    const bool aborts = request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_ABORT;
+    out->order.restore = (struct command_restore){request->restore, request->run};
+    out->order.decision = aborts ? COMMAND_FENCE_ABORT : COMMAND_FENCE_FINISH;
+    out->order.note.size = (uint8_t)request->note.len;
+    if (request->note.len > 0) {
+        memcpy(out->order.note.data, request->note.data, request->note.len);
+    }
+    return STATUS_OK;
+}
+
+void admin__keyspace_fence(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceFenceRequest *request = (const void *)call->request;
+    struct fence_config config = {.keyspace = request->keyspace_id};
+    struct err err;
+    if (admin__keyspace_of(call, "", config.keyspace) == NULL) { return; }
+    const enum status st = take_request(call, &config, &err);
+    if (st == STATUS_OK) {
+        admin__fence_run(call, config, reply);
+    } else {
+        admin__fail(call, st, NULL, err.message);
+    }
+}

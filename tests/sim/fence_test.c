@@ -1,0 +1,620 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rules of docs/protocols/restore.md on simulated nodes: one case each, then seeded runs with
+// concurrent clients, splits, crashes and partitions.
+#include "txn/fence/fence.h"
+
+#include "api/node/node_split.h"
+#include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "dataplane/base/prng.h"
+#include "dataplane/obs/log.h"
+#include "tests/sim/fleet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
+#define LOW       KEY("a")
+#define MIDDLE    KEY("m")
+#define HIGH      KEY("\xf0")  // in the second shard
+#define CLIENT    ((struct command_restore){0})
+#define CALL_NS   UINT64_C(3000000000)
+enum { NODES = 3, RESTORE = 7, SETTLE_MS = 6000, RESTORED = 1000000, SEEDS = 20 };
+
+struct call {
+    struct router_call router;  // first
+    struct buf payload;
+    bool active;
+    enum status status;
+    struct hlc_ts timestamp;
+    uint64_t value;  // of all rows read; UINT64_MAX if they differ
+};
+
+static struct fleet *fleet;
+static uint32_t gateway;
+static void (*background)(void);    // runs before each step
+static struct command_fence fence;  // of the first shard, after the latest job
+
+static struct node_core *core(void) {
+    fleet->nodes[gateway].touched = true;
+    return fleet->nodes[gateway].core;
+}
+
+static void await(const bool *active) {
+    while (*active) {
+        if (background != NULL) { background(); }
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+}
+
+static void restart(uint32_t node, uint32_t settle_ms) {
+    fleet_stop(fleet, node);
+    fleet_start(fleet, node);
+    fleet_run(fleet, settle_ms);
+}
+
+// --- Calls
+
+static void on_answer(struct router_call *router, const struct router_result *result) {
+    struct call *self = (struct call *)router;
+    struct codec_reader r;
+    self->active = false;
+    self->status = result->status;
+    self->timestamp = result->certificate.timestamp;
+    codec_reader_init(&r, router->kind == COMMAND_READ ? result->payload : SLICE_EMPTY);
+    for (uint32_t i = 0; codec_remaining(&r) > 0; i++) {
+        struct command_row row;
+        uint64_t value = 0;
+        assert_int_equal(command_read_row_decode(&r, &row), STATUS_OK);
+        if (row.found) { memcpy(&value, row.value.data, sizeof(value)); }
+        self->value = i == 0 || value == self->value ? value : UINT64_MAX;
+    }
+    buf_deinit(&self->payload);
+}
+
+// Sends what fleet_writer holds.
+static void start(struct call *call, enum command_kind kind, struct slice low, struct slice high) {
+    *call =
+        (struct call){{kind, low, high, .deadline_ns = fleet->now_ns + CALL_NS, .done = on_answer},
+                      .active = true};
+    buf_init(&call->payload, fleet->payload.size);
+    assert_int_equal(buf_append(&call->payload, buf_slice(&fleet->payload)), STATUS_OK);
+    call->router.payload = buf_slice(&call->payload);
+    gateway_start(node_core_gateway(core()), &call->router);
+}
+
+static enum status finish(struct call *call) {
+    await(&call->active);
+    return call->status;
+}
+
+// Writes one key, or all three for an empty one.
+static void start_put(struct call *call, struct command_restore writer, struct slice key,
+                      uint64_t value) {
+    const struct slice bytes = slice_make(&value, sizeof(value));
+    const struct command_mutation puts[] = {{COMMAND_PUT, key.size > 0 ? key : LOW, .value = bytes},
+                                            {COMMAND_PUT, MIDDLE, .value = bytes},
+                                            {COMMAND_PUT, HIGH, .value = bytes}};
+    struct command_commit commit = {
+        .mutation_count = key.size > 0 ? 1 : 3, .mutations = puts, .restore = writer};
+    struct codec_writer w = fleet_writer(fleet);
+    codec_store_u64(commit.txn.v, ++fleet->txn_count);
+    command_commit_encode(&w, &commit);
+    start(call, COMMAND_COMMIT, puts[0].key, puts[commit.mutation_count - 1].key);
+}
+
+static struct call put(struct command_restore writer, struct slice key, uint64_t value) {
+    struct call call;
+    start_put(&call, writer, key, value);
+    (void)finish(&call);
+    return call;
+}
+
+static void start_read(struct call *call, struct command_snapshot snapshot) {
+    const struct slice keys[] = {LOW, MIDDLE, HIGH};
+    struct codec_writer w = fleet_writer(fleet);
+    command_read_encode(&w, &(struct command_read){snapshot, 3, keys});
+    start(call, COMMAND_READ, LOW, HIGH);
+}
+
+static struct call read_all(struct command_snapshot snapshot) {
+    struct call call;
+    start_read(&call, snapshot);
+    (void)finish(&call);
+    return call;
+}
+
+static struct call read_at(struct hlc_ts at) {
+    return read_all((struct command_snapshot){COMMAND_AT, .at = at});
+}
+
+// This and the next two go to the first shard.
+static void start_order(struct call *call, struct command_fence_order order) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_fence_order_encode(&w, &order);
+    start(call, COMMAND_RETAIN, LOW, LOW);
+}
+
+static struct call send_order(struct command_fence_order order) {
+    struct call call;
+    start_order(&call, order);
+    (void)finish(&call);
+    return call;
+}
+
+static enum status retain(enum command_retain_action action, struct hlc_ts at) {
+    struct call call;
+    struct codec_writer w = fleet_writer(fleet);
+    command_retain_encode(
+        &w, &(struct command_retain){action, at, 1, .ttl_us = COMMAND_PIN_TTL_US_MAX});
+    start(&call, COMMAND_RETAIN, LOW, LOW);
+    return finish(&call);
+}
+
+static void wake(void *ctx) {
+    *(bool *)ctx = false;
+}
+
+static enum status run_job(enum fence_goal goal, struct command_restore restore,
+                           enum command_fence_decision decision) {
+    bool asleep = true;
+    const struct fleet_node *node = &fleet->nodes[gateway];
+    const uint32_t boot = node->boot;
+    struct fence_job *job =
+        fence_create(&(struct fence_config){node_core_router(core()),
+                                            catalog_shard_map(node_core_catalog(core())),
+                                            1,
+                                            goal,
+                                            {.restore = restore, .decision = decision},
+                                            (uint32_t)++fleet->txn_count,
+                                            fleet->now_ns + 2 * CALL_NS,
+                                            wake,
+                                            &asleep});
+    const struct fence_result *result = fence_step(job);
+    while (result == NULL) {
+        (void)core();
+        await(&asleep);
+        asleep = true;
+        if (node->boot != boot) { break; }
+        result = fence_step(job);
+    }
+    const enum status st = result != NULL ? result->err.status : STATUS_CANCELLED;
+    if (st == STATUS_OK) { fence = result->first; }
+    fence_destroy(job);
+    return st;
+}
+
+static enum status try_raise(uint32_t restore) {
+    return run_job(FENCE_RAISE, (struct command_restore){.id = restore}, COMMAND_FENCE_UNDECIDED);
+}
+
+static struct command_restore new_run(void) {
+    assert_int_equal(try_raise(RESTORE), STATUS_OK);
+    return fence.restore;
+}
+
+static void lift(struct command_restore run) {
+    assert_int_equal(run_job(FENCE_LIFT, run, COMMAND_FENCE_FINISH), STATUS_OK);
+}
+
+static struct {
+    struct node_split_call call;
+    bool active;
+    uint32_t count;
+} splits;
+
+static void on_split(struct node_split_call *call, enum status st,
+                     const struct command_split *answer, struct slice text) {
+    (void)call;
+    (void)text;
+    splits.active = false;
+    splits.count += st == STATUS_OK && answer->paused_us > 0;
+}
+
+static void start_split(struct slice key) {
+    splits.call =
+        (struct node_split_call){key, .deadline_ns = fleet->now_ns + CALL_NS, .done = on_split};
+    splits.active = true;
+    node_core_split(core(), &splits.call);
+}
+
+static void split(struct slice key) {
+    const uint32_t before = splits.count;
+    start_split(key);
+    await(&splits.active);
+    assert_int_equal(splits.count, before + 1);
+}
+
+static int setup(void **state) {
+    (void)state;
+    gateway = 1;
+    background = NULL;
+    fleet = fleet_create(NODES);
+    fleet->trim_lag_max = 4;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        restart(node, node == NODES ? SETTLE_MS : 0);
+    }
+    assert_int_equal(fleet_keyspace(fleet, "t", 2), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 1).status, STATUS_OK);
+    fleet_run(fleet, 1000);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+// --- The fence
+
+static void test_clients_wait_and_repeats_pass(void **state) {
+    (void)state;
+    static struct call calls[3];
+    const uint64_t before = fleet->txn_count;
+    const struct hlc_ts first = put(CLIENT, LOW, 1).timestamp;
+    const struct command_restore run = new_run();
+    fleet->txn_count = before;
+    assert_int_equal(put(CLIENT, LOW, 1).timestamp.v, first.v);
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_UNAVAILABLE);
+    fleet->txn_count--;  // the refusal has not ended the id
+    start_put(&calls[0], CLIENT, SLICE_EMPTY, 2);
+    start_put(&calls[1], CLIENT, KEY("b"), 2);
+    start_read(&calls[2], (struct command_snapshot){0});
+    fleet_run(fleet, 1500);
+    lift(run);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(finish(&calls[i]), STATUS_OK);
+        assert_false(hlc_before(calls[i].timestamp, fence.reopened));
+    }
+}
+
+static void test_a_write_in_flight_is_refused(void **state) {
+    (void)state;
+    static struct call calls[3];
+    start_order(&calls[0], (struct command_fence_order){.restore = {RESTORE, 1}});
+    start_put(&calls[1], CLIENT, KEY("b"), 2);
+    start_put(&calls[2], CLIENT, SLICE_EMPTY, 2);
+    assert_int_equal(finish(&calls[0]), STATUS_OK);
+    assert_int_equal(finish(&calls[1]), STATUS_UNAVAILABLE);
+    assert_int_equal(finish(&calls[2]), STATUS_UNAVAILABLE);
+}
+
+static void test_prepared_transactions_resolve_first(void **state) {
+    (void)state;
+    const struct slice anchor = HIGH;
+    const uint64_t value = 2;
+    const struct hlc_ts now = put(CLIENT, KEY("b"), 0).timestamp;
+    const struct command_mutation write = {COMMAND_PUT, HIGH,
+                                           .value = slice_make(&value, sizeof(value))};
+    struct codec_writer w = fleet_writer(fleet);
+    command_commit_encode(
+        &w, &(struct command_commit){{{0xff}}, .mutation_count = 1, .mutations = &write});
+    struct bytes *part = bytes_copy(buf_slice(&fleet->payload));
+    w = fleet_writer(fleet);
+    command_prepare_encode(&w, &(struct command_prepare){{{0xff}},
+                                                         {now.v, 1},
+                                                         now,
+                                                         .participant_count = 1,
+                                                         .participants = &anchor,
+                                                         .part = bytes_slice(part)});
+    bytes_unref(part);
+    struct call prepare;  // has no coordinator, so it stays until it is recovered
+    start(&prepare, COMMAND_PREPARE, HIGH, HIGH);
+    assert_int_equal(finish(&prepare), STATUS_OK);
+    (void)new_run();
+    const struct shard_id shard =
+        shard_map_find(catalog_shard_map(node_core_catalog(core())), HIGH)->id;
+    assert_int_equal(lock_table_count(apply_locks(node_core_apply(core()), shard)), 0);
+    assert_int_equal(
+        fleet_get_at(fleet, 1, HIGH, (struct command_snapshot){COMMAND_AT, .at = fence.frozen}), 2);
+}
+
+static void test_both_halves_of_a_split_remember(void **state) {
+    (void)state;
+    const struct command_restore run = new_run();
+    split(MIDDLE);
+    assert_int_equal(put(CLIENT, MIDDLE, 2).status, STATUS_UNAVAILABLE);
+    lift(run);
+    split(HIGH);
+    (void)new_run();
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_OK);
+}
+
+static void test_a_snapshot_carries_the_fence(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    const struct command_restore run = new_run();
+    for (uint64_t i = 0; i < 50; i++) {
+        assert_int_equal(put(run, LOW, i).status, STATUS_OK);
+    }
+    fleet_run(fleet, SETTLE_MS);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    gateway = 3;
+    restart(3, SETTLE_MS);
+    const struct shard_id shard =
+        shard_map_find(catalog_shard_map(node_core_catalog(core())), LOW)->id;
+    assert_int_equal(apply_fence(node_core_apply(core()), shard)->frozen.v, fence.frozen.v);
+}
+
+static void test_a_fence_holds_gc_and_never_expires(void **state) {
+    (void)state;
+    const struct hlc_ts written = put(new_run(), LOW, 2).timestamp;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        fleet_stop(fleet, node);
+    }
+    fleet_run(fleet, FLEET_STEP_MS);
+    fleet->now_ns += 2 * COMMAND_PIN_TTL_US_MAX * 1000;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        fleet_start(fleet, node);
+    }
+    fleet_run(fleet, 2 * SETTLE_MS);
+    assert_int_equal(retain(COMMAND_RETAIN_FRONTIER, written), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(read_at(fence.frozen).value, 1);
+    assert_int_equal(put(CLIENT, LOW, 3).status, STATUS_UNAVAILABLE);
+}
+
+static void test_a_new_run_shuts_out_the_old(void **state) {
+    (void)state;
+    const struct command_restore old = new_run();
+    const struct hlc_ts frozen = fence.frozen;
+    const struct command_restore run = new_run();
+    assert_int_equal(fence.frozen.v, frozen.v);
+    assert_int_equal(put(old, SLICE_EMPTY, 2).status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(run_job(FENCE_LIFT, old, COMMAND_FENCE_ABORT), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(send_order((struct command_fence_order){COMMAND_FENCE_DECIDE, old, frozen,
+                                                             .decision = COMMAND_FENCE_ABORT})
+                         .status,
+                     STATUS_FAILED_PRECONDITION);
+    assert_int_equal(send_order((struct command_fence_order){.restore = {RESTORE + 1, 1}}).status,
+                     STATUS_FAILED_PRECONDITION);
+    assert_int_equal(put(run, SLICE_EMPTY, 2).status, STATUS_OK);
+}
+
+static void test_the_first_decision_stands(void **state) {
+    (void)state;
+    assert_int_equal(run_job(FENCE_DECIDE, new_run(), COMMAND_FENCE_ABORT), STATUS_OK);
+    lift(new_run());
+    assert_int_equal(fence.decision, COMMAND_FENCE_ABORT);
+}
+
+static void test_a_finished_restore_has_no_effect(void **state) {
+    (void)state;
+    const struct command_restore filling = {.id = RESTORE};
+    assert_int_equal(put(filling, LOW, 2).status, STATUS_OK);
+    const struct command_restore run = new_run();
+    assert_int_equal(put(filling, LOW, 2).status, STATUS_FAILED_PRECONDITION);
+    lift(run);
+    assert_int_equal(put(filling, LOW, 2).status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(put(run, HIGH, 2).status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(send_order((struct command_fence_order){.restore = run}).status, STATUS_OK);
+    assert_int_equal(put(CLIENT, LOW, 3).status, STATUS_OK);
+    assert_int_equal(try_raise(RESTORE + 1), STATUS_OK);
+    lift(fence.restore);
+    assert_int_equal(send_order((struct command_fence_order){.restore = run}).status,
+                     STATUS_FAILED_PRECONDITION);
+}
+
+static void test_no_snapshot_lies_within_a_restore(void **state) {
+    (void)state;
+    const struct command_restore run = new_run();
+    const struct hlc_ts half = put(run, LOW, 2).timestamp;
+    assert_int_equal(read_at(half).status, STATUS_UNAVAILABLE);
+    assert_int_equal(read_all((struct command_snapshot){.ignores_fence = true}).value, UINT64_MAX);
+    assert_int_equal(retain(COMMAND_RETAIN_PIN, HLC_ZERO), STATUS_UNAVAILABLE);
+    assert_int_equal(put(run, SLICE_EMPTY, 2).status, STATUS_OK);
+    lift(run);
+    assert_int_equal(read_at(fence.frozen).value, 1);
+    assert_int_equal(read_at(fence.reopened).value, 2);
+    assert_int_equal(read_all((struct command_snapshot){COMMAND_SESSION, .at_least = half}).value,
+                     2);
+    assert_int_equal(retain(COMMAND_RETAIN_PIN, half), STATUS_SNAPSHOT_TOO_OLD);
+    for (uint32_t i = 1; i <= COMMAND_GAPS_MAX + 1; i++) {
+        assert_int_equal(try_raise(RESTORE + i), STATUS_OK);
+        lift(fence.restore);
+        assert_int_equal(read_at(half).status, STATUS_SNAPSHOT_TOO_OLD);
+    }
+}
+
+static void test_a_shard_reopens_above_the_restore(void **state) {
+    (void)state;
+    const struct command_restore run = new_run();
+    const struct hlc_ts ahead = hlc_add_us(put(run, HIGH, 2).timestamp, 200000);
+    assert_int_equal(send_order((struct command_fence_order){COMMAND_FENCE_LIFT, run, ahead,
+                                                             .decision = COMMAND_FENCE_FINISH})
+                         .status,
+                     STATUS_OK);
+    assert_true(hlc_before(ahead, put(CLIENT, LOW, 3).timestamp));
+}
+
+// --- Floor and seal
+
+static void test_the_floor_ends_history(void **state) {
+    (void)state;
+    const struct hlc_ts last = put(CLIENT, SLICE_EMPTY, 2).timestamp;
+    assert_int_equal(retain(COMMAND_RETAIN_PIN, last), STATUS_OK);
+    assert_int_equal(run_job(FENCE_FLOOR, CLIENT, 0), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(read_at(last).value, 2);
+    assert_int_equal(retain(COMMAND_RETAIN_UNPIN, HLC_ZERO), STATUS_OK);
+    assert_int_equal(run_job(FENCE_FLOOR, CLIENT, 0), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(read_at(last).status, STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(read_all((struct command_snapshot){COMMAND_SESSION, .at_least = last}).value,
+                     2);
+}
+
+static enum status alter(struct catalog_alter_keyspace command) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_alter_keyspace_encode(&w, &command);
+    return fleet_order(fleet, 1);
+}
+
+static void test_a_cancelled_swap_cannot_apply(void **state) {
+    (void)state;
+    const uint64_t version = catalog_keyspace_by_id(node_core_catalog(core()), 1)->version;
+    assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
+    assert_int_equal(
+        send_order((struct command_fence_order){COMMAND_FENCE_SEAL, .version = version}).status,
+        STATUS_OK);
+    assert_int_equal(
+        send_order((struct command_fence_order){COMMAND_FENCE_UNSEAL, .version = version}).status,
+        STATUS_OK);
+    assert_int_equal(put(CLIENT, LOW, 2).status, STATUS_UNAVAILABLE);
+    assert_int_equal(alter((struct catalog_alter_keyspace){1, CATALOG_ALTER_NAME, .name = "t"}),
+                     STATUS_OK);
+    assert_int_equal(put(CLIENT, LOW, 2).status, STATUS_OK);
+    assert_int_equal(
+        alter((struct catalog_alter_keyspace){2, CATALOG_ALTER_NAME, .name = "t", .replaced = 1,
+                                              .replaced_version = version}),
+        STATUS_FAILED_PRECONDITION);
+}
+
+static void retire(enum catalog_retire_step step) {
+    const uint64_t version = catalog_keyspace_by_id(node_core_catalog(core()), 1)->version;
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_retire_encode(&w, &(struct catalog_retire){step, 1, {.version = version}, "t"});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+static void test_a_deleted_keyspace_is_sealed(void **state) {
+    (void)state;
+    retire(CATALOG_RETIRE_DELETE);
+    fleet_run(fleet, 500);
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_UNAVAILABLE);
+    assert_int_equal(read_all((struct command_snapshot){0}).status, STATUS_UNAVAILABLE);
+    retire(CATALOG_RETIRE_RESTORE);
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_OK);
+}
+
+// --- Seeded runs. Clients write one value to all keys; the restore writes them one by one.
+
+enum { COMMITS_MAX = 4096, RESTORES = 5, RUNS_MAX = 100 };
+
+static struct {
+    struct prng prng;
+    struct call writer;
+    struct call reader;
+    struct hlc_ts commits[COMMITS_MAX];
+    uint32_t commit_count;
+    uint8_t split_key[SHARD_KEYSPACE_PREFIX_SIZE + 1];
+} load;
+
+static void run_clients(void) {
+    if (!load.writer.active && load.commit_count < COMMITS_MAX) {
+        if (load.writer.status == STATUS_OK) {
+            load.commits[load.commit_count++] = load.writer.timestamp;
+        }
+        start_put(&load.writer, CLIENT, SLICE_EMPTY, fleet->txn_count);
+    }
+    if (load.reader.active) { return; }
+    assert_int_not_equal(load.reader.value, UINT64_MAX);
+    const struct hlc_ts past =
+        hlc_from_wall(fleet_true_time_us(fleet) - prng_below(&load.prng, 500000));
+    const struct command_snapshot snapshots[] = {{.consistency = COMMAND_STRONG},
+                                                 {.consistency = COMMAND_ANY},
+                                                 {COMMAND_SESSION, .at_least = past},
+                                                 {COMMAND_AT, .at = past}};
+    start_read(&load.reader, snapshots[prng_below(&load.prng, 4)]);
+}
+
+static void run_clients_and_faults(void) {
+    const uint32_t restorer = gateway;
+    gateway = 1 + (uint32_t)prng_below(&load.prng, NODES);
+    run_clients();
+    if (!splits.active && prng_chance(&load.prng, 1, 100)) {
+        shard_keyspace_prefix(1, load.split_key);
+        load.split_key[SHARD_KEYSPACE_PREFIX_SIZE] = (uint8_t)(16 * prng_below(&load.prng, 16) + 8);
+        start_split(slice_make(load.split_key, sizeof(load.split_key)));
+    }
+    if (prng_chance(&load.prng, 1, 600)) { restart(gateway, 0); }
+    struct fleet_node *node = &fleet->nodes[gateway];
+    if (prng_chance(&load.prng, 1, node->side == 0 ? 1000 : 100)) { node->side = !node->side; }
+    gateway = restorer;
+}
+
+// Returns false when the run has failed, and another has to resume.
+static bool run_restore(uint32_t id) {
+    const struct slice keys[] = {HIGH, LOW, MIDDLE};
+    gateway = 1 + (uint32_t)prng_below(&load.prng, NODES);
+    if (try_raise(id) != STATUS_OK) { return false; }
+    for (size_t i = 0; i < 3 && fence.decision == COMMAND_FENCE_UNDECIDED; i++) {
+        if (put(fence.restore, keys[i], RESTORED + id).status != STATUS_OK) { return false; }
+    }
+    return run_job(FENCE_LIFT, fence.restore, COMMAND_FENCE_FINISH) == STATUS_OK;
+}
+
+static void check_history(void) {
+    assert_int_equal(fence.gap_count, RESTORES);
+    for (uint32_t i = 0; i < RESTORES; i++) {
+        assert_in_range(read_at(fence.gaps[i].after).value, 1, RESTORED + i);
+        assert_int_equal(read_at(fence.gaps[i].before).value, RESTORED + i + 1);
+    }
+    for (uint32_t i = 0; i < load.commit_count; i++) {
+        assert_in_range(read_at(load.commits[i]).value, 1, RESTORED - 1);
+    }
+    assert_int_equal(put(CLIENT, SLICE_EMPTY, 1).status, STATUS_OK);
+}
+
+static void test_restores_are_atomic_under_faults(void **state) {
+    uint32_t resumes = 0;
+    uint32_t commits = 0;
+    splits.count = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        (void)setup(state);
+        memset(&load, 0, sizeof(load));
+        load.writer.status = STATUS_CANCELLED;
+        prng_init(&load.prng, seed);
+        background = run_clients_and_faults;
+        for (uint32_t id = 1, runs = 0; id <= RESTORES; runs++) {
+            assert_in_range(runs, 0, RUNS_MAX);
+            const bool finished = run_restore(id);
+            id += finished;
+            resumes += !finished;
+            for (uint64_t steps = prng_below(&load.prng, 60); steps > 0; steps--) {
+                background();
+                fleet_run(fleet, FLEET_STEP_MS);
+            }
+        }
+        background = NULL;
+        for (uint32_t node = 1; node <= NODES; node++) {
+            fleet->nodes[node].side = 0;
+        }
+        fleet_run(fleet, SETTLE_MS);
+        check_history();
+        commits += load.commit_count;
+        (void)teardown(state);
+    }
+    print_message("%u resumes, %u splits, %u commits\n", resumes, splits.count, commits);
+    assert_true(resumes > 0 && splits.count > 0 && commits > 0);
+}
+
+int main(void) {
+#define FENCE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        FENCE_TEST(test_clients_wait_and_repeats_pass),
+        FENCE_TEST(test_a_write_in_flight_is_refused),
+        FENCE_TEST(test_prepared_transactions_resolve_first),
+        FENCE_TEST(test_both_halves_of_a_split_remember),
+        FENCE_TEST(test_a_snapshot_carries_the_fence),
+        FENCE_TEST(test_a_fence_holds_gc_and_never_expires),
+        FENCE_TEST(test_a_new_run_shuts_out_the_old),
+        FENCE_TEST(test_the_first_decision_stands),
+        FENCE_TEST(test_a_finished_restore_has_no_effect),
+        FENCE_TEST(test_no_snapshot_lies_within_a_restore),
+        FENCE_TEST(test_a_shard_reopens_above_the_restore),
+        FENCE_TEST(test_the_floor_ends_history),
+        FENCE_TEST(test_a_cancelled_swap_cannot_apply),
+        FENCE_TEST(test_a_deleted_keyspace_is_sealed),
+        cmocka_unit_test(test_restores_are_atomic_under_faults),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

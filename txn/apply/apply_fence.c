@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies orders to the fence of a shard, by the rules of docs/protocols/restore.md. Any order may
+// arrive late or twice.
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+static void drop_oldest_gap(struct command_fence *fence) {
+    fence->gap_count--;
+    memmove(fence->gaps, fence->gaps + 1, fence->gap_count * sizeof(fence->gaps[0]));
+}
+
+// LIMIT: beyond COMMAND_GAPS_MAX the two oldest gaps merge, and the time between them is lost.
+static void add_gap(struct command_fence *fence, struct command_gap gap) {
+    if (fence->gap_count == COMMAND_GAPS_MAX) {
+        fence->gaps[1].after = fence->gaps[0].after;
+        drop_oldest_gap(fence);
+    }
+    fence->gaps[fence->gap_count++] = gap;
+}
+
+void apply__fence_trim(struct command_held *held) {
+    while (held->fence.gap_count > 0 && !hlc_before(held->gc, held->fence.gaps[0].before)) {
+        drop_oldest_gap(&held->fence);
+    }
+}
+
+void apply__fence_split(const struct command_fence *left, struct command_fence *right) {
+    if (left->raised ? !MUTANT(FENCE_NOT_SPLIT) : !MUTANT(RUN_NOT_SPLIT)) { *right = *left; }
+}
+
+static enum status raise_fence(struct apply_shard *shard, const struct command_fence_order *order,
+                               struct hlc_ts now) {
+    struct command_fence *fence = &shard->held.fence;
+    const bool same = order->restore.id == fence->restore.id;
+    if (same ? order->restore.run < fence->restore.run
+             : fence->raised || order->restore.id < fence->restore.id) {
+        return STATUS_PERMISSION_DENIED;
+    }
+    fence->restore = order->restore;
+    if (!same || (!fence->raised && MUTANT(SAME_RUN_REFENCES))) {
+        fence->raised = true;
+        fence->since = now;
+        fence->frozen = HLC_ZERO;
+        fence->reopened = HLC_ZERO;
+        fence->decision = COMMAND_FENCE_UNDECIDED;
+        fence->note = order->note;
+    }
+    const bool draining = fence->raised && lock_table_count(shard->locks) > 0;
+    return draining && !MUTANT(FENCE_SKIPS_PREPARED) ? STATUS_ABORTED_RETRY : STATUS_OK;
+}
+
+// FREEZE, DECIDE and LIFT.
+static enum status advance(struct command_fence *fence, const struct command_fence_order *order) {
+    if (order->restore.id != fence->restore.id ||
+        (order->restore.run != fence->restore.run && !MUTANT(STALE_RUN_DECIDES))) {
+        return STATUS_PERMISSION_DENIED;
+    }
+    if (!fence->raised) { return STATUS_OK; }
+    if (order->action == COMMAND_FENCE_FREEZE) {
+        if (fence->frozen.v == 0 || MUTANT(F_CHOSEN_AGAIN)) { fence->frozen = order->at; }
+        return STATUS_OK;
+    }
+    if (fence->decision == COMMAND_FENCE_UNDECIDED || MUTANT(DECISION_VOLATILE)) {
+        fence->decision = order->decision;
+        fence->reopened = order->at;
+    }
+    if (order->action != COMMAND_FENCE_LIFT) { return STATUS_OK; }
+    fence->raised = false;
+    if (!MUTANT(GAP_FORGOTTEN)) {
+        add_gap(fence, (struct command_gap){fence->frozen, fence->reopened});
+    }
+    if (MUTANT(RUN_FORGOTTEN)) { fence->restore = (struct command_restore){0}; }
+    return STATUS_OK;
+}
+
+// The later version of the keyspace wins; within one version, the seal does.
+static void set_seal(struct command_fence *fence, bool sealed, uint64_t version) {
+    if (version > fence->seal_version || (sealed && version == fence->seal_version) ||
+        MUTANT(SEAL_UNORDERED)) {
+        fence->sealed = sealed;
+        fence->seal_version = version;
+    }
+}
+
+enum status apply__fence_order(struct apply_shard *shard, const struct log_entry *entry) {
+    struct command_fence *fence = &shard->held.fence;
+    struct command_fence_order order;
+    if (command_fence_order_decode(entry->payload, &order) != STATUS_OK) {
+        return STATUS_INVALID_ARGUMENT;
+    }
+    switch (order.action) {
+    case COMMAND_FENCE_RAISE:
+        return raise_fence(shard, &order, entry->timestamp);
+    case COMMAND_FENCE_FREEZE:
+    case COMMAND_FENCE_DECIDE:
+    case COMMAND_FENCE_LIFT:
+        return advance(fence, &order);
+    case COMMAND_FENCE_SEAL:
+    case COMMAND_FENCE_UNSEAL:
+        set_seal(fence, order.action == COMMAND_FENCE_SEAL, order.version);
+        break;
+    case COMMAND_FENCE_CREATED:
+        fence->created = order.at;
+        break;
+    case COMMAND_FENCE_ACTION_COUNT:
+        break;
+    }
+    return STATUS_OK;
+}
+
+enum status apply__fence_admit(const struct apply_shard *shard, struct command_restore writer) {
+    return MUTANT(FENCE_AT_GATEWAY) ? STATUS_OK : command_fence_admit(&shard->held.fence, writer);
+}
+
+const struct command_fence *apply_fence(struct apply *self, struct shard_id id) {
+    return &apply__shard(self, id)->held.fence;
+}

@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "fence",
+    srcs = ["fence.c"],
+    hdrs = ["fence.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/shard",
+        "//txn/command",
+        "//txn/router",
+    ],
+)

@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+// The first shard is fenced first and reopened last. So it excludes other restores, and it records
+// the timestamps and the decision, which later rounds copy to the other shards.
+//
+// LIFT repeats the rounds of RAISE. That resolves the restore's own transactions, yields a
+// timestamp above its writes, and completes a RAISE that was interrupted.
+#include "txn/fence/fence.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+
+enum { CALLS_MAX = 256, RUN_RANDOM_BITS = 32 };
+
+enum round {
+    ROUND_LOOK,  // nothing is fenced unless all shards answer
+    ROUND_RAISE_FIRST,
+    ROUND_RAISE_ALL,
+    ROUND_FREEZE_FIRST,
+    ROUND_FREEZE_ALL,
+    ROUND_DECIDE,
+    ROUND_LIFT_REST,
+    ROUND_LIFT_FIRST,
+    ROUND_CLOCKS,
+    ROUND_FLOOR,
+    ROUND_BROADCAST,
+};
+
+static const struct {
+    enum round first;
+    enum round last;
+} ROUNDS[] = {
+    [FENCE_LOOK] = {ROUND_LOOK, ROUND_LOOK},
+    [FENCE_RAISE] = {ROUND_LOOK, ROUND_FREEZE_ALL},
+    [FENCE_DECIDE] = {ROUND_LOOK, ROUND_DECIDE},
+    [FENCE_LIFT] = {ROUND_LOOK, ROUND_LIFT_FIRST},
+    [FENCE_FLOOR] = {ROUND_CLOCKS, ROUND_FLOOR},
+    [FENCE_BROADCAST] = {ROUND_BROADCAST, ROUND_BROADCAST},
+};
+
+// The range of one shard, as the map had it when the job began.
+struct part {
+    struct router_call call;  // first
+    struct fence_job *job;
+    struct bytes *start;
+    struct bytes *end;
+    struct bytes *next;  // where the round continues; NULL = it is done here
+};
+
+struct fence_job {
+    struct fence_config config;
+    struct fence_result result;
+    enum round round;
+    struct buf payload;
+    struct hlc_ts latest;  // of all entries so far
+    struct hlc_ts floor;
+    struct part *parts;
+    uint32_t part_count;
+    uint32_t calling;
+};
+
+// --- Rounds
+
+static bool reaches(struct slice end, struct slice limit) {
+    return end.size == 0 || (limit.size > 0 && slice_compare(end, limit) >= 0);
+}
+
+static void cut_parts(struct fence_job *self) {
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(self->config.keyspace, prefix);
+    struct slice start = slice_make(prefix, sizeof(prefix));
+    const struct slice limit = command_keyspace_end(start, next);
+    for (bool last = false; !last;) {
+        const struct shard_descriptor *shard = shard_map_find(self->config.map, start);
+        last = shard == NULL || reaches(bytes_slice(shard->end), limit);
+        const struct slice end = last ? limit : bytes_slice(shard->end);
+        self->parts = mem_realloc(self->parts, (self->part_count + 1) * sizeof(*self->parts));
+        self->parts[self->part_count++] =
+            (struct part){.job = self, .start = bytes_copy(start), .end = bytes_copy(end)};
+        start = end;
+    }
+}
+
+static void encode_order(const struct fence_job *self, struct codec_writer *w) {
+    const struct command_fence *first = &self->result.first;
+    struct command_fence_order order = self->config.order;
+    switch (self->round) {
+    case ROUND_LOOK:
+        command_retain_encode(w, &(struct command_retain){.action = COMMAND_RETAIN_LOOK});
+        return;
+    case ROUND_CLOCKS:
+    case ROUND_FLOOR:
+        command_retain_encode(w,
+                              &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = self->floor});
+        return;
+    case ROUND_RAISE_FIRST:
+    case ROUND_RAISE_ALL:
+        order.action = COMMAND_FENCE_RAISE;
+        break;
+    case ROUND_FREEZE_FIRST:
+    case ROUND_FREEZE_ALL:
+        order.action = COMMAND_FENCE_FREEZE;
+        order.at = self->round == ROUND_FREEZE_FIRST ? self->latest : first->frozen;
+        break;
+    case ROUND_DECIDE:
+        order.action = COMMAND_FENCE_DECIDE;
+        order.at = self->latest;
+        break;
+    case ROUND_LIFT_REST:
+    case ROUND_LIFT_FIRST:
+        order.action = COMMAND_FENCE_LIFT;
+        order.at = first->reopened;
+        order.decision = first->decision;
+        break;
+    case ROUND_BROADCAST:
+        break;
+    }
+    command_fence_order_encode(w, &order);
+}
+
+// These rounds stop after the first shard even if it has split.
+static bool is_for_first_shard(enum round round) {
+    return round == ROUND_RAISE_FIRST || round == ROUND_FREEZE_FIRST || round == ROUND_DECIDE;
+}
+
+static void begin_round(struct fence_job *self, enum round round) {
+    struct command_restore *restore = &self->config.order.restore;
+    if (round == ROUND_RAISE_FIRST && restore->run == 0) {
+        const uint64_t count = self->result.first.restore.run >> RUN_RANDOM_BITS;
+        restore->run = (count + 1) << RUN_RANDOM_BITS | self->config.random;
+    }
+    if (round == ROUND_FLOOR) { self->floor = self->latest; }
+    self->round = round;
+    self->result.raised = false;
+    if (round != ROUND_DECIDE) { self->result.open = false; }
+    struct codec_writer w;
+    buf_reset(&self->payload);
+    codec_writer_init(&w, &self->payload);
+    encode_order(self, &w);
+    ASSERT(w.status == STATUS_OK);
+    const uint32_t count =
+        is_for_first_shard(round) || round == ROUND_LIFT_FIRST ? 1 : self->part_count;
+    for (uint32_t i = round == ROUND_LIFT_REST ? 1 : 0; i < count; i++) {
+        self->parts[i].next = bytes_ref(self->parts[i].start);
+    }
+}
+
+// --- Answers
+
+static void check_obstacles(struct fence_job *self, const struct command_held *held) {
+    const struct fence_config *config = &self->config;
+    const uint32_t holder = held->fence.restore.id;
+    struct err *err = &self->result.err;
+    if (config->goal == FENCE_LOOK || config->goal == FENCE_BROADCAST) { return; }
+    const bool floors = config->goal == FENCE_FLOOR;
+    if (held->fence.raised && (floors || holder != config->order.restore.id)) {
+        (void)err_set(err, STATUS_FAILED_PRECONDITION,
+                      "the keyspace is fenced by restore %" PRIu32 ": resume or abort that first",
+                      holder);
+    } else if (floors && held->pin_count > 0) {
+        (void)err_set(err, STATUS_FAILED_PRECONDITION,
+                      "pin %016" PRIx64
+                      " (%s) holds history that must be discarded; see `pin release`",
+                      held->pins[0].id, held->pins[0].owner);
+    } else if (!floors && holder > config->order.restore.id) {
+        (void)err_set(err, STATUS_FAILED_PRECONDITION,
+                      "restore %" PRIu32 " has superseded this one: delete its staging keyspace",
+                      holder);
+    }
+}
+
+static void take_space(struct part *part, const struct command_space *space) {
+    struct fence_job *self = part->job;
+    if (part->call.key.size == SHARD_KEYSPACE_PREFIX_SIZE) {
+        self->result.first = space->held.fence;
+    }
+    self->result.raised = self->result.raised || space->held.fence.raised;
+    self->result.open = self->result.open || !space->held.fence.raised;
+    check_obstacles(self, &space->held);
+    if (hlc_before(space->held.gc, self->floor)) { return; }  // not closed yet: ask again
+    const bool done =
+        is_for_first_shard(self->round) || reaches(space->end, bytes_slice(part->end));
+    bytes_unref(part->next);
+    part->next = done ? NULL : bytes_copy(space->end);
+}
+
+static void take_failure(struct part *part, enum status st, struct slice detail) {
+    struct fence_job *self = part->job;
+    bytes_unref(part->next);
+    part->next = NULL;
+    if (self->config.goal == FENCE_BROADCAST) {
+        self->result.skipped++;
+    } else if (self->config.goal == FENCE_FLOOR && st == STATUS_INVALID_ARGUMENT) {
+        (void)err_set(&self->result.err, STATUS_NOT_SUPPORTED,
+                      "a shard's leader runs an older release");
+    } else {
+        if (detail.size == 0) { detail = slice_from_string(status_text(st)); }
+        (void)err_set(&self->result.err, st, "%.*s", (int)detail.size, (const char *)detail.data);
+    }
+}
+
+static void call_ended(struct fence_job *self) {
+    ASSERT(self->calling > 0);
+    if (--self->calling == 0) { self->config.wake(self->config.ctx); }
+}
+
+static void on_answer(struct router_call *call, const struct router_result *result) {
+    struct part *part = (struct part *)call;
+    struct fence_job *self = part->job;
+    struct command_space space = {0};
+    const enum status st = result->status == STATUS_OK
+                               ? command_space_decode(result->payload, &space)
+                               : result->status;
+    if (st == STATUS_OK) {
+        self->latest = hlc_larger(self->latest, result->certificate.timestamp);
+        take_space(part, &space);
+    } else {
+        take_failure(part, st, result->detail);
+    }
+    command_held_deinit(&space.held);
+    call_ended(self);
+}
+
+// --- The job
+
+// Returns false when the round is complete.
+static bool start_calls(struct fence_job *self) {
+    uint32_t started = 0;
+    self->calling = 1;  // an answer may come before the next call starts
+    for (uint32_t i = 0; i < self->part_count && started < CALLS_MAX; i++) {
+        struct part *part = &self->parts[i];
+        if (part->next == NULL) { continue; }
+        part->call = (struct router_call){.kind = COMMAND_RETAIN,
+                                          .key = bytes_slice(part->next),
+                                          .payload = buf_slice(&self->payload),
+                                          .deadline_ns = self->config.deadline_ns,
+                                          .done = on_answer};
+        started++;
+        self->calling++;
+        router_start(self->config.router, &part->call);
+    }
+    if (started == 0) {
+        self->calling = 0;
+        return false;
+    }
+    call_ended(self);
+    return true;
+}
+
+struct fence_job *fence_create(const struct fence_config *config) {
+    struct fence_job *self = mem_alloc(sizeof(*self));
+    self->config = *config;
+    buf_init(&self->payload, COMMAND_FENCE_ORDER_SIZE_MAX);
+    cut_parts(self);
+    begin_round(self, ROUNDS[config->goal].first);
+    return self;
+}
+
+const struct fence_result *fence_step(struct fence_job *self) {
+    ASSERT(self->calling == 0);
+    while (self->result.err.status == STATUS_OK) {
+        if (start_calls(self)) { return NULL; }
+        if (self->round == ROUNDS[self->config.goal].last) { break; }
+        begin_round(self, self->round + 1);
+    }
+    return &self->result;
+}
+
+void fence_destroy(struct fence_job *self) {
+    ASSERT(self->calling == 0);
+    for (uint32_t i = 0; i < self->part_count; i++) {
+        bytes_unref(self->parts[i].start);
+        bytes_unref(self->parts[i].end);
+        bytes_unref(self->parts[i].next);
+    }
+    mem_free(self->parts);
+    buf_deinit(&self->payload);
+    mem_free(self);
+}

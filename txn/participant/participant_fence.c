@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Answers requests that meet a fence. The log decides what a fence refuses; the leader checks first
+// only to keep retries out of it. No refusal is certified, since none leaves a record.
+#include "dataplane/base/mutant.h"
+#include "txn/participant/participant_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+const struct command_fence *participant__fence(const struct participant_exec *self) {
+    return apply_fence(self->participant->config.apply, self->shard);
+}
+
+static void answer_fenced(const struct participant_exec *self, struct command_response *out) {
+    static const uint8_t seal = COMMAND_BARRIER_SEAL;
+    static const uint8_t restore = COMMAND_BARRIER_RESTORE;
+    const struct command_fence *fence = participant__fence(self);
+    struct participant *participant = self->participant;
+    (void)snprintf(participant->fence_text, sizeof(participant->fence_text),
+                   "the keyspace is fenced by restore %" PRIu32 "; see `lightcone cluster status`",
+                   fence->restore.id);
+    participant__refuse(out, STATUS_UNAVAILABLE,
+                        fence->sealed ? "the keyspace is being replaced or deleted"
+                                      : participant->fence_text);
+    out->payload = slice_make(fence->sealed ? &seal : &restore, 1);
+}
+
+bool participant__fence_refused(const struct participant_exec *self, enum status applied,
+                                struct command_response *out) {
+    if (self->kind != COMMAND_COMMIT && self->kind != COMMAND_PREPARE &&
+        self->kind != COMMAND_RETAIN) {
+        return false;
+    }
+    if (applied == STATUS_UNAVAILABLE) {
+        answer_fenced(self, out);
+    } else if (applied == STATUS_PERMISSION_DENIED) {
+        participant__refuse(out, STATUS_FAILED_PRECONDITION,
+                            "this run of the restore has ended, or another run has taken over");
+    } else if (applied == STATUS_ABORTED_RETRY && self->kind == COMMAND_RETAIN) {
+        participant__answer_later(self, WAITROOM_NOT_IN_LINE, out);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool participant__fence_stops_write(const struct participant_exec *self, struct txn_id txn,
+                                    struct slice commit, struct command_response *out) {
+    const struct command_fence *fence = participant__fence(self);
+    if ((!fence->raised && !fence->sealed) ||
+        command_fence_admit(fence, command_commit_restore(commit)) != STATUS_UNAVAILABLE) {
+        return false;
+    }
+    // A repeat gets its first answer.
+    struct command_outcome outcome;
+    if (lock_table_find(participant__locks(self), txn) != NULL ||
+        apply_outcome(self->participant->config.apply, self->shard, txn, &outcome) !=
+            STATUS_NOT_FOUND) {
+        return false;
+    }
+    answer_fenced(self, out);
+    return true;
+}
+
+// The gateway may take `contact` as the snapshot, so it counts too.
+bool participant__fence_stops_read(struct participant_exec *self, const struct replica *replica,
+                                   struct command_response *out) {
+    const struct command_fence *fence = participant__fence(self);
+    const struct hlc_ts latest = hlc_larger(self->read.timestamp, self->contact);
+    const bool stopped =
+        hlc_before(command_fence_read_limit(fence), latest) ||
+        (fence->sealed && command_consistency_is_strong(self->snapshot.consistency));
+    if (!stopped || self->snapshot.ignores_fence) { return false; }
+    if (replica_is_leader(replica)) {
+        answer_fenced(self, out);
+    } else {  // the leader may have lifted it already
+        participant__answer_route(self, STATUS_NOT_LEADER, out);
+    }
+    return true;
+}
+
+bool participant__exec_fence(struct participant_exec *self, struct replica *replica,
+                             struct command_response *out) {
+    struct participant *participant = self->participant;
+    const struct command_fence *fence = participant__fence(self);
+    struct command_fence_order order;
+    if (command_fence_order_decode(self->payload, &order) != STATUS_OK) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the order for a fence does not decode");
+        return true;
+    }
+    if (!env_has_version(participant->config.env, CLUSTER_VERSION_FENCE)) {
+        participant__refuse(out, STATUS_UNAVAILABLE, "the leader has not heard of the upgrade yet");
+        return true;
+    }
+    if (order.action == COMMAND_FENCE_RAISE && fence->raised &&
+        order.restore.run == fence->restore.run && lock_table_count(participant__locks(self)) > 0 &&
+        !MUTANT(FENCE_SKIPS_PREPARED)) {
+        participant__answer_later(self, WAITROOM_NOT_IN_LINE, out);
+        return true;
+    }
+    if (!MUTANT(UNFENCE_BELOW_F)) {
+        out->status =
+            hlc_observe(participant->config.hlc, order.at, participant__wall(participant));
+    }
+    return out->status != STATUS_OK || participant__propose(self, replica, out);
+}
