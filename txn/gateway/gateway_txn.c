@@ -449,7 +449,7 @@ static bool is_refusal(enum status st) {
 static bool waits_at_fence(const struct gateway_txn *txn, enum command_barrier barrier) {
     const struct gateway *self = txn->gateway;
     return barrier != COMMAND_BARRIER_NONE && self->txns_used <= self->config.txns_max / 2 &&
-           router_waits_at(self->config.router, barrier, txn->waits, txn->deadline_ns);
+           router_route_waits_at(barrier, txn->waits, gateway__now(self), txn->deadline_ns);
 }
 
 static void note_refusal(struct gateway_txn *txn, const struct router_result *result) {

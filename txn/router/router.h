@@ -100,9 +100,6 @@ void router_start(struct router *self, struct router_call *call);
 // Ends a call early (client went away): done is called with CANCELLED (UNKNOWN_OUTCOME for a commit
 // that may have been applied). The call must not have ended.
 void router_cancel(struct router *self, struct router_call *call);
-// Tells whether a call that met a fence is retried after so many back-offs, or fails now.
-bool router_waits_at(const struct router *self, enum command_barrier barrier, uint32_t waits,
-                     uint64_t deadline_ns);
 // Takes a PEER_RESPONSE. STATUS_CORRUPT for what does not decode.
 NODISCARD enum status router_on_response(struct router *self, struct node_id from,
                                          struct slice body);

@@ -323,19 +323,7 @@ static bool waits_for_lock(struct node_id from, const struct command_response *r
            (response->status == STATUS_UNAVAILABLE && node_id_equal(response->leader, from));
 }
 
-enum {
-    FENCE_MARGIN_NS = 250000000,  // more than a back-off, so that the error names the fence
-    FENCE_RETRY_AFTER_MS = 1000,
-    SEAL_WAITS_MAX = 12,  // under a second; the client then has to look up the name again
-};
-
-// Half of the slots stay free for other keyspaces, and for the restore itself.
-bool router_waits_at(const struct router *self, enum command_barrier barrier, uint32_t waits,
-                     uint64_t deadline_ns) {
-    return router__now(self) + FENCE_MARGIN_NS < deadline_ns &&
-           self->stats.in_flight <= self->config.calls_max / 2 &&
-           (barrier == COMMAND_BARRIER_RESTORE || waits < SEAL_WAITS_MAX);
-}
+enum { FENCE_RETRY_AFTER_MS = 1000 };
 
 // A prepare never waits: its attempt may hold locks on other shards, which the restore waits for.
 static void on_fenced(struct router_slot *slot, const struct command_response *response) {
@@ -343,7 +331,10 @@ static void on_fenced(struct router_slot *slot, const struct command_response *r
     const bool sealed = response->payload.data[0] == COMMAND_BARRIER_SEAL;
     const enum command_barrier barrier = sealed ? COMMAND_BARRIER_SEAL : COMMAND_BARRIER_RESTORE;
     const bool prepares = call->kind == COMMAND_PREPARE || call->kind == COMMAND_PREPARE_ALONE;
-    if (!prepares && router_waits_at(slot->router, barrier, slot->waits, call->deadline_ns)) {
+    const struct router *self = slot->router;
+    // Half of the slots stay free for other keyspaces, and for the restore itself.
+    if (!prepares && self->stats.in_flight <= self->config.calls_max / 2 &&
+        router_route_waits_at(barrier, slot->waits, router__now(self), call->deadline_ns)) {
         participant_finish(&slot->exec);
         slot->last_status = response->status;
         back_off(slot, COMMAND_WAIT_LOCK, 0);

@@ -102,3 +102,13 @@ uint64_t router_route_backoff_ns(uint32_t waits, uint64_t random) {
     const uint64_t delay = base + random % base;
     return delay < BACKOFF_NS_MAX ? delay : BACKOFF_NS_MAX;
 }
+
+bool router_route_waits_at(enum command_barrier barrier, uint32_t waits, uint64_t now_ns,
+                           uint64_t deadline_ns) {
+    enum {
+        MARGIN_NS = 250000000,  // more than a back-off, so that the error names the fence
+        SEAL_WAITS_MAX = 12,    // under a second; the client then has to look up the name again
+    };
+    return now_ns + MARGIN_NS < deadline_ns &&
+           (barrier == COMMAND_BARRIER_RESTORE || waits < SEAL_WAITS_MAX);
+}

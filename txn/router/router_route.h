@@ -10,6 +10,7 @@
 #pragma once
 
 #include "txn/command/command.h"
+#include "txn/command/command_fence.h"
 
 enum { ROUTER_HOPS_MAX = 4 };
 
@@ -67,3 +68,6 @@ struct router_verdict router_route_judge(const struct router_judgement *self);
 enum status router_route_give_up(enum command_kind kind, bool maybe_applied, enum status otherwise);
 // 2 ms to 100 ms: doubles with each wait, jittered upwards.
 uint64_t router_route_backoff_ns(uint32_t waits, uint64_t random);
+// Tells whether a call that met a fence is retried after so many back-offs, or fails now.
+bool router_route_waits_at(enum command_barrier barrier, uint32_t waits, uint64_t now_ns,
+                           uint64_t deadline_ns);

@@ -405,7 +405,7 @@ static void test_command_snapshot_has_one_encoding(void **state) {
     assert_int_equal(verify_read(buf_slice(&buf)), STATUS_CORRUPT);
     buf.data[3] = 1;
     assert_int_equal(verify_read(buf_slice(&buf)), STATUS_OK);
-    buf.data[2] = 16 + 1;
+    buf.data[2] = 32 + 1;
     assert_int_equal(verify_read(buf_slice(&buf)), STATUS_CORRUPT);
 }
 
