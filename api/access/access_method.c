@@ -11,6 +11,10 @@ static bool lists_settings(const void *request) {
     return ((const Lightcone__V1__ClusterSettingsRequest *)request)->n_set == 0;
 }
 
+static bool omits_hashes(const void *request) {
+    return ((const Lightcone__V1__TokenListRequest *)request)->hashes == 0;
+}
+
 static bool plans_nodes(const void *request) {
     return ((const Lightcone__V1__NodeChangeRequest *)request)->plan != 0;
 }
@@ -71,8 +75,8 @@ static const struct access_method METHODS[] = {
     {ADMIN "TxnWhy", .level = ACCESS_OPERATOR},
     {ADMIN "TxnTrace", .level = ACCESS_OPERATOR},
     {ADMIN "GrantList", .level = ACCESS_OPERATOR},
-    {ADMIN "TokenList", .level = ACCESS_OPERATOR},
 
+    {ADMIN "TokenList", ACCESS_ADMIN, .change = REQUEST(token_list), .only_looks = omits_hashes},
     {ADMIN "ClusterSettings", ACCESS_ADMIN, .change = REQUEST(cluster_settings),
      .only_looks = lists_settings},
     {ADMIN "NodeChange", ACCESS_ADMIN, .change = REQUEST(node_change), .only_looks = plans_nodes},
@@ -89,6 +93,8 @@ static const struct access_method METHODS[] = {
     {ADMIN "KeyspaceRestore", ACCESS_ADMIN, .change = REQUEST(keyspace_retire)},
     {ADMIN "KeyspaceErase", ACCESS_ADMIN, .change = REQUEST(keyspace_retire)},
     {ADMIN "KeyspaceFence", ACCESS_ADMIN, .change = REQUEST(keyspace_fence)},
+    {ADMIN "RecordExport", .level = ACCESS_ADMIN},
+    {ADMIN "RecordImport", ACCESS_ADMIN, .change = REQUEST(record_import)},
     {ADMIN "TopicCreate", ACCESS_ADMIN, .change = REQUEST(topic_create)},
     {ADMIN "TopicAlter", ACCESS_ADMIN, .change = REQUEST(topic_alter)},
     {ADMIN "ShardCancel", ACCESS_ADMIN, .change = REQUEST(shard_cancel)},

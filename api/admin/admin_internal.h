@@ -173,6 +173,9 @@ void admin__outbox_amend(struct admin_call *call);
 void admin__outbox_tally(struct admin_call *call);
 // admin_outbox.c
 void admin__outbox_show(struct admin_call *call);
+// admin_records.c
+void admin__record_export(struct admin_call *call);
+void admin__record_import(struct admin_call *call);
 // admin_heat.c
 void admin__shard_heat(struct admin_call *call);
 void admin__shard_troubles(struct admin_call *call);

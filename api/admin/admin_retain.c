@@ -13,6 +13,7 @@ static void add_pins(struct admin_call *call, const struct command_held *held,
         pin->id = held->pins[i].id;
         pin->at = held->pins[i].at.v;
         pin->until = held->pins[i].until.v;
+        pin->effects = held->pins[i].effects;
         pin->owner = admin__text(call, held->pins[i].owner);
         out->pins[out->n_pins++] = pin;
     }
@@ -90,6 +91,7 @@ static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
     }
     *out = (struct command_retain){
         COMMAND_RETAIN_PIN, {request->pin->at}, request->pin->id, .ttl_us = request->ttl_ms * 1000};
+    out->effects = request->pin->effects;
     return admin__take_text("owner", request->pin->owner, out->owner, sizeof(out->owner), err);
 }
 
@@ -105,6 +107,12 @@ void admin__shard_retain(struct admin_call *call) {
     const enum status st = take_order(request, &order, &err);
     if (st != STATUS_OK) {
         admin__fail(call, st, NULL, err.message);
+        return;
+    }
+    if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
+                             CLUSTER_VERSION_BACKUP_RECORDS) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, "effects",
+                    "this needs cluster version 11: run `lightcone cluster upgrade`");
         return;
     }
     struct codec_writer w;

@@ -40,7 +40,11 @@ void admin__token_list(struct admin_call *call) {
     for (uint32_t i = 0; i < catalog_token_count(catalog); i++) {
         const struct catalog_token *token = catalog_token_at(catalog, i);
         if (request->user[0] != '\0' && strcmp(request->user, token->user) != 0) { continue; }
-        response.tokens[response.n_tokens++] = admin__token(call, token);
+        Lightcone__V1__Token *shown = response.tokens[response.n_tokens++] =
+            admin__token(call, token);
+        if (request->hashes) {
+            shown->sha256 = (ProtobufCBinaryData){sizeof(token->sha256), (uint8_t *)token->sha256};
+        }
     }
     response.auth_version = catalog_auth_version(catalog);
     admin__reply(call, &response.base);
@@ -94,7 +98,7 @@ static void reply_created(struct admin_call *call) {
     OPENSSL_cleanse(self->secret, sizeof(self->secret));
     (void)admin__grants(call, self->command.token.user, &grants);
     response.token = admin__token(call, &self->command.token);
-    response.secret = text;
+    if (self->command.step == CATALOG_TOKEN_CREATE) { response.secret = text; }
     response.user_grants = (uint32_t)grants;
     response.auth_version = self->receipt.version;
     response.nodes_behind = admin__access_behind(call, &response.n_nodes_behind);
@@ -102,8 +106,28 @@ static void reply_created(struct admin_call *call) {
     OPENSSL_cleanse(text, sizeof(text));
 }
 
+static void restore(struct admin_call *call, const Lightcone__V1__Token *saved) {
+    struct catalog_token *token = &admin__access_begin(call, CATALOG_TOKEN_RESTORE)->command.token;
+    struct err err;
+    if (saved->sha256.len != sizeof(token->sha256)) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "sha256", "expected 32 bytes");
+        return;
+    }
+    *token = (struct catalog_token){.id = saved->id,
+                                    .expires = {saved->expires},
+                                    .at = hlc_from_wall(node_core_wall_us(admin__core(call)))};
+    memcpy(token->sha256, saved->sha256.data, sizeof(token->sha256));
+    enum status st = admin__access_user(saved->user, token->user, &err);
+    if (st == STATUS_OK) { st = admin__access_by(call, saved->by, token->by, &err); }
+    admin__access_change(call, st, &err, reply_created);
+}
+
 void admin__token_create(struct admin_call *call) {
     const Lightcone__V1__TokenCreateRequest *request = (const void *)call->request;
+    if (request->restore != NULL) {
+        restore(call, request->restore);
+        return;
+    }
     struct admin_access *self = admin__access_begin(call, CATALOG_TOKEN_CREATE);
     struct catalog_token *token = &self->command.token;
     struct err err;

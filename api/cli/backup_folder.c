@@ -34,15 +34,24 @@ enum status backup_folder_lock(const struct backup_manifest *backup, struct err 
     return st;
 }
 
-enum status backup_folder_check(const struct backup_manifest *backup, struct err *err) {
+static enum status check_objects(const struct backup_manifest *backup, const json_t *names,
+                                 struct err *err) {
     char name[BACKUP_NAME_SIZE];
-    json_t *names = json_object();
-    enum status st = backup->store->list(backup->store, backup->folder, names, err);
-    for (size_t i = 0; i < backup->object_count && st == STATUS_OK; i++) {
+    for (size_t i = 0; i < backup->object_count; i++) {
         if (json_object_get(names, backup_object_name(&backup->objects[i], i, name)) == NULL) {
-            st = err_set(err, STATUS_CORRUPT, "backup %s: object %s is missing", backup->id, name);
+            return err_set(err, STATUS_CORRUPT, "backup %s: object %s is missing", backup->id,
+                           name);
         }
     }
+    return STATUS_OK;
+}
+
+enum status backup_folder_check(const struct backup_manifest *backup, struct err *err) {
+    const struct backup_manifest records = backup_manifest_records(backup);
+    json_t *names = json_object();
+    enum status st = backup->store->list(backup->store, backup->folder, names, err);
+    if (st == STATUS_OK) { st = check_objects(backup, names, err); }
+    if (st == STATUS_OK) { st = check_objects(&records, names, err); }
     json_decref(names);
     return st;
 }
@@ -63,7 +72,7 @@ enum status backup_folder_stays(const struct backup_manifest *backup, bool *out,
 
 enum status backup_folder_sweep(struct backup_store *store, const char *folder, struct err *err) {
     static const char *const order[] = {BACKUP_PROGRESS_FILE, BACKUP_MANIFEST_FILE, "[0-9]*.rows",
-                                        PARTIAL_FILES, MARK_FILE};
+                                        "[0-9]*.records",     PARTIAL_FILES,        MARK_FILE};
     json_t *names = json_object();
     enum status st = store->list(store, folder, names, err);
     if (json_object_get(names, MARK_FILE) != NULL) {

@@ -4,11 +4,14 @@
 #include "api/cli/backup_live.h"
 
 #include "api/cli/admin_json.h"
+#include "api/cli/backup_call.h"
+#include "api/cli/backup_definition.h"
 #include "api/cli/operation.h"
 #include "api/cli/progress.h"
 #include "api/cli/retain.h"
 #include "api/cli/text.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
 #include <stdlib.h>
@@ -68,7 +71,7 @@ enum status backup_describe(const struct session *session, struct backup_manifes
     }
     qsort(out->cuts, out->cut_count, sizeof(struct bytes *), by_bytes);
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
-    return out->keyspace[0] != '\0' ? STATUS_OK
+    return out->keyspace[0] != '\0' ? backup_definition_read(session, &out->definition, err)
                                     : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
 }
 
@@ -89,6 +92,8 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     if (backup->pin == 0) { backup->pin = hash64(slice_make(random, sizeof(random)), 0) | 1; }
     Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
     pin.id = backup->pin;
+    pin.effects =
+        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS);
     pin.owner = owner;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;

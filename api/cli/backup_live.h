@@ -25,7 +25,7 @@ struct backup_pace {
 };
 void backup_pace(struct backup_pace *self, const struct backup_row *row);
 
-// Fills in name, id, retention, ttl and cuts of the session's keyspace.
+// Fills in name, id, retention, ttl, cuts and definition of the session's keyspace.
 NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
                                       struct err *err);
 

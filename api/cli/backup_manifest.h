@@ -28,6 +28,17 @@ struct backup_object {
     uint64_t rows;
     char sha256[BACKUP_SHA256_TEXT_SIZE];
     char salt[BACKUP_SALT_TEXT_SIZE];  // empty before format 3
+    bool of_records;
+};
+
+// A backup's effects and outcomes (backup_records.h), in objects of their own.
+struct backup_records {
+    bool saved;
+    bool inexact;             // no pin has kept them as they were at the timestamp
+    uint64_t outcomes_after;  // the parent's timestamp, if it supplies the older outcomes; else 0
+    struct backup_object *objects;
+    size_t object_count;
+    struct digest state;
 };
 
 struct backup_manifest {
@@ -52,9 +63,15 @@ struct backup_manifest {
     struct bytes *last_key;  // of the last object; NULL without one
     struct digest state;   // of the keyspace at the timestamp, up to last_key until it is finished
     uint64_t ending_rows;  // those of `state` that have an end
-    json_t *definition;    // an object with the topics and the policy; NULL = none was saved
+    json_t *definition;    // see backup_definition.h; NULL = none was saved
+    struct backup_records records;
+    bool pin_effects;  // not stored: backup_pin also keeps what the records need
+    bool of_records;   // not stored: this is the view below
 };
 
+// Returns a view whose rows are the backup's records. It borrows their objects.
+struct backup_manifest backup_manifest_records(const struct backup_manifest *self);
+void backup_id_make(const char *name, uint64_t timestamp, uint64_t pin, char out[BACKUP_ID_SIZE]);
 void backup_manifest_deinit(struct backup_manifest *self);
 // Writes `progress`, or the MANIFEST of a finished one.
 NODISCARD enum status backup_manifest_write(const struct backup_manifest *self, struct err *err);

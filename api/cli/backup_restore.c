@@ -8,6 +8,8 @@
 #include "api/cli/backup_restore.h"
 
 #include "api/cli/admin_json.h"
+#include "api/cli/backup_definition.h"
+#include "api/cli/backup_records.h"
 #include "api/cli/bulk.h"
 #include "api/cli/operation.h"
 #include "api/cli/progress.h"
@@ -57,14 +59,13 @@ static size_t choose_cuts(const struct backup_manifest *of, ProtobufCBinaryData 
 
 static enum status create(struct restoring *self) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
-    Lightcone__V1__KeyspaceCreateResponse *response = NULL;
+    const json_t *definition = self->order->ignore_policy ? NULL : self->order->of->definition;
     request.name = self->name;
     request.replicas = self->order->replicas;
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
     request.n_splits = choose_cuts(self->order->of, request.splits);
     const enum status st =
-        lc_admin_keyspace_create(self->session.client, 0, &request, &response, &self->err);
-    lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
+        backup_definition_create(self->cli, &self->session, definition, request, &self->err);
     mem_free(request.splits);
     return st;
 }
@@ -227,6 +228,22 @@ static enum status read_back(struct restoring *self) {
 
 // --- The end
 
+// A keyspace that is replaced passes on its own grants, so revoked ones do not return.
+static enum status add_contents(struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    uint32_t id = 0;
+    enum status st =
+        backup_definition_add_topics(&self->session, order->of->definition, true, &self->err);
+    if (st == STATUS_OK && order->records != NULL) {
+        st =
+            backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
+    }
+    if (st != STATUS_OK) { return st; }
+    st = lc_keyspace(self->session.client, order->into, &id, &self->err);
+    if (st != STATUS_NOT_FOUND) { return st; }
+    return backup_definition_add_grants(&self->session, order->of->definition, &self->err);
+}
+
 // Tells whether the keyspace has its name, though the answer that says so was lost.
 static bool has_name(struct restoring *self) {
     uint32_t id = 0;
@@ -297,6 +314,7 @@ static enum cli_exit restore(struct restoring *self) {
         st = write_rest(self, pipeline);
     }
     if (st == STATUS_OK) { st = read_back(self); }
+    if (st == STATUS_OK) { st = add_contents(self); }
     if (st == STATUS_OK) { st = give_name(self); }
     if (st != STATUS_OK) {
         char hint[2 * BACKUP_NAME_SIZE + 32];

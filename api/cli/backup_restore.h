@@ -11,6 +11,8 @@
 struct backup_restore {
     const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
     struct backup_source *rows;
+    struct backup_source *records;  // NULL = none
+    bool ignore_policy;
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace
     uint64_t rate;

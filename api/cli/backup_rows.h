@@ -51,7 +51,7 @@ struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uin
 // The manifest's `state` covers all up to this row: a full object is recorded with it.
 NODISCARD enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
                                         struct err *err);
-// Writes the last object and the MANIFEST.
+// Writes the last object and the MANIFEST. A view of records gets only its objects written.
 NODISCARD enum status backup_writer_finish(struct backup_writer *self, struct err *err);
 // Drops an object that is not full.
 void backup_writer_destroy(struct backup_writer *self);

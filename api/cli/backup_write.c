@@ -67,6 +67,7 @@ void backup_writer_destroy(struct backup_writer *self) {
 static enum status begin_object(struct backup_writer *self, struct err *err) {
     const struct backup_manifest *manifest = self->manifest;
     char name[BACKUP_NAME_SIZE];
+    self->object.of_records = manifest->of_records;
     if (manifest->salted) { backup_salt_make(self->object.salt); }
     backup_codec_init(&self->codec, manifest, manifest->object_count, self->object.salt);
     const struct backup_path path = {
@@ -123,11 +124,13 @@ enum status backup_writer_add(struct backup_writer *self, const struct backup_ro
         return self->block.size < BACKUP_BLOCK_SIZE ? STATUS_OK : end_block(self, err);
     }
     const enum status st = end_object(self, err);
+    if (self->manifest->of_records) { return st; }
     return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
 }
 
 enum status backup_writer_finish(struct backup_writer *self, struct err *err) {
     enum status st = end_object(self, err);
+    if (self->manifest->of_records) { return st; }
     if (st == STATUS_OK) { st = backup_folder_check(self->manifest, err); }
     self->manifest->finished = st == STATUS_OK;
     return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;

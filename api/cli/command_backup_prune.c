@@ -3,6 +3,7 @@
 // remove, and then reads the manifests again. Create names its parent in `progress`, and then looks
 // for the mark. At least one of them sees the other. A mark is never taken back, since a second
 // prune may rely on it.
+#include "api/cli/backup_cluster.h"
 #include "api/cli/backup_folder.h"
 #include "api/cli/backup_rows.h"
 #include "api/cli/commands.h"
@@ -116,6 +117,9 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 // Children go before their parents, so an interrupted run leaves only complete chains.
 static enum status prune(struct pruning *self, bool dry_run) {
     enum status st = choose(self);
+    if (st == STATUS_OK) {
+        st = backup_cluster_prune(self->cli, &self->shelf, self->age_us, self->victims, &self->err);
+    }
     if (st == STATUS_OK) { st = spare_ancestors(self); }
     if (st == STATUS_OK && !dry_run) { st = mark(self); }
     for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {

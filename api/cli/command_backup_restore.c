@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
+#include "api/cli/backup_cluster.h"
 #include "api/cli/backup_origin.h"
+#include "api/cli/backup_records.h"
 #include "api/cli/backup_restore.h"
 #include "api/cli/commands.h"
 #include "api/cli/read_options.h"
@@ -9,17 +11,33 @@
 #include <string.h>
 
 static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
-                             struct backup_source *rows) {
+                             struct backup_source *rows, struct backup_source *records) {
+    const char *into = args_flag(&cli->args, "all") ? of->keyspace : args_text(&cli->args, "into");
     const struct backup_restore order = {.of = of,
                                          .rows = rows,
-                                         .into = args_text(&cli->args, "into"),
+                                         .records =
+                                             args_flag(&cli->args, "rows-only") ? NULL : records,
+                                         .ignore_policy = args_flag(&cli->args, "ignore-policy"),
+                                         .into = into,
                                          .replicas = (uint32_t)args_number(&cli->args, "replicas"),
                                          .rate = args_number(&cli->args, "rate"),
                                          .resume = args_flag(&cli->args, "resume"),
                                          .replace = args_flag(&cli->args, "replace")};
     const enum cli_exit exit = backup_restore(cli, &order);
     rows->close(rows);
+    if (records != NULL) { records->close(records); }
     return exit;
+}
+
+static enum cli_exit restore_backup(struct cli *cli, const struct backup_shelf *shelf,
+                                    const struct backup_manifest *backup) {
+    struct backup_source *rows = NULL;
+    struct err err = {0};
+    if (backup_source_open(shelf, backup, &rows, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "lightcone backup list DIR");
+    }
+    return restore(cli, backup, rows,
+                   backup->records.saved ? backup_records_open(shelf, backup) : NULL);
 }
 
 struct wanted {
@@ -59,17 +77,17 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
 }
 
 static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
+    if (args_flag(&cli->args, "all")) {
+        return backup_cluster_restore(cli, shelf, at, restore_backup);
+    }
     struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
-    struct backup_source *rows = NULL;
     struct err err = {0};
     const enum cli_exit exit =
         backup_origin_required(cli, shelf, args_text(&cli->args, "keyspace"), wanted.origin);
     if (exit != CLI_OK) { return exit; }
-    enum status st = choose(cli, shelf, &wanted, &backup, &err);
-    if (st == STATUS_OK) { st = backup_source_open(shelf, backup, &rows, &err); }
-    return st == STATUS_OK && backup != NULL && rows != NULL
-               ? restore(cli, backup, rows)
+    return choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL
+               ? restore_backup(cli, shelf, backup)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
 }
 
@@ -96,7 +114,7 @@ static enum cli_exit from_live(struct cli *cli, uint64_t at) {
     enum status st = backup_describe(&session, &moment, &err);
     if (st == STATUS_OK) { st = backup_pin(&session, &moment, &err); }
     exit = st == STATUS_OK
-               ? restore(cli, &moment, backup_live_open(&session, &moment, SLICE_EMPTY))
+               ? restore(cli, &moment, backup_live_open(&session, &moment, SLICE_EMPTY), NULL)
                : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
     if (exit == CLI_OK || st != STATUS_OK) {
         (void)!retain_release(&session, moment.pin, &err);  // a pin ends by itself, too
@@ -108,7 +126,13 @@ static enum cli_exit from_live(struct cli *cli, uint64_t at) {
 
 static enum cli_exit run(struct cli *cli) {
     uint64_t at = 0;
-    if (!args_has(&cli->args, "into")) {
+    const bool all = args_flag(&cli->args, "all");
+    if (all && (args_has(&cli->args, "into") || args_has(&cli->args, "keyspace") ||
+                strcmp(args_text(&cli->args, "from"), "live") == 0)) {
+        return cli_usage(cli, "--all excludes --into, --keyspace and --from live");
+    }
+    if (!all && args_flag(&cli->args, "tokens")) { return cli_usage(cli, "--tokens needs --all"); }
+    if (!all && !args_has(&cli->args, "into")) {
         return cli_usage(cli, "name the new keyspace: --into NAME");
     }
     const enum cli_exit exit = read_options_timestamp(cli, "at", &at);
@@ -158,6 +182,18 @@ static const struct args_option options[] = {
      .help = "as in keyspace create",
      .number_min = 1,
      .number_max = 7},
+    {.name = "ignore-policy",
+     .kind = ARGS_FLAG,
+     .help = "place the rows as in a new keyspace, even outside the saved regions"},
+    {.name = "rows-only",
+     .kind = ARGS_FLAG,
+     .help = "omit outbox messages and transaction outcomes"},
+    {.name = "all",
+     .kind = ARGS_FLAG,
+     .help = "restore the keyspaces, settings and grants of `backup create --all`"},
+    {.name = "tokens",
+     .kind = ARGS_FLAG,
+     .help = "with --all: also the tokens, including those revoked since the backup"},
     BACKUP_RATE_OPTION,
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
@@ -168,11 +204,13 @@ const struct cli_command commands_backup_restore = {
     .verb = "restore",
     .operands = "DIR|KEYSPACE",
     .summary = "make a keyspace from a backup or a past moment",
-    .details = "The new keyspace has the shards, retention and ttl of the old one, and no topics.\n"
+    .details = "The new keyspace has the shards, settings, topics and grants of the old one. From\n"
+               "a backup it also gets the pending messages and transaction outcomes.\n"
                "Keys keep their ends: those that have ended since do not come back.\n"
                "Its rows have new versions, so a condition on an old version fails. It is read\n"
                "back and compared before it gets its name.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
+                "  lightcone backup restore /srv/backups --all --tokens\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
+#include "api/cli/backup_cluster.h"
 #include "api/cli/backup_folder.h"
+#include "api/cli/backup_json.h"
 #include "api/cli/backup_live.h"
 #include "api/cli/backup_origin.h"
+#include "api/cli/backup_records.h"
 #include "api/cli/commands.h"
 
 #include <string.h>
@@ -56,6 +59,9 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
     if (backup->finished) {
         st = backup_source_open(shelf, backup, &source, &err);
         if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, &err); }
+        if (st == STATUS_OK) {
+            st = backup_source_drain(cli, backup_records_open(shelf, backup), &digest, &err);
+        }
     } else if (args_flag(&cli->args, "clean")) {
         st = clean(cli, backup, &err);
     }
@@ -67,6 +73,33 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
     if (cli->format == CLI_TABLE && backup->finished) {
         (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "sound" : err.message);
     }
+}
+
+// With --backup, the members of that one are read here.
+static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, const char *only,
+                            struct verdicts *out) {
+    json_t *list = json_array();
+    struct err err = {0};
+    if (backup_cluster_list(shelf, list, &err) != STATUS_OK && out->bad++ == 0) {
+        out->first = err;
+    }
+    for (size_t i = json_array_size(list); i > 0; i--) {
+        const json_t *it = json_array_get(list, i - 1);
+        const json_t *keyspaces = json_object_get(it, "keyspaces");
+        const char *id = backup_json_text(it, "id");
+        if (!backup_cluster_is_finished(it) || (only != NULL && strcmp(only, id) != 0)) {
+            continue;
+        }
+        const bool complete = backup_cluster_check(shelf, it, &err) == STATUS_OK;
+        if (!complete && out->bad++ == 0) { out->first = err; }
+        for (size_t k = 0; complete && only != NULL && k < json_array_size(keyspaces); k++) {
+            verify(cli, shelf, backup_cluster_member(shelf, it, json_array_get(keyspaces, k)), out);
+        }
+        if (cli->format == CLI_TABLE) {
+            (void)fprintf(cli->out, "%s: %s\n", id, complete ? "has all its files" : err.message);
+        }
+    }
+    json_decref(list);
 }
 
 static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shelf) {
@@ -83,6 +116,7 @@ static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shel
             verify(cli, shelf, &shelf->items[i], &verdicts);
         }
     }
+    if (!found) { verify_clusters(cli, shelf, only, &verdicts); }
     if (verdicts.bad > 0) {
         const bool damaged =
             verdicts.first.status == STATUS_CORRUPT || verdicts.first.status == STATUS_NOT_FOUND;

@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#define RESTORED_ID_MAX (UINT64_C(1) << 48)
+
 // --- Bytes and checks ---
 
 static bool is_of_grants(enum catalog_access_step step) {
@@ -67,7 +69,9 @@ enum status catalog__grant_check(const struct catalog_grant *self, struct err *e
 
 enum status catalog_access_change_check(const struct catalog *catalog,
                                         const struct catalog_access_change *self, struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_9, err);
+    const bool restores = self->step == CATALOG_TOKEN_RESTORE;
+    const enum status st = catalog__check_version(
+        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_9, err);
     if (st != STATUS_OK || self->step == CATALOG_TOKEN_REVOKE) { return st; }
     if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
     return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);
@@ -180,6 +184,25 @@ static enum status create_token(struct catalog__access *access, const struct cat
     return STATUS_OK;
 }
 
+// Ids only grow, so a repeated restore cannot bring back a token that was revoked in between.
+static enum status restore_token(struct catalog__access *access, const struct catalog_token *token,
+                                 struct catalog_receipt *receipt, struct err *err) {
+    if (token->id > RESTORED_ID_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "id: it is too large");
+    }
+    if (token->id <= access->last_token) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "token ids up to %" PRIu64 " have been used",
+                       access->last_token);
+    }
+    // No id lies above the catalogue's version.
+    if (receipt->version < token->id) { receipt->version = token->id; }
+    const enum status st = create_token(access, token, receipt, err);
+    if (st == STATUS_OK) {
+        access->tokens[access->token_count - 1].id = receipt->id = access->last_token = token->id;
+    }
+    return st;
+}
+
 static enum status revoke_token(struct catalog__access *access, uint64_t id,
                                 struct catalog_receipt *receipt, struct err *err) {
     receipt->id = id;
@@ -215,6 +238,9 @@ static enum status take_step(struct catalog *self, const struct catalog_access_c
     if (command->step == CATALOG_TOKEN_CREATE) {
         return create_token(&self->access, &command->token, receipt, err);
     }
+    if (command->step == CATALOG_TOKEN_RESTORE) {
+        return restore_token(&self->access, &command->token, receipt, err);
+    }
     return revoke_token(&self->access, command->token.id, receipt, err);
 }
 
@@ -249,7 +275,7 @@ enum status catalog__apply_access(struct catalog *self, const struct catalog_acc
     struct catalog_receipt receipt = {.nonce = command->nonce, .version = self->version + 1};
     st = take_step(self, command, &receipt, err);
     if (st != STATUS_OK) { return st; }
-    access->version = ++self->version;
+    access->version = self->version = receipt.version;
     keep_receipt(access, &receipt);
     *out = receipt;
     return STATUS_OK;

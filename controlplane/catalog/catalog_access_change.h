@@ -13,10 +13,11 @@ enum { CATALOG_RECEIPTS_MAX = 256 };
 
 // Numbers are stored and sent: append only.
 enum catalog_access_step {
-    CATALOG_GRANT_ADD,     // takes `grant` but for id and version
-    CATALOG_GRANT_REMOVE,  // takes grant.user and grant.id; id 0 = all its grants and tokens
-    CATALOG_TOKEN_CREATE,  // takes `token` but for id and version
-    CATALOG_TOKEN_REVOKE,  // takes token.id
+    CATALOG_GRANT_ADD,      // takes `grant` but for id and version
+    CATALOG_GRANT_REMOVE,   // takes grant.user and grant.id; id 0 = all its grants and tokens
+    CATALOG_TOKEN_CREATE,   // takes `token` but for id and version
+    CATALOG_TOKEN_REVOKE,   // takes token.id
+    CATALOG_TOKEN_RESTORE,  // takes `token` but for its version; needs cluster version 11
     CATALOG_ACCESS_STEP_COUNT
 };
 

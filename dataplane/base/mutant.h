@@ -240,6 +240,16 @@
     X(ANY_CLUSTERS_BACKUP, 61, "another cluster's backup passes as this one's")                \
     X(NONCE_REUSED, 61, "a rewritten backup file is encrypted under the same key")             \
     X(TAG_UNCHECKED, 61, "an encrypted block is accepted without authentication")              \
+    X(CONSUMED_AFTER_T, 61, "a backup lacks an effect that was removed after its time")        \
+    X(REMOVAL_NOT_BACKDATED, 61, "an effect is saved along with its consumer's writes")        \
+    X(OUTCOME_AFTER_T, 61, "a backup has the outcome of a commit that it lacks")               \
+    X(EXPORT_IGNORES_LOCKS, 61, "an export does not wait for prepared transactions")           \
+    X(JOURNAL_CLAIMS_PAST, 61, "a new journal answers for the time before its pin")            \
+    X(JOURNAL_NOT_SENT, 61, "a snapshot lacks the journal")                                    \
+    X(EFFECT_RENAMED, 61, "a restored effect gets a new position")                             \
+    X(IMPORTED_FROM_FUTURE, 61, "a shard imports positions above its own time")                \
+    X(RESTORED_ANYWHERE, 61, "a restore ignores the saved placement policy")                   \
+    X(PRUNE_TAKES_MEMBER, 61, "prune removes a part of a cluster backup that stays")           \
     X(PRUNE_TAKES_PARENT, 61, "prune removes the parent of a backup that stays")               \
     X(BUILDS_ON_PRUNED, 61, "a new backup builds on one that is being pruned")                 \
     X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \

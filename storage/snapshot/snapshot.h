@@ -28,8 +28,8 @@ struct snapshot_span {
 };
 
 // What is read or written. Both sides must list the same kinds of spans in the same order; a
-// receiver's may be narrower, then what lies outside is refused. A sender may leave out a last span
-// of effects: it is empty then.
+// receiver's may be narrower, then what lies outside is refused. A sender may leave out the last
+// spans, from that of effects on: they are empty then.
 struct snapshot_range {
     struct engine *engine;
     uint8_t kind;  // of the state machine: its chunks are taken by no other

@@ -97,9 +97,11 @@ static enum status take_head(struct snapshot_ingest *self, struct codec_reader *
     if (self->number > 0) { return r->status; }
     const struct slice meta = codec_get_slice(r, SNAPSHOT_META_SIZE_MAX);
     const uint32_t spans = codec_get_u8(r);
-    const bool lacks_effects =
-        spans + 1 == self->spans.count && self->spans.items[spans].family == ENGINE_EFFECT;
-    if (spans != self->spans.count && !lacks_effects) { return STATUS_CORRUPT; }
+    uint32_t required = 0;
+    while (required < self->spans.count && self->spans.items[required].family != ENGINE_EFFECT) {
+        required++;
+    }
+    if (spans < required || spans > self->spans.count) { return STATUS_CORRUPT; }
     buf_reset(&self->meta);
     const enum status st = buf_append(&self->meta, meta);
     return st == STATUS_OK ? r->status : st;

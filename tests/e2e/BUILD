@@ -101,6 +101,7 @@ SLOW = {
 
 exports_files(
     [
+        "backup_contents_test.py",
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",

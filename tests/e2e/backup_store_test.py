@@ -51,12 +51,13 @@ class StoreCase(CommandCase):
 
     def test_damage_leaves_the_target_alone(self):
         older, newer = (self.saved / self.create("--key-file key --compress --object-size 1000")["id"] for _ in range(2))
-        first, second, manifest = sorted(newer.iterdir())
+        first, second, records, manifest = *sorted(newer.glob("*.rows")), *newer.glob("*.records"), newer / "MANIFEST"
         data = first.read_bytes()
         put(self.node, self.keyspace, b"later", b"kept")
         before = self.rows()
         for path, content, says in ((first, data[:-1] + bytes([data[-1] ^ 1]), "is damaged"), (first, data[:-1], "ends too early"),
                                     (first, b"", "is not the one"), (first, second.read_bytes(), "was replaced"),
+                                    (first, records.read_bytes(), "was replaced"),
                                     (manifest, (older / "MANIFEST").read_bytes(), "belongs in folder"), (manifest, b"{", "is damaged")):
             original = path.read_bytes()
             self.replace(path, content)

@@ -166,6 +166,8 @@ ROWS = [
     (ADMIN + "NodeChange", OPERATORS, pb.NodeChangeRequest(nodes=[NONE], action=pb.NODE_ACTION_DRAIN, plan=True)),
     (ADMIN + "ShardPlace", OPERATORS, pb.ShardPlaceRequest(shard=NONE, plan=True)),
     (ADMIN + "ShardPlace", ADMINS, pb.ShardPlaceRequest(shard=NONE, plan=True).SerializeToString() + b"\x28\x00"),  # plan is taken back
+    (ADMIN + "TokenList", ADMINS, pb.TokenListRequest(hashes=True)),
+    *((ADMIN + name, ADMINS, b"") for name in ("RecordExport", "RecordImport")),
     (ADMIN + "ClusterSettings", ADMINS, pb.ClusterSettingsRequest(set=[pb.Setting(name="none", value="1")])),
     (ADMIN + "ShardRetain", ADMINS, pb.ShardRetainRequest(pin=pb.Pin())),
     (ADMIN + "ShardRetain", ADMINS, pb.ShardRetainRequest(release=1)),

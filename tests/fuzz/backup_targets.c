@@ -38,7 +38,11 @@ static void seed_manifest(const struct fuzz_seeds *seeds) {
     buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < 2; i++) {
         const struct backup_manifest backup = {
-            .store = &stores[i], .salted = true, .objects = &object, .object_count = 1};
+            .store = &stores[i],
+            .salted = true,
+            .objects = &object,
+            .object_count = 1,
+            .records = {.saved = true, .objects = &object, .object_count = 1}};
         backup_manifest_encode(&backup, &text);
         fuzz_seed_buf(seeds, &text);
     }

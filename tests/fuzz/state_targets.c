@@ -67,6 +67,55 @@ static void run_apply(struct slice in) {
     close_fixture(&fixture);
 }
 
+// The input is an import, a request for an export, or a page. What is imported must export again.
+static void run_records(struct slice in) {
+    struct fixture fixture;
+    struct command_export request;
+    struct codec_writer w;
+    open_fixture(&fixture);
+    codec_writer_init(&w, &fixture.payload);
+    command_retain_encode(
+        &w, &(struct command_retain){COMMAND_RETAIN_PIN, .id = 1, .ttl_us = 9, .effects = true});
+    (void)fixture_apply(&fixture, 1, buf_slice(&fixture.payload));
+    (void)fixture_run(&fixture, 1, OPS(EMIT("a", "1", 0)));
+    if (command_is_import(in)) { (void)fixture_apply(&fixture, 1, in); }
+    (void)!command_export_page_decode(in, &(struct command_export_page){0});
+    if (command_export_decode(in, &request) != STATUS_OK) {
+        request = (struct command_export){.at = {1001}};
+    }
+    for (request.place.pass = 0; request.place.pass < COMMAND_PASS_COUNT; request.place.pass++) {
+        buf_reset(&fixture.payload);
+        ASSERT(apply_records_page(fixture.apply, (struct shard_id){1}, &request, &w) !=
+               STATUS_CORRUPT);
+    }
+    fixture.machine->end(fixture.machine->ctx);
+    close_fixture(&fixture);
+}
+
+static void seed_records(const struct fuzz_seeds *seeds) {
+    struct fixture fixture;
+    struct buf buf;
+    open_fixture(&fixture);
+    buf_init(&buf, BUF_MAX);
+    struct command_export request = {
+        .at = fixture_run(&fixture, 1, OPS(EMIT("b", "1", 0))).timestamp};
+    for (; request.place.pass < COMMAND_PASS_COUNT; request.place.pass++) {
+        struct command_export_page page;
+        struct codec_writer w;
+        buf_reset(&fixture.payload);
+        codec_writer_init(&w, &fixture.payload);
+        ASSERT(apply_records_page(fixture.apply, (struct shard_id){1}, &request, &w) == STATUS_OK);
+        ASSERT(command_export_page_decode(buf_slice(&fixture.payload), &page) == STATUS_OK);
+        codec_writer_init(&w, &buf);
+        command_import_encode(&w, &(struct command_import){request.at, .records = page.records});
+        fuzz_seed_buf(seeds, &buf);
+        command_export_encode(&w, &request);
+        fuzz_seed_buf(seeds, &buf);
+    }
+    buf_deinit(&buf);
+    close_fixture(&fixture);
+}
+
 static void put_prepare(struct fixture *fixture, struct buf *out, uint64_t id) {
     struct buf prepare;
     struct codec_writer w;
@@ -306,9 +355,7 @@ static void seed_delta(const struct fuzz_seeds *seeds) {
 }
 
 const struct fuzz_target fuzz_state_targets[] = {
-    {"apply", run_apply, seed_apply, false},
-    {"snapshot", run_snapshot, seed_snapshot, false},
-    {"catalog", run_catalog, seed_catalog, false},
-    {"delta", run_delta, seed_delta, false},
-    {NULL, NULL, NULL, false},
+    {"apply", run_apply, seed_apply, false},          {"records", run_records, seed_records, false},
+    {"snapshot", run_snapshot, seed_snapshot, false}, {"catalog", run_catalog, seed_catalog, false},
+    {"delta", run_delta, seed_delta, false},          {NULL, NULL, NULL, false},
 };

@@ -162,6 +162,8 @@ def admin(side: Side, method: str) -> str:
         "TxnWhy": {"txn_id": os.urandom(16)},
         "TxnTrace": {"txn_id": os.urandom(16)},
         "KeyHistory": {"keyspace": "shop", "key": KEYS[0]},
+        "RecordExport": {"keyspace_id": 1, "at": 1},
+        "RecordImport": {"keyspace_id": 1},
         "GrantAdd": {"user": "bob", "role": "ROLE_OPERATOR"},
         "GrantRemove": {"user": "ann"},
         "TokenCreate": {"user": "bob"},

@@ -447,6 +447,23 @@ class UpgradeTest(RollingCase):
             end = put(old, "some", b"a", b"1").timestamp + (alter.ttl_ms * 1000 << 12)
             self.assertEqual(ends(new), {b"a": end, **dict.fromkeys([b"b", b"c", b"d", b"e", b"x"], 0)})
 
+    def test_a_backup_of_version_10_has_its_messages_and_the_release_reads_it(self):
+        def waiting(cluster):
+            request = pb.OutboxShowRequest(keyspace="some", topic="mail")
+            return list(rpc.OutboxStub(cluster.nodes[0].channel).Show(request, timeout=30).effects)
+        with begin([NEW]) as new, begin([FORMER[10].daemon()]) as old, tempfile.TemporaryDirectory() as folder:
+            new.found()
+            old.found().create("some", 2, replicas=1)
+            cli(*"outbox topics create some mail".split(), address=old.addresses)
+            emits = [{"emit": {"topic": "mail", "key": key, "payload": key, "headers": {"a": "b"}}} for key in (b"a", b"\xf0")]
+            old.nodes[0].data_service.Commit(pb.CommitRequest(keyspace="some", mutations=emits), timeout=30)
+            self.assertIn("may lack", cli("backup", "create", "--all", "--to", folder, address=old.addresses).stderr)
+            cli("backup", "restore", folder, "--all", address=new.addresses)
+            self.assertEqual((len(waiting(new)), waiting(new)), (2, waiting(old)))
+            self.assertIn("not restored", cli("backup", "restore", folder, "--into", "copy", address=old.addresses).stderr)
+            subprocess.run([FORMER[10].built("lightcone"), "--address", old.addresses, "backup", "restore", folder, "--into", "plain"],
+                           capture_output=True, timeout=60, check=True)
+
     def test_backups_between_version_9_and_today_lose_no_end(self):
         former = FORMER[9 if FORMER[9].is_real else 10].built("lightcone")
         with begin([NEW]) as new, begin([FORMER[9].daemon()]) as old, tempfile.TemporaryDirectory() as folder:

@@ -17,6 +17,7 @@
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
+#include "txn/command/command_records.h"
 #include "txn/command/command_retain.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
@@ -162,6 +163,10 @@ NODISCARD enum status apply_digest(struct apply *self, struct slice start, struc
 NODISCARD enum status apply_outbox_page(struct apply *self, struct shard_id id,
                                         const struct command_outbox *request, struct hlc_ts now,
                                         struct codec_writer *w);
+// Writes a command_export_page. SNAPSHOT_TOO_OLD: the journal lacks a part of the interval.
+NODISCARD enum status apply_records_page(struct apply *self, struct shard_id id,
+                                         const struct command_export *request,
+                                         struct codec_writer *w);
 // Returns the index of those effects, for walks until the next entry; NULL where that is
 // UNAVAILABLE.
 struct outbox_index *apply_effects(struct apply *self, struct shard_id id);

@@ -5,6 +5,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
 
@@ -99,7 +100,7 @@ void apply__acts(struct apply *self, const struct apply_shard *shard, const stru
         out->status = STATUS_INVALID_ARGUMENT;
         return;
     }
-    if (reads_store(entry->payload)) { apply__write(self); }
+    if (apply__has_journal(shard) || reads_store(entry->payload)) { apply__write(self); }
     struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
     struct codec_reader r = command_acts_open(entry->payload);
     struct codec_writer w;

@@ -13,6 +13,7 @@
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 #include "txn/command/command_act.h"
 
 enum { SPACE_KEY = 1 };
@@ -283,7 +284,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     }
 }
 
-void apply__make_ready(struct apply *self, struct slice commit) {
+void apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
@@ -291,6 +292,9 @@ void apply__make_ready(struct apply *self, struct slice commit) {
         ASSERT(st == STATUS_OK);
         if (mutation.kind == COMMAND_DELETE_RANGE) { (void)apply_reader(self); }
         if (mutation.kind == COMMAND_MERGE) { show_key(self, mutation.key, true); }
+        if (mutation.kind == COMMAND_CONSUME && apply__has_journal(shard)) {
+            (void)apply__has_effect(self, &mutation);
+        }
     }
 }
 
@@ -461,6 +465,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
                      .value = entry->timestamp.v,
                  });
     apply__outcome_put(self, shard->id, reader.txn, &outcome);
+    apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
     give_outcome(self, &outcome, out);
 }
 
@@ -489,6 +494,8 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         apply__resolve(self, shard, entry, out);
     } else if (command_is_acts(entry->payload)) {
         apply__acts(self, shard, entry, out);
+    } else if (command_is_import(entry->payload)) {
+        apply__import(self, shard, entry, out);
     } else {
         commit_at_once(self, shard, entry, out);
     }

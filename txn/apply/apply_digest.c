@@ -57,7 +57,7 @@ static uint64_t fence_digest(const struct command_fence *fence) {
 }
 
 static uint64_t held_digest(const struct command_held *held) {
-    uint64_t digest = held->gc.v;
+    uint64_t digest = held->gc.v + held->journal.after.v + held->journal.imported.v;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
@@ -93,7 +93,7 @@ void apply__digest_stale(struct state_digest *state) {
 
 // Each replica removes what does not count when it has time.
 static bool counts(struct state_digest *state, struct slice key, struct slice value) {
-    if (state->span == APPLY_SPAN_EFFECTS) { return true; }
+    if (state->span == APPLY_SPAN_EFFECTS || state->span == APPLY_SPAN_JOURNAL) { return true; }
     if (state->span == APPLY_SPAN_VERSIONS) { return mvcc_sieve_counts(&state->sieve, key, value); }
     return !apply__is_forgotten(&state->age, key.data[0], value);
 }

@@ -3,6 +3,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
 
 enum { SPACE_EFFECT = 4 };
@@ -34,6 +35,7 @@ void apply__set_effect(struct apply *self, const struct apply_shard *shard,
     uint8_t space[OUTBOX_KEY_SIZE_MAX];
     const struct slice key = outbox_key_encode(effect, space);
     const bool there = tail.size > 0;
+    apply__journal_effect(self, shard, effect, head, tail);
     if (there) {
         engine_put_parts(self->batch, ENGINE_EFFECT, key, head, tail);
     } else {
@@ -76,6 +78,7 @@ static void emit(struct apply *self, const struct apply_shard *shard,
 void apply__change_effects(struct apply *self, const struct apply_shard *shard,
                            const struct command_mutation *mutation,
                            const struct apply__source *source, struct hlc_ts ts) {
+    self->effects_at = ts;
     if (mutation->kind == COMMAND_EMIT) {
         emit(self, shard, mutation, source, ts);
     } else if (!MUTANT(CONSUME_APART)) {

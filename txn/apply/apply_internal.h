@@ -23,16 +23,18 @@
 enum {
     APPLY_LOCAL_APPLIED = 0x10,
     APPLY_LOCAL_OUTCOME = 0x11,
-    APPLY_LOCAL_HOLLOW = 0x12,  // there while a snapshot is being taken in
-    APPLY_LOCAL_BASE = 0x13,    // of the latest snapshot that was
-    APPLY_LOCAL_TXN = 0x14,     // what became of an attempt of a transaction over several shards
-    APPLY_LOCAL_SEAL = 0x15,    // there while a complete stage is moved into place
-    APPLY_LOCAL_STAGE = 0x16,   // a snapshot beside the state
-    APPLY_LOCAL_RANGE = 0x18,   // of a shard that has met a split
-    APPLY_LOCAL_HELD = 0x19,    // frontier and pins
-    APPLY_LOCAL_FORMAT = 1,     // first byte of each value
+    APPLY_LOCAL_HOLLOW = 0x12,   // there while a snapshot is being taken in
+    APPLY_LOCAL_BASE = 0x13,     // of the latest snapshot that was
+    APPLY_LOCAL_TXN = 0x14,      // what became of an attempt of a transaction over several shards
+    APPLY_LOCAL_SEAL = 0x15,     // there while a complete stage is moved into place
+    APPLY_LOCAL_STAGE = 0x16,    // a snapshot beside the state
+    APPLY_LOCAL_RANGE = 0x18,    // of a shard that has met a split
+    APPLY_LOCAL_HELD = 0x19,     // frontier and pins
+    APPLY_LOCAL_JOURNAL = 0x1C,  // changes of effects and outcomes, for backups
+    APPLY_LOCAL_FORMAT = 1,      // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
+    APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
 
 struct apply_shard;
@@ -68,6 +70,7 @@ struct apply {
     apply_version_fn on_version;
     void *on_version_ctx;
     struct shard_id applying;    // of the present entry
+    struct hlc_ts effects_at;    // the timestamp at which it changes effects
     struct trace *trace;         // may be NULL
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
@@ -158,6 +161,7 @@ enum {
     APPLY_SPAN_TXNS,
     APPLY_SPAN_VERSIONS,
     APPLY_SPAN_EFFECTS,
+    APPLY_SPAN_JOURNAL,
     APPLY_SPAN_COUNT
 };
 
@@ -171,6 +175,8 @@ struct apply__spans {
     uint8_t txns_high[APPLY_OUTCOME_KEY_SIZE + 1];
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
+    uint8_t journal_low[APPLY_JOURNAL_BOUND_SIZE];
+    uint8_t journal_high[APPLY_JOURNAL_BOUND_SIZE];
 };
 void apply__spans(const struct apply_shard *shard, struct apply__spans *out);
 // A shard whose range is known, and its spans.
@@ -290,7 +296,7 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
 // Not in between: half an entry must not reach the store, where a replay would evaluate it anew.
 // Brings the store up to date for the effects of a commit that was evaluated in an earlier entry.
 // Before the entry has any effect.
-void apply__make_ready(struct apply *self, struct slice commit);
+void apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit);
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                    struct hlc_ts ts, struct hlc_ts prepared);
 

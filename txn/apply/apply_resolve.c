@@ -13,6 +13,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 
 // One resolution on its way: what the shard holds of the transaction, and what is to be told.
 struct resolving {
@@ -109,6 +110,7 @@ static void commit_prepared(struct resolving *self) {
         const struct command_outcome outcome = {
             .status = STATUS_OK, .timestamp = commit, .request_hash = prepare.request_hash};
         keep_outcome(self, &outcome);
+        apply__journal_outcome(self->apply, self->shard, self->item->txn, &outcome, commit);
     }
     if (!MUTANT(COMMIT_AGAIN)) { end_prepared(self, COMMAND_TXN_COMMITTED, commit); }
 }
@@ -289,7 +291,7 @@ static void make_ready(struct apply *self, const struct apply_shard *shard,
     struct command_prepare_view prepare;
     const enum status st = command_prepare_decode(holder->prepare, &prepare);
     ASSERT(st == STATUS_OK);
-    apply__make_ready(self, prepare.part);
+    apply__make_ready(self, shard, prepare.part);
 }
 
 // Whatever the entry will read is made readable before its first effect: then it is never in the

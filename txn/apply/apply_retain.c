@@ -10,6 +10,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 
 #include <string.h>
 
@@ -40,7 +41,7 @@ static void put_held(struct apply *self, const struct apply_shard *shard, struct
 }
 
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
-    if (shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
+    if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
         command_fence_is_used(&shard->held.fence)) {
         put_held(self, shard, HLC_ZERO);
     }
@@ -76,6 +77,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     command_held_deinit(&right->held);
     apply__fence_split(&left->held.fence, &right->held.fence);
     right->held.gc = left->held.gc;
+    right->held.journal = left->held.journal;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
@@ -154,8 +156,9 @@ static enum status set_pin(struct command_held *held, const struct command_retai
     if (at == held->pin_count) {
         held->pins = mem_realloc(held->pins, ++held->pin_count * sizeof(*held->pins));
     }
-    held->pins[at] = (struct command_pin){order->id, order->at.v != 0 ? order->at : held->gc,
-                                          .until = hlc_add_us(now, order->ttl_us)};
+    held->pins[at] =
+        (struct command_pin){order->id, order->at.v != 0 ? order->at : held->gc,
+                             .until = hlc_add_us(now, order->ttl_us), .effects = order->effects};
     memcpy(held->pins[at].owner, order->owner, sizeof(order->owner));
     ASSERT(held->pin_count <= COMMAND_PINS_MAX);  // or the record would not decode
     ASSERT(!hlc_before(held->pins[at].at, held->gc) || MUTANT(PIN_TOO_LATE));
@@ -199,6 +202,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         out->status = set_pin(held, &order, entry->timestamp);
     }
     check_frontier(held, before, entry);
+    apply__journal_follow_pins(self, shard, entry->timestamp);
     put_held(self, shard, entry->timestamp);
 }
 
@@ -237,6 +241,7 @@ void apply_space(struct apply *self, struct shard_id id, struct command_space *o
                                   .effects_size = span_size(self, &spans, APPLY_SPAN_EFFECTS),
                                   .outcomes_size = space_size(self, shard->space),
                                   .census = shard->garbage.census};
+    out->effects_size += span_size(self, &spans, APPLY_SPAN_JOURNAL);
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         out->outcomes_size += space_size(self, shard->closed[i].name);
     }

@@ -26,6 +26,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_export.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
 
 #include <assert.h>
@@ -59,6 +60,11 @@ void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
         .family = ENGINE_LOCAL,
         .start = apply__shard_key(APPLY_LOCAL_TXN, space, out->txns_low),
         .end = slice_make(out->txns_high, sizeof(out->txns_high)),
+    };
+    out->items[APPLY_SPAN_JOURNAL] = (struct snapshot_span){
+        .family = ENGINE_LOCAL,
+        .start = apply__journal_bound(shard->id, HLC_ZERO, out->journal_low),
+        .end = apply__journal_bound(shard->id, HLC_MAX, out->journal_high),
     };
     out->count = APPLY_SPAN_VERSIONS;
     if (shard->range_start == NULL) { return; }
@@ -158,7 +164,8 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
     apply__filters_revoke(self, shard);
     shard->garbage.used = (struct apply_horizon){0};
     apply__spans(shard, &spans);
-    for (uint32_t i = 0; i < spans.count; i++) {
+    for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
+        if (i >= spans.count && i != APPLY_SPAN_JOURNAL) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
     }
@@ -190,6 +197,7 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
 
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
     const bool holds = (shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
+                        shard->held.journal.imported.v != 0 ||
                         (command_fence_is_used(&shard->held.fence) && !MUTANT(FENCE_NOT_SENT))) &&
                        !MUTANT(FRONTIER_NOT_SENT);
     struct codec_writer w;
@@ -210,7 +218,12 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     // Programs of before version 3 know no span of effects, and none is emitted while one runs.
     const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
                                            &spans.items[APPLY_SPAN_EFFECTS], 1};
+    // The same holds for the journal and version 11.
     if (spans.count == APPLY_SPAN_COUNT &&
+        (!apply__has_journal(shard) || MUTANT(JOURNAL_NOT_SENT))) {
+        spans.count--;
+    }
+    if (spans.count == APPLY_SPAN_EFFECTS + 1 &&
         (!snapshot_range_has_records(&effects) || MUTANT(MOVE_FORGETS))) {
         spans.count--;
     }
@@ -286,6 +299,8 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
         return check_txn(key, &record, latest);
     case APPLY_SPAN_EFFECTS:
         return outbox_record_check(key, value, latest);
+    case APPLY_SPAN_JOURNAL:
+        return apply__journal_decode(key, value, &(struct apply__journal_entry){0});
     default:
         ASSERT(span == APPLY_SPAN_VERSIONS);
         return check_version(key, value, latest);

@@ -10,6 +10,7 @@
 //   0x16 | be64 shard | ...       -> the stage (storage/snapshot)
 //   0x18 | be64 shard             -> its range (apply_range.c)
 //   0x19 | be64 shard             -> its frontier and pins (apply_retain.c)
+//   0x1C | be64 shard | ...       -> its journal (apply_journal.c)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any

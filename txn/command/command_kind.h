@@ -33,6 +33,8 @@ enum command_kind {
     COMMAND_RENEW,   // no payload; has an idle shard close up to the sender's clock
     COMMAND_SPLIT,   // payload and answer: command_split; a repeat changes nothing
     COMMAND_RETAIN,  // payload: command_retain, answer: command_space; a repeat does no harm
+    COMMAND_EXPORT,  // payload: command_export; answered by a command_export_page
+    COMMAND_IMPORT,  // payload: command_import; a repeat does no harm
     COMMAND_KIND_COUNT
 };
 
@@ -82,6 +84,11 @@ static inline struct command_traits command_traits(enum command_kind kind) {
         return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_3};
     case COMMAND_TALLY:
         return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_4};
+    case COMMAND_EXPORT:
+        return (struct command_traits){COMMAND_OF_EFFECTS,
+                                       .version = CLUSTER_VERSION_BACKUP_RECORDS};
+    case COMMAND_IMPORT:
+        return (struct command_traits){.version = CLUSTER_VERSION_BACKUP_RECORDS};
     case COMMAND_ACTS:
         return (struct command_traits){.mutates = true, .version = CLUSTER_VERSION_4};
     case COMMAND_RENEW:

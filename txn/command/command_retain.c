@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
+//          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -8,7 +9,8 @@
 
 #include <string.h>
 
-enum { RETAIN_FORMAT = 0x28, PIN_SIZE_MIN = 25 };
+enum { RETAIN_FORMAT = 0x28 };
+enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -18,11 +20,12 @@ static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) 
 }
 
 bool command_is_retain(struct slice encoded) {
-    return encoded.size > 0 && encoded.data[0] == RETAIN_FORMAT;
+    return encoded.size > 0 &&
+           (encoded.data[0] == RETAIN_FORMAT || encoded.data[0] == RETAIN_FORMAT_EFFECTS);
 }
 
 void command_retain_encode(struct codec_writer *w, const struct command_retain *self) {
-    codec_put_u8(w, RETAIN_FORMAT);
+    codec_put_u8(w, self->effects ? RETAIN_FORMAT_EFFECTS : RETAIN_FORMAT);
     codec_put_u8(w, (uint8_t)self->action);
     codec_put_varint(w, self->at.v);
     codec_put_varint(w, self->id);
@@ -33,7 +36,8 @@ void command_retain_encode(struct codec_writer *w, const struct command_retain *
 enum status command_retain_decode(struct slice encoded, struct command_retain *out) {
     struct codec_reader r;
     codec_reader_init(&r, encoded);
-    if (codec_get_u8(&r) != RETAIN_FORMAT) { codec_fail(&r); }
+    if (!command_is_retain(encoded)) { codec_fail(&r); }
+    out->effects = codec_get_u8(&r) == RETAIN_FORMAT_EFFECTS;
     out->action = command__get_enum(&r, COMMAND_RETAIN_LOOK, COMMAND_RETAIN_ACTION_COUNT);
     out->at.v = codec_get_varint(&r);
     out->id = codec_get_varint(&r);
@@ -46,25 +50,54 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
     return codec_finish(&r);
 }
 
+static uint64_t effect_pins(const struct command_held *self) {
+    uint64_t bits = 0;
+    for (uint32_t i = 0; i < self->pin_count; i++) {
+        bits |= (uint64_t)self->pins[i].effects << i;
+    }
+    return bits;
+}
+
+static bool has_journal(const struct command_held *self) {
+    return (effect_pins(self) | self->journal.after.v | self->journal.imported.v) != 0;
+}
+
+static void put_journal(struct codec_writer *w, const struct command_held *self) {
+    codec_put_u64(w, effect_pins(self));
+    codec_put_u64(w, self->journal.after.v);
+    codec_put_u64(w, self->journal.imported.v);
+}
+
+static void get_journal(struct codec_reader *r, struct command_held *out) {
+    const uint64_t bits = codec_get_u64(r);
+    for (uint32_t i = 0; i < out->pin_count; i++) {
+        out->pins[i].effects = (bits >> i & 1) != 0;
+    }
+    out->journal.after.v = codec_get_u64(r);
+    out->journal.imported.v = codec_get_u64(r);
+}
+
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
     codec_put_u64(w, self->gc.v);
     command_fence_encode(w, &self->fence);
-    codec_put_varint(w, self->pin_count);
+    codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
         codec_put_u64(w, self->pins[i].until.v);
         codec_put_slice(w, slice_from_string(self->pins[i].owner));
     }
+    if (has_journal(self)) { put_journal(w, self); }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
-    const uint64_t count = codec_get_count(r, PIN_SIZE_MIN);
+    const uint64_t head = codec_get_varint(r);
+    const uint64_t count = head & ~(uint64_t)HAS_JOURNAL;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
-    if (r->status != STATUS_OK || count == 0) { return; }
-    out->pins = mem_alloc_array(count, sizeof(*out->pins));
+    if (r->status != STATUS_OK) { return; }
+    if (count > 0) { out->pins = mem_alloc_array(count, sizeof(*out->pins)); }
     for (; out->pin_count < count; out->pin_count++) {
         struct command_pin *pin = &out->pins[out->pin_count];
         pin->id = codec_get_u64(r);
@@ -72,6 +105,7 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         pin->until.v = codec_get_u64(r);
         get_owner(r, pin->owner);
     }
+    if ((head & HAS_JOURNAL) != 0) { get_journal(r, out); }
 }
 
 void command_held_deinit(struct command_held *self) {

@@ -29,6 +29,7 @@ struct command_retain {
     uint64_t id;      // PIN, UNPIN; not zero
     uint64_t ttl_us;  // PIN: from its entry on
     char owner[COMMAND_PIN_OWNER_SIZE];
+    bool effects;  // PIN: as in command_pin
 };
 bool command_is_retain(struct slice encoded);
 void command_retain_encode(struct codec_writer *w, const struct command_retain *self);
@@ -39,6 +40,13 @@ struct command_pin {
     struct hlc_ts at;
     struct hlc_ts until;
     char owner[COMMAND_PIN_OWNER_SIZE];
+    bool effects;  // it also keeps the shard's journal
+};
+
+// See docs/protocols/backup.md.
+struct command_journal {
+    struct hlc_ts after;     // it has all later changes; zero = the shard keeps none
+    struct hlc_ts imported;  // when records were last imported
 };
 
 // The frontier and the pins of a shard: the same on all replicas at one index.
@@ -47,6 +55,7 @@ struct command_held {
     struct command_fence fence;
     uint32_t pin_count;
     struct command_pin *pins;  // in the order of their coming
+    struct command_journal journal;
 };
 void command_held_encode(struct codec_writer *w, const struct command_held *self);
 // Allocates the pins; the caller frees them, also after an error of the reader.

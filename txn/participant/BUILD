@@ -19,6 +19,7 @@ lightcone_cc_library(
         "participant_park.c",
         "participant_propose.c",
         "participant_read.c",
+        "participant_records.c",
         "participant_retain.c",
         "participant_rows.c",
         "participant_serve.c",

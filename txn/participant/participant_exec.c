@@ -119,6 +119,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     if (self->kind == COMMAND_PREPARE) { return participant__exec_prepare(self, replica, out); }
     if (self->kind == COMMAND_RESOLVE) { return participant__exec_resolve(self, replica, out); }
     if (self->kind == COMMAND_ACTS) { return participant__exec_acts(self, replica, out); }
+    if (self->kind == COMMAND_IMPORT) { return participant__exec_import(self, replica, out); }
     if (self->kind == COMMAND_CLAIM) { return participant__exec_claim(self, replica, out); }
     if (self->kind == COMMAND_SPLIT) { return participant__exec_split(self, replica, out); }
     if (self->kind == COMMAND_RETAIN) { return participant__exec_retain(self, replica, out); }

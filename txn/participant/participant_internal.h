@@ -216,6 +216,13 @@ NODISCARD bool participant__exec_acts(struct participant_exec *self, struct repl
 // Refuses a verified commit that adds to a full outbox. Returns whether it did.
 NODISCARD bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
                                           struct slice commit, struct command_response *out);
+// The rows of COMMAND_EXPORT, the locks that it waits for, and COMMAND_IMPORT.
+NODISCARD enum status participant__export_rows(struct participant_exec *self,
+                                               const char **out_detail);
+bool participant__export_blocked(const struct participant_exec *self,
+                                 const struct lock_table *locks, struct lock_conflict *out);
+bool participant__exec_import(struct participant_exec *self, struct replica *replica,
+                              struct command_response *out);
 // The rows of COMMAND_OUTBOX and COMMAND_TALLY, and the locks that they wait for.
 NODISCARD enum status participant__effect_rows(struct participant_exec *self,
                                                const struct shard_descriptor *descriptor,

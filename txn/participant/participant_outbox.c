@@ -11,6 +11,7 @@
 enum status participant__effect_rows(struct participant_exec *self,
                                      const struct shard_descriptor *descriptor,
                                      const char **out_detail) {
+    if (self->kind == COMMAND_EXPORT) { return participant__export_rows(self, out_detail); }
     struct command_outbox request;
     *out_detail = "the request for effects does not decode, or is of another shard";
     if (command_outbox_decode(self->payload, &request) != STATUS_OK ||
@@ -29,6 +30,7 @@ enum status participant__effect_rows(struct participant_exec *self,
 
 bool participant__effects_blocked(struct participant_exec *self, const struct lock_table *locks,
                                   struct hlc_ts limit, struct lock_conflict *out) {
+    if (self->kind == COMMAND_EXPORT) { return participant__export_blocked(self, locks, out); }
     struct command_outbox request;
     if (self->contact.v == 0) { self->contact = limit; }
     return command_outbox_decode(self->payload, &request) == STATUS_OK && !request.ready &&

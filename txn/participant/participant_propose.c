@@ -146,6 +146,10 @@ static void on_proposed(struct replica_proposal *proposal,
     if (!participant__reported(self)) { return; }
     participant__note_pending(self);
     unlatch(self, result);
+    // Imported effects may precede those that the dispatcher takes for the first of their keys.
+    if (self->kind == COMMAND_IMPORT) {
+        dispatch_forget(participant->config.dispatch, self->shard);
+    }
     struct command_response response = {0};
     const bool applied = result->status == STATUS_OK;
     if (applied && participant__fence_refused(self, result->applied.status, &response)) {

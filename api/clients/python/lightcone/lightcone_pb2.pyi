@@ -1217,16 +1217,18 @@ class PeerLink(_message.Message):
     def __init__(self, node: _Optional[int] = ..., connected: bool = ..., support_remaining_ms: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., wall_offset_us: _Optional[int] = ..., blocked: bool = ..., distance_us: _Optional[int] = ..., support_duration_ms: _Optional[int] = ...) -> None: ...
 
 class Pin(_message.Message):
-    __slots__ = ["at", "id", "owner", "until"]
+    __slots__ = ["at", "effects", "id", "owner", "until"]
     AT_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     at: int
+    effects: bool
     id: int
     owner: str
     until: int
-    def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ..., effects: bool = ...) -> None: ...
 
 class Policy(_message.Message):
     __slots__ = ["leaders", "regions", "survive", "voters"]
@@ -1309,6 +1311,48 @@ class ReadSpan(_message.Message):
     end: bytes
     start: bytes
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class RecordExportRequest(_message.Message):
+    __slots__ = ["after", "at", "keyspace_id", "outcomes_after", "resume"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    OUTCOMES_AFTER_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    at: int
+    keyspace_id: int
+    outcomes_after: int
+    resume: bytes
+    def __init__(self, keyspace_id: _Optional[int] = ..., after: _Optional[int] = ..., at: _Optional[int] = ..., outcomes_after: _Optional[int] = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class RecordExportResponse(_message.Message):
+    __slots__ = ["inexact", "records", "resume"]
+    INEXACT_FIELD_NUMBER: _ClassVar[int]
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    inexact: bool
+    records: bytes
+    resume: bytes
+    def __init__(self, records: _Optional[bytes] = ..., resume: _Optional[bytes] = ..., inexact: bool = ...) -> None: ...
+
+class RecordImportRequest(_message.Message):
+    __slots__ = ["at", "key", "keyspace_id", "records"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    key: bytes
+    keyspace_id: int
+    records: bytes
+    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., at: _Optional[int] = ..., records: _Optional[bytes] = ...) -> None: ...
+
+class RecordImportResponse(_message.Message):
+    __slots__ = ["next"]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    next: bytes
+    def __init__(self, next: _Optional[bytes] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
     __slots__ = ["applied", "ceiling", "closed", "closed_hold", "commit", "config_epoch", "digest", "digest_index", "durable", "health", "incarnation", "last", "leader", "lease_remaining_us", "node", "pending", "present", "reachable", "role", "snapshot_in", "snapshot_in_bytes", "snapshot_in_total", "snapshot_out_bytes", "snapshot_out_total", "snapshots_out", "term", "trim"]
@@ -1843,32 +1887,36 @@ class SubscribeResponse(_message.Message):
     def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., visibility_ms: _Optional[int] = ...) -> None: ...
 
 class Token(_message.Message):
-    __slots__ = ["at", "by", "expired", "expires", "id", "user"]
+    __slots__ = ["at", "by", "expired", "expires", "id", "sha256", "user"]
     AT_FIELD_NUMBER: _ClassVar[int]
     BY_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    SHA256_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     at: int
     by: str
     expired: bool
     expires: int
     id: int
+    sha256: bytes
     user: str
-    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., expires: _Optional[int] = ..., expired: bool = ..., by: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., expires: _Optional[int] = ..., expired: bool = ..., by: _Optional[str] = ..., at: _Optional[int] = ..., sha256: _Optional[bytes] = ...) -> None: ...
 
 class TokenCreateRequest(_message.Message):
-    __slots__ = ["by", "never_expires", "ttl_ms", "user"]
+    __slots__ = ["by", "never_expires", "restore", "ttl_ms", "user"]
     BY_FIELD_NUMBER: _ClassVar[int]
     NEVER_EXPIRES_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     by: str
     never_expires: bool
+    restore: Token
     ttl_ms: int
     user: str
-    def __init__(self, user: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., never_expires: bool = ..., by: _Optional[str] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., never_expires: bool = ..., by: _Optional[str] = ..., restore: _Optional[_Union[Token, _Mapping]] = ...) -> None: ...
 
 class TokenCreateResponse(_message.Message):
     __slots__ = ["auth_version", "nodes_behind", "secret", "token", "user_grants"]
@@ -1885,10 +1933,12 @@ class TokenCreateResponse(_message.Message):
     def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., secret: _Optional[str] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ..., user_grants: _Optional[int] = ...) -> None: ...
 
 class TokenListRequest(_message.Message):
-    __slots__ = ["user"]
+    __slots__ = ["hashes", "user"]
+    HASHES_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    hashes: bool
     user: str
-    def __init__(self, user: _Optional[str] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., hashes: bool = ...) -> None: ...
 
 class TokenListResponse(_message.Message):
     __slots__ = ["auth_version", "tokens"]

@@ -33,6 +33,7 @@ lightcone_cc_library(
     ],
 ) for name in [
     "apply_expiry_test",
+    "apply_journal_test",
     "apply_merge_test",
     "apply_name_test",
     "apply_range_test",

@@ -96,7 +96,8 @@ static uint64_t frontier(struct fixture *self, uint64_t want) {
 }
 
 static enum status pin(uint64_t id, uint64_t at) {
-    return order(&f, (struct command_retain){COMMAND_RETAIN_PIN, {at}, id, HOUR_US, "a test"});
+    return order(&f,
+                 (struct command_retain){COMMAND_RETAIN_PIN, {at}, id, HOUR_US, .owner = "a test"});
 }
 
 static uint64_t versions(const struct fixture *self) {
@@ -512,7 +513,8 @@ static void test_a_pin_holds_expiries_back_without_entries(void **state) {
     (void)run(&f, OPS(PUT_UNTIL("a", "1", hlc_from_wall(102 * HOUR_US).v)));
     (void)stay_silent(100, 102);
     assert_int_equal(
-        order(&f, (struct command_retain){COMMAND_RETAIN_PIN, {0}, 1, 5 * HOUR_US, "a test"}),
+        order(&f,
+              (struct command_retain){COMMAND_RETAIN_PIN, {0}, 1, 5 * HOUR_US, .owner = "a test"}),
         STATUS_OK);
     assert_int_equal(stay_silent(102, 106), 0);
     assert_int_equal(stay_silent(106, 108), 1);

@@ -427,6 +427,41 @@ static void test_removals_pass_on_a_full_disk(void **state) {
     assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
 }
 
+static void test_an_export_waits_for_what_was_prepared_by_its_time(void **state) {
+    (void)state;
+    struct world_node *node = world_node(world, GATEWAY);
+    struct world_call call;
+    struct world_call pages[2];
+    struct buf value;
+    struct codec_writer w;
+    buf_init(&value, 64);
+    codec_writer_init(&w, &value);
+    command_emit_encode(&w, &(struct command_emit){.topic = 1});
+    const struct world_part part = {
+        ++commits,    1, hlc_from_wall(env_wall_us(&node->env)), KEY("a"), buf_slice(&value),
+        .emits = true};
+    world_prepare(node, &call, &part, 1000);
+    world_run(world, 20);
+    const struct hlc_ts p = world_answer(&call).timestamp;
+    assert_int_equal(finish(&call), STATUS_OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct command_export request = {.at = {p.v - i}};
+        world_export(node, &pages[i], &request, KEY(""));
+    }
+    world_run(world, 20);
+    assert_int_equal(pages[1].ended, 1);
+    world_resolve(node, &call, &part, COMMAND_DECIDE_COMMIT, p);
+    assert_int_equal(finish(&call), STATUS_OK);
+    world_run(world, 20);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct command_export_page page;
+        assert_int_equal(command_export_page_decode(buf_slice(&pages[i].result), &page), STATUS_OK);
+        assert_int_equal(page.records.size > 0, i == 0);
+        assert_int_equal(finish(&pages[i]), STATUS_OK);
+    }
+    buf_deinit(&value);
+}
+
 // A transaction is acknowledged once it is prepared everywhere, so a page must not miss its emit.
 static void test_a_page_of_effects_waits_for_a_prepared_emit(void **state) {
     (void)state;
@@ -510,6 +545,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_removals_pass_on_a_full_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_export_waits_for_what_was_prepared_by_its_time,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_page_of_effects_waits_for_a_prepared_emit, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_subscription_waits_longer_for_distant_nodes, setup,

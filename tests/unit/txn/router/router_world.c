@@ -521,6 +521,14 @@ void world_scan(struct world_node *node, struct world_call *call, const struct c
     start(node, call);
 }
 
+void world_export(struct world_node *node, struct world_call *call,
+                  const struct command_export *request, struct slice key) {
+    struct codec_writer w = prepare(node, call, COMMAND_EXPORT, DEADLINE_MS);
+    command_export_encode(&w, request);
+    call->call.key = key;
+    start(node, call);
+}
+
 void world_outbox(struct world_node *node, struct world_call *call,
                   const struct command_outbox *request) {
     struct codec_writer w = prepare(node, call, COMMAND_OUTBOX, DEADLINE_MS);

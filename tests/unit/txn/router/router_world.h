@@ -132,6 +132,8 @@ void world_versions(struct world_node *node, struct world_call *call, struct sli
 void world_scan(struct world_node *node, struct world_call *call, const struct command_scan *scan);
 void world_outbox(struct world_node *node, struct world_call *call,
                   const struct command_outbox *request);
+void world_export(struct world_node *node, struct world_call *call,
+                  const struct command_export *request, struct slice key);
 // One part of a transaction over two shards: the put of one key.
 struct world_part {
     uint64_t id;

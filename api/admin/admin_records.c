@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// RecordExport and RecordImport: each is one request to the leader of one shard.
+#include "api/admin/admin_internal.h"
+#include "txn/command/command_records.h"
+
+static ProtobufCBinaryData binary(struct slice bytes) {
+    return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
+}
+
+static void exported(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
+    struct command_export_page page;
+    if (call == NULL) { return; }
+    if (command_export_page_decode(result->payload, &page) != STATUS_OK) {
+        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+        return;
+    }
+    Lightcone__V1__RecordExportResponse response = LIGHTCONE__V1__RECORD_EXPORT_RESPONSE__INIT;
+    response.records = binary(page.records);
+    response.resume = binary(page.next);
+    response.inexact = page.inexact;
+    admin__reply(call, &response.base);
+}
+
+void admin__record_export(struct admin_call *call) {
+    const Lightcone__V1__RecordExportRequest *request = (const void *)call->request;
+    struct command_export export = {.after = {request->after},
+                                    .at = {request->at},
+                                    .outcomes_after = {request->outcomes_after}};
+    struct slice key;
+    if (admin__keyspace_of(call, "", request->keyspace_id) == NULL) { return; }
+    if (request->at == 0 || request->at == HLC_MAX.v || request->at < request->after) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "at", "expected a timestamp, not below `after`");
+        return;
+    }
+    if (command_export_place_decode(slice_make(request->resume.data, request->resume.len),
+                                    &export.place) != STATUS_OK) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume", "no response has this value");
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    command_export_encode(&w, &export);
+    if (w.status != STATUS_OK) {
+        admin__fail(call, w.status, NULL, "no memory for the request");
+    } else if (admin__full_key(call, request->keyspace_id, binary(export.place.shard), "resume",
+                               &key)) {
+        admin__read(call, COMMAND_EXPORT, key, exported);
+    }
+}
+
+static void imported(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
+    if (call == NULL) { return; }
+    Lightcone__V1__RecordImportResponse response = LIGHTCONE__V1__RECORD_IMPORT_RESPONSE__INIT;
+    response.next = binary(result->payload);
+    admin__reply(call, &response.base);
+}
+
+void admin__record_import(struct admin_call *call) {
+    const Lightcone__V1__RecordImportRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", request->keyspace_id);
+    struct command_import import = {
+        .at = {request->at}, .records = slice_make(request->records.data, request->records.len)};
+    struct slice key;
+    if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->key, "key", &key)) {
+        return;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    command_import_encode(&w, &import);
+    if (w.status != STATUS_OK ||
+        command_import_decode(buf_slice(&call->payload), &import) != STATUS_OK) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "records",
+                    "expected up to 4096 records of a state at `at`, in less than 1 MiB");
+    } else if (import.topic_max > keyspace->topic_count) {
+        admin__not_found(call, "records", "topic");
+    } else {
+        admin__read(call, COMMAND_IMPORT, key, imported);
+    }
+}

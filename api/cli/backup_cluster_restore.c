@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keyspaces come first, in the order of their ids. Access and settings come last and are only added
+// to, so a restore cannot lock itself out.
+#include "api/cli/backup_access.h"
+#include "api/cli/backup_call.h"
+#include "api/cli/backup_cluster.h"
+#include "api/cli/backup_json.h"
+#include "api/cli/backup_origin.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct restoring {
+    struct cli *cli;
+    const struct backup_shelf *shelf;
+    struct session session;
+    char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
+    json_t *cluster;
+    json_t *report;
+    struct err err;
+};
+
+// Takes the newest that fits. A file that cannot be read may be that one, so it is an error.
+static enum status choose(struct restoring *self, uint64_t at) {
+    const char *id = args_text(&self->cli->args, "backup");
+    json_t *list = json_array();
+    const enum status st = backup_cluster_list(self->shelf, list, &self->err);
+    bool any = false;
+    for (size_t i = 0; i < json_array_size(list) && self->cluster == NULL; i++) {
+        json_t *it = json_array_get(list, i);
+        if (!backup_cluster_is_finished(it) ||
+            (id != NULL && strcmp(backup_json_text(it, "id"), id) != 0) ||
+            (at != 0 && backup_json_number(it, "timestamp") > at)) {
+            continue;
+        }
+        any = true;
+        if (self->origin[0] == '\0' ||
+            strcmp(backup_json_text(it, "cluster_id"), self->origin) == 0) {
+            self->cluster = json_incref(it);
+        }
+    }
+    json_decref(list);
+    if (st != STATUS_OK && (id == NULL || self->cluster == NULL)) { return st; }
+    if (self->cluster != NULL) {
+        return backup_cluster_check(self->shelf, self->cluster, &self->err);
+    }
+    return any ? backup_origin_ambiguous(&self->err)
+               : err_set(&self->err, STATUS_NOT_FOUND,
+                         "there is no such finished backup from `backup create --all`");
+}
+
+// Returns NULL after the last.
+static const struct backup_manifest *member_at(const struct restoring *self, size_t place) {
+    const json_t *keyspace = json_array_get(json_object_get(self->cluster, "keyspaces"), place);
+    return keyspace != NULL ? backup_cluster_member(self->shelf, self->cluster, keyspace) : NULL;
+}
+
+static bool is_in_the_way(const struct restoring *self, const char *name) {
+    uint32_t id = 0;
+    return !args_flag(&self->cli->args, "replace") &&
+           lc_keyspace(self->session.client, name, &id, &(struct err){0}) == STATUS_OK;
+}
+
+static enum status check_target(struct restoring *self) {
+    const struct args *args = &self->cli->args;
+    const struct backup_manifest *it = NULL;
+    if (args_flag(args, "tokens") &&
+        !backup_has_version(&self->session, CLUSTER_VERSION_TOKEN_RESTORE)) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "--tokens needs cluster version 11: run `lightcone cluster upgrade`");
+    }
+    for (size_t i = 0; !args_flag(args, "resume") && (it = member_at(self, i)) != NULL; i++) {
+        if (is_in_the_way(self, it->keyspace)) {
+            return err_set(&self->err, STATUS_ALREADY_EXISTS,
+                           "keyspace %s exists: give --resume to skip it, or --replace",
+                           it->keyspace);
+        }
+    }
+    return STATUS_OK;
+}
+
+// A command prints one JSON value, so that of each keyspace is captured.
+static enum cli_exit restore_member(struct restoring *self, const struct backup_manifest *backup,
+                                    backup_cluster_restore_fn restore) {
+    struct cli *cli = self->cli;
+    if (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace)) {
+        cli_warn(cli, "keyspace %s exists, and is left as it is", backup->keyspace);
+        (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
+                                    json_string(backup->keyspace));
+        return CLI_OK;
+    }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup); }
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = cli->out;
+    cli->out = open_memstream(&text, &size);
+    if (cli->out == NULL) { FATAL("out of memory"); }
+    const enum cli_exit exit = restore(cli, self->shelf, backup);
+    (void)fclose(cli->out);
+    cli->out = out;
+    (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
+                                json_loadb(text, size, 0, NULL));
+    free(text);  // lint: allow allocation: open_memstream uses malloc
+    return exit;
+}
+
+static enum status restore_settings(struct restoring *self) {
+    json_t *settings = json_object_get(self->cluster, "settings");
+    for (void *it = json_object_iter(settings); it != NULL;
+         it = json_object_iter_next(settings, it)) {
+        Lightcone__V1__Setting setting = LIGHTCONE__V1__SETTING__INIT;
+        Lightcone__V1__ClusterSettingsRequest request =
+            LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+        setting.name = (char *)json_object_iter_key(it);
+        setting.value = (char *)backup_json_text(settings, setting.name);
+        request.set = (Lightcone__V1__Setting *[]){&setting};
+        request.n_set = 1;
+        const enum status st = backup_call_only(
+            &self->session, BACKUP_CALL("ClusterSettings", cluster_settings, request), &self->err);
+        if (st != STATUS_OK) { return st; }
+        if (self->cli->format == CLI_TABLE) {
+            (void)fprintf(self->cli->out, "setting %s: %s\n", setting.name, setting.value);
+        }
+    }
+    (void)json_object_set(self->report, "settings", settings);
+    return STATUS_OK;
+}
+
+static enum status restore_tokens(struct restoring *self) {
+    const json_t *tokens = json_object_get(self->cluster, "tokens");
+    json_t *skipped = json_object_get(self->report, "tokens_skipped");
+    if (json_array_size(tokens) == 0) { return STATUS_OK; }
+    if (!args_flag(&self->cli->args, "tokens")) {
+        cli_warn(self->cli, "tokens were not restored; add them with --resume --tokens");
+        return STATUS_OK;
+    }
+    const enum status st = backup_tokens_add(&self->session, tokens, skipped, &self->err);
+    for (size_t i = 0; i < json_array_size(skipped); i++) {
+        const json_t *it = json_array_get(skipped, i);
+        cli_warn(self->cli,
+                 "warning: token %" PRIu64 " of %s is skipped: this cluster has used its id",
+                 backup_json_number(it, "id"), backup_json_text(it, "user"));
+    }
+    return st;
+}
+
+static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
+    struct cli *cli = self->cli;
+    const struct backup_manifest *it = NULL;
+    const char *id = backup_json_text(self->cluster, "id");
+    self->report = json_pack("{s:s,s:[],s:[],s:[]}", "backup", id, "keyspaces", "keyspaces_skipped",
+                             "tokens_skipped");
+    for (size_t i = 0; (it = member_at(self, i)) != NULL; i++) {
+        const enum cli_exit exit = restore_member(self, it, restore);
+        if (exit != CLI_OK) { return exit; }
+    }
+    enum status st = backup_grants_add(&self->session, json_object_get(self->cluster, "grants"),
+                                       "*", &self->err);
+    if (st == STATUS_OK) { st = restore_tokens(self); }
+    if (st == STATUS_OK) { st = restore_settings(self); }
+    if (st != STATUS_OK) { return cli_fail_err(cli, &self->err, "run it again with --resume"); }
+    if (cli->format == CLI_TABLE) {
+        (void)fprintf(cli->out, "restored %s\n", id);
+    } else {
+        cli_print_json(cli, json_incref(self->report));
+    }
+    return CLI_OK;
+}
+
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
+                                     backup_cluster_restore_fn restore) {
+    struct restoring self = {.cli = cli, .shelf = shelf};
+    enum cli_exit exit = backup_origin_required(cli, shelf, NULL, self.origin);
+    if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
+    if (exit != CLI_OK) { return exit; }
+    enum status st = choose(&self, at);
+    if (st == STATUS_OK) { st = check_target(&self); }
+    exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, NULL);
+    json_decref(self.cluster);
+    json_decref(self.report);
+    session_close(&self.session);
+    return exit;
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// Adds the effects and outcomes of a backup to a shard. Records of other shards are skipped, and an
+// id that has an outcome keeps it.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_journal.h"
+
+#include <string.h>
+
+static void import_effect(struct apply *self, const struct apply_shard *shard,
+                          const struct command_fact *fact, struct slice value) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    memcpy(key, shard->range_start->data, SHARD_KEYSPACE_PREFIX_SIZE);
+    memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, fact->start.data, fact->start.size);
+    struct command_effect effect = {slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + fact->start.size),
+                                    fact->topic, fact->position};
+    if (MUTANT(EFFECT_RENAMED)) { effect.position.commit = self->effects_at; }
+    apply__set_effect(self, shard, &effect, SLICE_EMPTY, value);
+}
+
+// Looks at the store alone: apply__outcome_find might write half of this entry.
+static void import_outcome(struct apply *self, const struct apply_shard *shard,
+                           const struct command_fact *fact, struct hlc_ts now) {
+    struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, fact->txn, 0};
+    const struct apply__age age = apply__age_of(self, shard, now);
+    if (apply__is_old(self->kept_us, fact->created, now) ||
+        (apply__space_get(self, shard, &lookup, &self->scratch) == STATUS_OK &&
+         !apply__is_forgotten(&age, APPLY_LOCAL_OUTCOME, buf_slice(&self->scratch)))) {
+        return;
+    }
+    const struct command_outcome outcome = {
+        .status = STATUS_OK, .timestamp = fact->created, .request_hash = fact->request_hash};
+    apply__outcome_put(self, shard->id, fact->txn, &outcome);
+    apply__journal_outcome(self, shard, fact->txn, &outcome, now);
+}
+
+void apply__import(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
+                   struct apply_result *out) {
+    struct command_import import;
+    if (command_import_decode(entry->payload, &import) != STATUS_OK ||
+        bytes_slice(shard->range_start).size < SHARD_KEYSPACE_PREFIX_SIZE) {
+        out->status = STATUS_INVALID_ARGUMENT;
+        return;
+    }
+    // Receivers would take new effects for old ones if their positions were lower.
+    if (!hlc_before(import.at, entry->timestamp) && !MUTANT(IMPORTED_FROM_FUTURE)) {
+        out->status = STATUS_CLOCK_AHEAD;
+        return;
+    }
+    const struct slice start = apply__user_bound(shard->range_start);
+    const struct slice end = apply__user_bound(shard->range_end);
+    struct codec_reader r;
+    codec_reader_init(&r, import.records);
+    apply__write(self);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        const enum status st = command_fact_decode(&record, &fact);
+        ASSERT(st == STATUS_OK);
+        if (!command_fact_overlaps(&fact, start, end)) { continue; }
+        if (fact.topic != 0) {
+            import_effect(self, shard, &fact, record.value);
+        } else {
+            import_outcome(self, shard, &fact, entry->timestamp);
+        }
+        shard->held.journal.imported = entry->timestamp;
+    }
+    apply__held_put(self, shard);
+    out->payload = end;
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// apply_journal.h - the changes of a shard's effects and outcomes, kept for backups.
+// Invariants: while held.journal.after is not zero, the journal has every later change that this
+//             shard has applied, and no other. The log alone decides what it holds.
+// Ownership:  inputs are borrowed; all changes go into the batch.
+// Thread:     the shard loop.
+// See:        docs/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
+#pragma once
+
+#include "txn/apply/apply_internal.h"
+
+static inline bool apply__has_journal(const struct apply_shard *shard) {
+    return shard->held.journal.after.v != 0;
+}
+
+// Returns a bound of a shard as a user key; empty at either end of the keyspace.
+static inline struct slice apply__user_bound(const struct bytes *bound) {
+    const struct slice key = bytes_slice(bound);
+    return key.size > SHARD_KEYSPACE_PREFIX_SIZE ? shard_user_key(key) : SLICE_EMPTY;
+}
+
+// Returns the key between the entries up to `ts` and all later ones.
+struct slice apply__journal_bound(struct shard_id shard, struct hlc_ts ts,
+                                  uint8_t out[APPLY_JOURNAL_BOUND_SIZE]);
+
+struct apply__journal_entry {
+    struct command_record record;  // of a removal: with the value before it
+    struct command_fact fact;
+    struct hlc_ts removed;  // zero = the record was added
+};
+NODISCARD enum status apply__journal_decode(struct slice key, struct slice value,
+                                            struct apply__journal_entry *out);
+
+// Notes a change as apply__set_effect takes it. For a removal, the store must show what earlier
+// entries did to the effect.
+void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
+                           const struct command_effect *effect, struct slice head,
+                           struct slice tail);
+void apply__journal_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                            const struct command_outcome *outcome, struct hlc_ts ts);
+struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct txn_id txn,
+                                        const struct command_outcome *outcome);
+
+// Starts, trims or drops the journal as the pins require. It may write the batch, so the entry must
+// not have added to that yet. The caller stores shard->held.
+void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, struct hlc_ts now);
+// After an entry: drops the journal if its last pin has expired.
+void apply__journal_expire(struct apply *self, struct apply_shard *shard);
+
+// apply_import.c
+void apply__import(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
+                   struct apply_result *out);

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// The export and import of a backup's effects and outcomes, at the leader.
+#include "dataplane/base/mutant.h"
+#include "txn/participant/participant_internal.h"
+
+enum status participant__export_rows(struct participant_exec *self, const char **out_detail) {
+    struct command_export request;
+    *out_detail = "the request for records does not decode";
+    if (command_export_decode(self->payload, &request) != STATUS_OK) {
+        return STATUS_INVALID_ARGUMENT;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &self->rows);
+    const enum status st =
+        apply_records_page(self->participant->config.apply, self->shard, &request, &w);
+    *out_detail = st == STATUS_SNAPSHOT_TOO_OLD
+                      ? "no pin has kept the outbox's changes since that time"
+                      : "the records cannot be read";
+    return st;
+}
+
+static bool take_oldest(void *out, const struct lock_holder *holder) {
+    *(struct lock_conflict *)out = (struct lock_conflict){.holder = holder};
+    return false;
+}
+
+// Whatever its keys, a transaction that was prepared by then may leave an outcome.
+bool participant__export_blocked(const struct participant_exec *self,
+                                 const struct lock_table *locks, struct lock_conflict *out) {
+    if (hlc_before(self->snapshot.at_least, lock_table_min_prepared(locks)) ||
+        MUTANT(EXPORT_IGNORES_LOCKS)) {
+        return false;
+    }
+    lock_table_each(locks, take_oldest, out);
+    return true;
+}
+
+bool participant__exec_import(struct participant_exec *self, struct replica *replica,
+                              struct command_response *out) {
+    struct participant *participant = self->participant;
+    struct command_import import;
+    if (command_import_decode(self->payload, &import) != STATUS_OK) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the records do not decode");
+        return true;
+    }
+    if (hlc_observe(participant->config.hlc, import.at, participant__wall(participant)) !=
+        STATUS_OK) {
+        participant__refuse(out, STATUS_CLOCK_AHEAD,
+                            "the backup's timestamp is ahead of the cluster's clock");
+        return true;
+    }
+    return participant__propose(self, replica, out);
+}
