@@ -23,7 +23,7 @@
 #define HIGH      KEY("\xf0")  // in the second shard
 #define CLIENT    ((struct command_restore){0})
 #define CALL_NS   UINT64_C(3000000000)
-enum { NODES = 3, RESTORE = 7, SETTLE_MS = 6000, RESTORED = 1000000, SEEDS = 20 };
+enum { NODES = 3, RESTORE = 7, SETTLE_MS = 6000, RESTORED = 1000000, SEEDS = 100 };
 
 struct call {
     struct router_call router;  // first
