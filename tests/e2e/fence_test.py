@@ -62,10 +62,14 @@ class FenceCase(unittest.TestCase):
         return self.command("keyspace", "alter", self.other, "--name", self.name, "--replace", **more)
 
     def assert_fails(self, status, call):
-        with self.assertRaises((grpc.RpcError, Failed)) as caught:
+        found = "OK"
+        try:
             call()
-        error = caught.exception.error if isinstance(caught.exception, Failed) else detail(caught.exception)
-        self.assertEqual(error.status, status)
+        except grpc.RpcError as error:
+            found = detail(error).status
+        except Failed as failed:
+            found = failed.error.status
+        self.assertEqual(found, status)
 
     def assert_no_history(self, name):
         # A follower that lags may not have the floor yet.

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { ORDER_FORMAT = 0x30, FENCE_FORMAT = 0x7f };
+enum { ORDER_FORMAT = 0x32, FENCE_FORMAT = 0x7f };  // 0x30 is a SPLIT, 0x31 a restore's commit
 
 static void get_note(struct codec_reader *r, struct command_note *out) {
     const struct slice note = codec_get_slice(r, sizeof(out->data));
