@@ -9,6 +9,7 @@ enum { EFFECTS_MAX = 1000 };
 
 struct amend {
     enum command_act_kind kind;
+    struct slice reason;
     uint32_t count;
     uint32_t next;
     struct slice locked;  // the key of the latest effect that met a lock
@@ -50,7 +51,8 @@ static void ask(struct admin_call *call) {
     buf_reset(&call->payload);
     codec_writer_init(&w, &call->payload);
     do {
-        command_act_encode(&w, &(struct command_act){self->kind, .effect = *it++});
+        command_act_encode(
+            &w, &(struct command_act){self->kind, .effect = *it++, .reason = self->reason});
     } while (it < self->effects + self->count && it - first < COMMAND_BACKS_MAX &&
              command_effect_before(it - 1, it) &&
              shard_map_find(map, it->key) == shard_map_find(map, first->key));
@@ -79,13 +81,24 @@ static bool take_effect(struct admin_call *call, const struct catalog_keyspace *
 }
 
 void admin__outbox_amend(struct admin_call *call) {
-    static const enum command_act_kind kinds[] = {COMMAND_SKIP, COMMAND_BACK, COMMAND_DROP};
+    static const enum command_act_kind kinds[] = {COMMAND_SKIP, COMMAND_BACK, COMMAND_DROP,
+                                                  COMMAND_BURY};
     const Lightcone__V1__OutboxAmendRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_granted(call, request->keyspace, 0);
     const uint32_t kind = (uint32_t)request->amendment - 1;
     if (keyspace == NULL) { return; }
     if (kind >= sizeof(kinds) / sizeof(kinds[0])) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "it is SKIP, BACK or DROP");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "it is SKIP, BACK, DROP or BURY");
+        return;
+    }
+    if (kinds[kind] == COMMAND_BURY &&
+        catalog_cluster_version(node_core_catalog(admin__core(call))) < CLUSTER_VERSION_BURY) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, "amendment",
+                    "BURY needs cluster version 11: run `lightcone cluster upgrade`");
+        return;
+    }
+    if (strlen(request->reason) > COMMAND_REASON_SIZE_MAX) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "reason", "it is too long");
         return;
     }
     if (request->n_effects > EFFECTS_MAX) {
@@ -94,6 +107,7 @@ void admin__outbox_amend(struct admin_call *call) {
     }
     struct amend *self = call->progress = admin__alloc(call, sizeof(*self));
     self->kind = kinds[kind];
+    self->reason = slice_from_string(request->reason);
     lightcone__v1__outbox_amend_response__init(&self->response);
     for (; self->count < request->n_effects; self->count++) {
         if (!take_effect(call, keyspace, request->effects[self->count],

@@ -108,6 +108,13 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
 
 // --- Its rows
 
+bool backup_retries(enum status st, uint64_t begin_ns) {
+    const bool retries = (status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
+                         progress_now_ns() < begin_ns + PATIENCE_S * SECOND;
+    if (retries) { sleep_ns(PAUSE_NS); }
+    return retries;
+}
+
 struct live {
     struct backup_source source;  // first
     const struct session *session;
@@ -148,9 +155,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
         self->renew_ns = begin_ns + RENEW_S * SECOND;
     }
     enum status st = read_row(self, &row, err);
-    while ((status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
-           progress_now_ns() < begin_ns + PATIENCE_S * SECOND) {
-        sleep_ns(PAUSE_NS);
+    while (backup_retries(st, begin_ns)) {
         st = read_row(self, &row, err);
     }
     *out = (struct backup_row){0};

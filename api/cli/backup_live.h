@@ -34,6 +34,9 @@ NODISCARD enum status backup_describe(const struct session *session, struct back
 NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,
                                  struct err *err);
 
+// Returns whether to retry a read that was first sent at begin_ns, and pauses if so.
+bool backup_retries(enum status st, uint64_t begin_ns);
+
 // Opens the rows of the session's keyspace behind `after`. They are those at backup->timestamp, or
 // without a backup the newest of each page.
 struct backup_source *backup_live_open(const struct session *session,

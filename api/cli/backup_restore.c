@@ -3,18 +3,20 @@
 // the order. So a restore that broke off is found again, and keeps nothing else: it compares what
 // is there with the source, and writes from the first row that differs.
 //
-// The keyspace gets its ttl with its name, so rows without an end stay without one. Only the
-// cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
+// Only the cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
 #include "api/cli/backup_restore.h"
 
 #include "api/cli/admin_json.h"
+#include "api/cli/backup_call.h"
 #include "api/cli/backup_definition.h"
+#include "api/cli/backup_json.h"
+#include "api/cli/backup_origin.h"
 #include "api/cli/backup_records.h"
+#include "api/cli/backup_replace.h"
+#include "api/cli/backup_report.h"
 #include "api/cli/bulk.h"
 #include "api/cli/operation.h"
 #include "api/cli/progress.h"
-#include "api/cli/text.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
@@ -26,13 +28,17 @@ enum {
     RETRY_MS = 120000,
     CUTS_MAX = 4095,
     CUTS_SIZE_MAX = 900 << 10,
-    RENAME_ATTEMPTS = 5,
 };
 
 struct restoring {
     struct cli *cli;
     const struct backup_restore *order;
-    struct session session;  // of the keyspace that is filled
+    struct session session;           // of the keyspace that is filled
+    struct session target;            // the same client; keyspace 0 = none has the name
+    struct backup_manifest replaced;  // describes the target
+    bool foreign;                     // the source is another keyspace than the target
+    bool in_place;
+    struct backup_report report;
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
     struct digest written;  // the rows before it
@@ -57,15 +63,19 @@ static size_t choose_cuts(const struct backup_manifest *of, ProtobufCBinaryData 
     return count;
 }
 
+static const json_t *placement(const struct restoring *self) {
+    if (self->order->ignore_policy) { return NULL; }
+    return self->target.keyspace != 0 ? self->replaced.definition : self->order->of->definition;
+}
+
 static enum status create(struct restoring *self) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
-    const json_t *definition = self->order->ignore_policy ? NULL : self->order->of->definition;
     request.name = self->name;
     request.replicas = self->order->replicas;
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
     request.n_splits = choose_cuts(self->order->of, request.splits);
     const enum status st =
-        backup_definition_create(self->cli, &self->session, definition, request, &self->err);
+        backup_definition_create(self->cli, &self->session, placement(self), request, &self->err);
     mem_free(request.splits);
     return st;
 }
@@ -73,7 +83,6 @@ static enum status create(struct restoring *self) {
 static enum status check_name(struct restoring *self) {
     const char *into = self->order->into;
     const size_t size = strspn(into, "abcdefghijklmnopqrstuvwxyz0123456789_-");
-    uint32_t id = 0;
     if (size == 0 || size >= BACKUP_NAME_SIZE || into[size] != '\0') {
         return err_set(&self->err, STATUS_INVALID_ARGUMENT,
                        "--into: a name has 1 to 63 small letters, digits, '_' and '-'");
@@ -88,31 +97,63 @@ static enum status check_name(struct restoring *self) {
                        "the backup has keys that end, which needs version 10 of the cluster: run "
                        "`lightcone cluster upgrade`");
     }
-    if (!self->order->replace &&
-        lc_keyspace(self->session.client, into, &id, &self->err) == STATUS_OK) {
+    return STATUS_OK;
+}
+
+static const char *regions_of(const struct backup_manifest *keyspace) {
+    const char *regions =
+        backup_json_text(json_object_get(keyspace->definition, "policy"), "regions");
+    return regions[0] != '\0' ? regions : "any";
+}
+
+static enum status find_target(struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    self->target = self->session;
+    enum status st =
+        backup_keyspace_id(&self->session, order->into, &self->target.keyspace, &self->err);
+    if (st != STATUS_OK || self->target.keyspace == 0) { return st; }
+    if (!order->replace) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "keyspace %s exists: choose another name, or give --replace", into);
+                       "keyspace %s exists: choose another name, or give --replace", order->into);
+    }
+    st = backup_describe(&self->target, &self->replaced, &self->err);
+    if (st == STATUS_OK) { st = backup_origin_ask(&self->target, cluster_id, &self->err); }
+    if (st != STATUS_OK) { return st; }
+    self->in_place = !order->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
+    self->foreign =
+        order->of->keyspace_id != self->target.keyspace || backup_is_foreign(order->of, cluster_id);
+    const char *saved = regions_of(order->of);
+    if (self->foreign && !order->ignore_policy && strcmp(saved, "any") != 0 &&
+        strcmp(saved, regions_of(&self->replaced)) != 0) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "the source has --regions %.60s, and the target %.60s: "
+                       "alter the target, or give --ignore-policy",
+                       saved, regions_of(&self->replaced));
+    }
+    if (!self->in_place && !order->swap) {
+        cli_warn(
+            self->cli,
+            "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
+            "locks stay behind, and commits in flight may be lost");
     }
     return STATUS_OK;
 }
 
 static enum status open_keyspace(struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    const uint64_t hash =
-        hash64(slice_from_string(order->into),
-               hash64(slice_from_string(order->of->keyspace), order->of->timestamp));
-    (void)snprintf(self->name, sizeof(self->name), "restoring-%.40s-%08" PRIx32, order->into,
-                   (uint32_t)hash);
-    enum status st = check_name(self);
+    backup_staging_name(self->order, self->name);
+    enum status st = create(self);
+    const bool existed = st == STATUS_ALREADY_EXISTS;
+    if (st != STATUS_OK && !existed) { return st; }
+    st = lc_keyspace(self->session.client, self->name, &self->session.keyspace, &self->err);
     if (st != STATUS_OK) { return st; }
-    st = create(self);
-    if (st == STATUS_ALREADY_EXISTS && !order->resume) {
-        return err_set(&self->err, st,
+    if (existed && !self->order->resume) {
+        return err_set(&self->err, STATUS_ALREADY_EXISTS,
                        "this restore has begun before: give --resume, or delete keyspace %s",
                        self->name);
     }
-    if (st != STATUS_OK && st != STATUS_ALREADY_EXISTS) { return st; }
-    return lc_keyspace(self->session.client, self->name, &self->session.keyspace, &self->err);
+    if (self->in_place) { lc_set_restore(self->session.client, self->session.keyspace, 0); }
+    return existed ? backup_staging_check_policy(&self->session, placement(self), &self->err) : st;
 }
 
 // --- The rows
@@ -120,7 +161,13 @@ static enum status open_keyspace(struct restoring *self) {
 static enum status step(struct restoring *self) {
     if (self->row.key.size > 0) { backup_row_digest(&self->written, &self->row); }
     self->ending += self->row.expires_at != 0;
-    return self->order->rows->next(self->order->rows, &self->row, &self->err);
+    const bool swaps = self->target.keyspace != 0 && !self->in_place;
+    enum status st = STATUS_OK;
+    do {
+        st = self->order->rows->next(self->order->rows, &self->row, &self->err);
+    } while (st == STATUS_OK && swaps &&
+             backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}));
+    return st;
 }
 
 // Tells whether an answer of the cluster has come from the end of the source's row or later.
@@ -177,7 +224,9 @@ static enum status pass_what_is_there(struct restoring *self) {
 // Returns false when the pipeline has failed.
 static bool put(struct restoring *self, struct pipeline *pipeline, struct backup_pace *pace) {
     const struct backup_row *row = &self->row;
-    const struct lifetime end = {row->expires_at != 0 ? LIFETIME_UNTIL : LIFETIME_DEFAULT,
+    // The keyspace gets its ttl with its name, or else before it is sealed.
+    const struct lifetime end = {row->expires_at != 0 || self->in_place ? LIFETIME_UNTIL
+                                                                        : LIFETIME_DEFAULT,
                                  row->expires_at};
     if (has_ended(self)) { return true; }
     backup_pace(pace, row);
@@ -213,6 +262,7 @@ static enum status read_back(struct restoring *self) {
     if (self->ending > 0) {
         self->order->rows->rewind(self->order->rows);
         digest_init(&self->written);
+        backup_locks_reset(&self->report.locks);
         self->ending = self->ended = 0;
         st = compare(self, &equal);
     } else {
@@ -228,19 +278,21 @@ static enum status read_back(struct restoring *self) {
 
 // --- The end
 
-// A keyspace that is replaced passes on its own grants, so revoked ones do not return.
+// A keyspace that is replaced keeps its own grants and topic settings. If it is the source and
+// stays in place, its outbox and outcomes are newer than the saved ones.
 static enum status add_contents(struct restoring *self) {
     const struct backup_restore *order = self->order;
-    uint32_t id = 0;
     enum status st =
         backup_definition_add_topics(&self->session, order->of->definition, true, &self->err);
-    if (st == STATUS_OK && order->records != NULL) {
+    if (st == STATUS_OK) {
+        st = backup_definition_add_topics(&self->session, self->replaced.definition, true,
+                                          &self->err);
+    }
+    if (st == STATUS_OK && order->records != NULL && (self->foreign || !self->in_place)) {
         st =
             backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
     }
-    if (st != STATUS_OK) { return st; }
-    st = lc_keyspace(self->session.client, order->into, &id, &self->err);
-    if (st != STATUS_NOT_FOUND) { return st; }
+    if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
     return backup_definition_add_grants(&self->session, order->of->definition, &self->err);
 }
 
@@ -248,89 +300,88 @@ static enum status add_contents(struct restoring *self) {
 static bool has_name(struct restoring *self) {
     uint32_t id = 0;
     struct err err;
-    return lc_keyspace(self->session.client, self->order->into, &id, &err) == STATUS_OK &&
+    return backup_keyspace_id(&self->session, self->order->into, &id, &err) == STATUS_OK &&
            id == self->session.keyspace;
 }
 
-static enum status give_name(struct restoring *self) {
+// In place, the keyspace ends as the copy of the replaced rows, so it gets their settings.
+static enum status give_settings_and_name(struct restoring *self) {
+    const struct backup_manifest *settings = self->in_place ? &self->replaced : self->order->of;
     char by[OPERATION_BY_SIZE];
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     operation_name_operator(by);
     request.keyspace = self->name;
-    request.name = (char *)self->order->into;
-    request.replace = self->order->replace;
-    request.by = by;
-    request.retention_ms = self->order->of->retention_ms;
-    request.keep_all = request.retention_ms == 0;
-    request.ttl_ms = self->order->of->ttl_ms;
-    const struct lc_admin_call call = {.method = "KeyspaceAlter",
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__keyspace_alter_response__descriptor,
-                                       .only_reads = true};
-    enum status st = STATUS_UNAVAILABLE;
-    for (int i = 0;
-         i < RENAME_ATTEMPTS && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED ||
-                                 st == STATUS_UNKNOWN_OUTCOME);
-         i++) {
-        ProtobufCMessage *response = NULL;
-        st = lc_admin(self->session.client, &call, &response, &self->err);
-        protobuf_c_message_free_unpacked(response, NULL);
+    if (!self->in_place) {
+        request.name = (char *)self->order->into;
+        request.replace = self->target.keyspace != 0;
     }
-    return st == STATUS_NOT_FOUND && has_name(self) ? STATUS_OK : st;
+    request.by = by;
+    request.retention_ms = settings->retention_ms;
+    request.keep_all = request.retention_ms == 0;
+    request.ttl_ms = settings->ttl_ms;
+    Lightcone__V1__KeyspaceAlterResponse *response = backup_call(
+        &self->session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), &self->err);
+    for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
+        cli_warn(self->cli, "warning: %s", response->warnings[i]);
+    }
+    backup_call_free(response);
+    return self->err.status == STATUS_NOT_FOUND && has_name(self) ? STATUS_OK : self->err.status;
 }
 
-static void report(const struct restoring *self) {
+static struct backup_plan plan_of(const struct restoring *self) {
     const struct backup_restore *order = self->order;
-    char text[TEXT_SIZE];
-    if (self->cli->format == CLI_TABLE) {
-        (void)fprintf(self->cli->out, "keyspace %s: %" PRIu64 " rows, as %s had them at %s\n",
-                      order->into, self->written.rows, order->of->keyspace,
-                      text_format_timestamp(order->of->timestamp, text));
-        if (self->ended > 0) {
-            (void)fprintf(self->cli->out, "rows that have ended since: %" PRIu64 "\n", self->ended);
-        }
-        return;
-    }
-    json_t *object = json_object();
-    cli_json_string(object, "keyspace", order->into);
-    cli_json_string(object, "backup", order->of->id[0] != '\0' ? order->of->id : NULL);
-    cli_json_timestamp(object, "timestamp", order->of->timestamp);
-    cli_json_u64(object, "rows", self->written.rows);
-    cli_json_u64(object, "rows_ended", self->ended);
-    cli_json_u64(object, "bytes", self->written.bytes);
-    cli_print_json(self->cli, object);
+    const struct backup_manifest *of = order->of;
+    return (struct backup_plan){.timestamp = of->timestamp,
+                                .target = self->target.keyspace,
+                                .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
+                                .flags =
+                                    (uint8_t)(order->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
+                                              order->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                                              self->foreign * BACKUP_PLAN_FOREIGN +
+                                              order->ignore_policy * BACKUP_PLAN_IGNORE_POLICY),
+                                .replicas = (uint8_t)order->replicas,
+                                .retention_ms = of->retention_ms,
+                                .ttl_ms = of->ttl_ms,
+                                .rows = self->written.rows,
+                                .rows_expired = self->ended,
+                                .bytes = self->written.bytes};
 }
 
 static enum cli_exit restore(struct restoring *self) {
+    const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
     struct pipeline *pipeline = NULL;
-    if (open_keyspace(self) != STATUS_OK) { return cli_fail_err(self->cli, &self->err, NULL); }
-    enum status st = pass_what_is_there(self);
+    enum status st = check_name(self);
+    if (st == STATUS_OK) { st = find_target(self); }
+    if (st == STATUS_OK) { st = open_keyspace(self); }
+    if (self->session.keyspace == 0) { return cli_fail_err(self->cli, &self->err, NULL); }
+    if (st == STATUS_OK) { st = pass_what_is_there(self); }
     if (st == STATUS_OK) {
-        const struct pipeline_options options = {.outstanding_max = OUTSTANDING,
-                                                 .retry_ms = RETRY_MS};
-        const enum cli_exit exit = bulk_open(self->cli, &self->session, options, &pipeline);
-        if (exit != CLI_OK) { return exit; }
-        st = write_rest(self, pipeline);
+        st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
     }
+    if (st == STATUS_OK) { st = write_rest(self, pipeline); }
     if (st == STATUS_OK) { st = read_back(self); }
     if (st == STATUS_OK) { st = add_contents(self); }
-    if (st == STATUS_OK) { st = give_name(self); }
-    if (st != STATUS_OK) {
-        char hint[2 * BACKUP_NAME_SIZE + 32];
-        (void)snprintf(hint, sizeof(hint), "run it again with --resume, or delete keyspace %s",
-                       self->name);
-        return cli_fail_err(self->cli, &self->err, hint);
-    }
-    report(self);
+    if (st == STATUS_OK) { st = give_settings_and_name(self); }
+    if (st != STATUS_OK) { return backup_report_failure(self->cli, self->order, &self->err); }
+    struct backup_staging staging = {self->session.keyspace, .plan = plan_of(self)};
+    memcpy(staging.name, self->name, sizeof(staging.name));
+    if (self->in_place) { return backup_replace(self->cli, self->order, &self->target, &staging); }
+    backup_report_print(self->cli, self->order, &staging.plan, &self->report);
     return CLI_OK;
 }
 
 enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order) {
-    struct restoring self = {.cli = cli, .order = order};
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &self.session);
+    struct restoring self = {
+        .cli = cli,
+        .order = order,
+        .report.locks = {order->of->timestamp, .include_unmarked = order->include_locks}};
+    enum cli_exit exit = CLI_OK;
+    if (backup_replace_take_over(cli, order, order->of->timestamp, &exit)) { return exit; }
+    exit = session_open(cli, &(struct session_options){0}, &self.session);
     if (exit != CLI_OK) { return exit; }
     exit = restore(&self);
+    backup_locks_reset(&self.report.locks);
+    backup_manifest_deinit(&self.replaced);
     session_close(&self.session);
     return exit;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_restore.h - fills a new keyspace with the rows of a backup or of a past moment.
-// Invariants: the keyspace gets its name only after all its rows have been read back and compared.
+// backup_restore.h - fills a staging keyspace with the rows of a backup or of a past moment.
+// Invariants: it gets its name, or overwrites the target, only after its rows have been verified.
 // Ownership:  the order is borrowed.
 // Thread:     one.
 // See:        docs/BACKUP.md; tests/e2e/backup_test.py
@@ -18,6 +18,14 @@ struct backup_restore {
     uint64_t rate;
     bool resume;
     bool replace;
+    bool abort;
+    bool swap;  // replaces by renaming instead of in place
+    bool include_locks;
+    bool keep_effects;
 };
 // Reports the result or the failure.
 enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order);
+// Restores the rows that `source` had at a timestamp. With `adopt`, an unfinished restore from that
+// source supplies the timestamp instead; there must be one if `at` is 0.
+enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *order,
+                                  const char *source, uint64_t at, bool adopt);

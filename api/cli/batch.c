@@ -61,8 +61,9 @@ static int by_key(const void *left, const void *right) {
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct pipeline_row row = batch_row(self, i);
-        out[i] = deletes || row.type != 0
-                     ? (struct lc_mutation){deletes ? LC_DELETE : LC_ASSIGN, row.key, row.value,
+        const bool removes = deletes || row.deletes;
+        out[i] = removes || row.type != 0
+                     ? (struct lc_mutation){removes ? LC_DELETE : LC_ASSIGN, row.key, row.value,
                                             .merge = {.type = row.type}}
                      : lifetime_put(row.lifetime, row.key, row.value);
     }

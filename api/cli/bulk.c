@@ -49,14 +49,12 @@ static void look(struct pipeline *pipeline, const struct pipeline_options *optio
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
 }
 
-enum cli_exit bulk_open(struct cli *cli, const struct session *session,
-                        struct pipeline_options options, struct pipeline **out) {
+enum status bulk_create(const struct cli *cli, const struct session *session,
+                        struct pipeline_options options, struct pipeline **out, struct err *err) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     Lightcone__V1__MapGetResponse *map = NULL;
-    struct err err = {0};
-    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
-    }
+    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
+    if (st != STATUS_OK) { return st; }
     struct slice *cuts = cuts_of(map, session->keyspace, &options.cut_count);
     options.look = look;
     options.cuts = cuts;
@@ -66,7 +64,15 @@ enum cli_exit bulk_open(struct cli *cli, const struct session *session,
     *out = pipeline_create(&options);
     mem_free(cuts);
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
-    return CLI_OK;
+    return STATUS_OK;
+}
+
+enum cli_exit bulk_open(struct cli *cli, const struct session *session,
+                        struct pipeline_options options, struct pipeline **out) {
+    struct err err = {0};
+    return bulk_create(cli, session, options, out, &err) == STATUS_OK
+               ? CLI_OK
+               : cli_fail_err(cli, &err, NULL);
 }
 
 enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipeline_stats *out) {

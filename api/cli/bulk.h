@@ -12,6 +12,10 @@
 // Fills in client, keyspace, cuts, look and time-out of the options.
 NODISCARD enum cli_exit bulk_open(struct cli *cli, const struct session *session,
                                   struct pipeline_options options, struct pipeline **out);
+// The same, but leaves the report to the caller.
+NODISCARD enum status bulk_create(const struct cli *cli, const struct session *session,
+                                  struct pipeline_options options, struct pipeline **out,
+                                  struct err *err);
 // Finishes and destroys the pipeline.
 NODISCARD enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline,
                                    struct pipeline_stats *out);

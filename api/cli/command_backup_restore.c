@@ -3,26 +3,34 @@
 #include "api/cli/backup_cluster.h"
 #include "api/cli/backup_origin.h"
 #include "api/cli/backup_records.h"
-#include "api/cli/backup_restore.h"
+#include "api/cli/backup_replace.h"
 #include "api/cli/commands.h"
 #include "api/cli/read_options.h"
-#include "api/cli/retain.h"
 
 #include <string.h>
 
+// Returns the order without its source.
+static struct backup_restore order_of(const struct args *args) {
+    return (struct backup_restore){.ignore_policy = args_flag(args, "ignore-policy"),
+                                   .into = args_text(args, "into"),
+                                   .replicas = (uint32_t)args_number(args, "replicas"),
+                                   .rate = args_number(args, "rate"),
+                                   .resume = args_flag(args, "resume"),
+                                   .replace =
+                                       args_flag(args, "replace") || args->operand_count == 0,
+                                   .abort = args_flag(args, "abort"),
+                                   .swap = args_flag(args, "swap"),
+                                   .include_locks = args_flag(args, "include-locks"),
+                                   .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
+}
+
 static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
                              struct backup_source *rows, struct backup_source *records) {
-    const char *into = args_flag(&cli->args, "all") ? of->keyspace : args_text(&cli->args, "into");
-    const struct backup_restore order = {.of = of,
-                                         .rows = rows,
-                                         .records =
-                                             args_flag(&cli->args, "rows-only") ? NULL : records,
-                                         .ignore_policy = args_flag(&cli->args, "ignore-policy"),
-                                         .into = into,
-                                         .replicas = (uint32_t)args_number(&cli->args, "replicas"),
-                                         .rate = args_number(&cli->args, "rate"),
-                                         .resume = args_flag(&cli->args, "resume"),
-                                         .replace = args_flag(&cli->args, "replace")};
+    struct backup_restore order = order_of(&cli->args);
+    order.of = of;
+    order.rows = rows;
+    order.records = args_flag(&cli->args, "rows-only") ? NULL : records;
+    if (args_flag(&cli->args, "all")) { order.into = of->keyspace; }
     const enum cli_exit exit = backup_restore(cli, &order);
     rows->close(rows);
     if (records != NULL) { records->close(records); }
@@ -102,29 +110,52 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
     return exit;
 }
 
-// The pin follows from the moment, so that a second run finds that of the first.
-static enum cli_exit from_live(struct cli *cli, uint64_t at) {
-    struct session session;
-    struct backup_manifest moment = {.timestamp = at, .pin = at};
-    struct err err = {0};
-    if (at == 0) { return cli_usage(cli, "--from live needs --at"); }
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
-    if (exit != CLI_OK) { return exit; }
-    enum status st = backup_describe(&session, &moment, &err);
-    if (st == STATUS_OK) { st = backup_pin(&session, &moment, &err); }
-    exit = st == STATUS_OK
-               ? restore(cli, &moment, backup_live_open(&session, &moment, SLICE_EMPTY), NULL)
-               : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
-    if (exit == CLI_OK || st != STATUS_OK) {
-        (void)!retain_release(&session, moment.pin, &err);  // a pin ends by itself, too
+// Returns whether the option names another time in each run.
+static bool is_relative(const struct args *args, const char *name) {
+    const char *text = args_text(args, name);
+    return text != NULL && (text[0] == '-' || strcmp(text, "now") == 0);
+}
+
+static const char *misuse_of(const struct args *args) {
+    const struct backup_restore order = order_of(args);
+    if (order.abort && (order.resume || args_flag(args, "all"))) {
+        return "--abort excludes --resume and --all";
     }
-    backup_manifest_deinit(&moment);
-    session_close(&session);
-    return exit;
+    if (args->operand_count == 0 && (args_flag(args, "all") || args_has(args, "at") ||
+                                     args_has(args, "backup") || !(order.resume || order.abort))) {
+        return "name the source: DIR, or KEYSPACE with --from live";
+    }
+    if (!order.replace && (order.swap || order.include_locks || args_has(args, "effects"))) {
+        return "--swap, --include-locks and --effects need --replace";
+    }
+    return order.swap && args_has(args, "effects") ? "--swap excludes --effects" : NULL;
+}
+
+// An unfinished restore is looked for first, since its source may be gone by now.
+static enum cli_exit from_source(struct cli *cli, uint64_t at) {
+    const struct backup_restore order = order_of(&cli->args);
+    const char *source = args_operand(&cli->args, 0);
+    const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
+    const bool any_time = source == NULL || is_relative(&cli->args, "at");
+    enum cli_exit exit = CLI_OK;
+    if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
+        return cli_usage(cli, "--from live excludes --backup and --keyspace");
+    }
+    if (live && at == 0 && !order.resume && !order.abort) {
+        return cli_usage(cli, "--from live needs --at");
+    }
+    if (order.into != NULL && (live || any_time || order.abort) &&
+        backup_replace_take_over(cli, &order, any_time ? 0 : at, &exit)) {
+        return exit;
+    }
+    if (!live && source != NULL) { return from_backup(cli, at); }
+    return backup_restore_live(cli, &order, source != NULL ? source : order.into, at,
+                               order.resume && (any_time || at == 0));
 }
 
 static enum cli_exit run(struct cli *cli) {
+    const char *misuse = misuse_of(&cli->args);
+    if (misuse != NULL) { return cli_usage(cli, "%s", misuse); }
     uint64_t at = 0;
     const bool all = args_flag(&cli->args, "all");
     if (all && (args_has(&cli->args, "into") || args_has(&cli->args, "keyspace") ||
@@ -140,18 +171,14 @@ static enum cli_exit run(struct cli *cli) {
     if (at == 0 && args_has(&cli->args, "at")) {
         return cli_usage(cli, "--at: 0 is no time to restore");
     }
-    if (strcmp(args_text(&cli->args, "from"), "live") != 0) { return from_backup(cli, at); }
-    if (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace")) {
-        return cli_usage(cli, "--from live excludes --backup and --keyspace");
-    }
-    return from_live(cli, at);
+    return from_source(cli, at);
 }
 
 static const struct args_option options[] = {
     {.name = "into",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
-     .help = "the new keyspace; it has this name once it is whole"},
+     .help = "the keyspace to create or replace"},
     {.name = "from",
      .kind = ARGS_CHOICE,
      .placeholder = "backup|live",
@@ -170,12 +197,21 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
      .help = "whose backup, where the directory has several"},
-    {.name = "replace",
+    {.name = "replace", .kind = ARGS_FLAG, .help = "overwrite the rows of an existing keyspace"},
+    {.name = "swap",
      .kind = ARGS_FLAG,
-     .help = "delete the keyspace that has the name, when the new one is whole"},
-    {.name = "resume",
+     .help = "with --replace: swap in a new keyspace, if the old one has lost a shard"},
+    {.name = "include-locks",
      .kind = ARGS_FLAG,
-     .help = "go on with a restore of the same timestamp that broke off"},
+     .help = "with --replace: also restore keys that look like locks of older clients"},
+    {.name = "effects",
+     .kind = ARGS_CHOICE,
+     .placeholder = "dead|keep",
+     .help = "with --replace: dead-letter or keep pending messages of undone commits",
+     .fallback = "dead",
+     .choices = "dead|keep"},
+    {.name = "abort", .kind = ARGS_FLAG, .help = "roll back an interrupted restore"},
+    {.name = "resume", .kind = ARGS_FLAG, .help = "continue an interrupted restore"},
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
@@ -202,17 +238,18 @@ static const struct args_option options[] = {
 const struct cli_command commands_backup_restore = {
     .noun = "backup",
     .verb = "restore",
-    .operands = "DIR|KEYSPACE",
+    .operands = "[DIR|KEYSPACE]",
     .summary = "make a keyspace from a backup or a past moment",
     .details = "The new keyspace has the shards, settings, topics and grants of the old one. From\n"
                "a backup it also gets the pending messages and transaction outcomes.\n"
-               "Keys keep their ends: those that have ended since do not come back.\n"
-               "Its rows have new versions, so a condition on an old version fails. It is read\n"
-               "back and compared before it gets its name.",
+               "Keys keep their expiry times. The rows are verified before clients see them.\n"
+               "With --replace, the existing keyspace is unavailable while the rows that differ\n"
+               "are written. It keeps its topics, policy, grants, outcomes, watches and locks.\n"
+               "If that is interrupted, it stays unavailable until --resume or --abort.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
                 "  lightcone backup restore /srv/backups --all --tokens\n"
-                "  lightcone backup restore users --from live --at -1h --into users --replace\n",
-    .operand_min = 1,
+                "  lightcone backup restore users --from live --at -1h --into users --replace\n"
+                "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

@@ -39,6 +39,7 @@ struct pipeline_row {
     enum lc_merge_type type;   // 0 = a plain value
     bool repeats;              // an earlier row may have had this key
     struct lifetime lifetime;  // of a plain value
+    bool deletes;              // this key
 };
 
 struct pipeline_stats {

@@ -90,7 +90,7 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
         if (field.number == 1 && !scan) { out->found = proto_get_bool(&r, &field); }
         if (field.number == 2) { out->value = proto_get_bytes(&r, &field); }
         if (field.number == 3) { out->version = proto_get_fixed64(&r, &field); }
-        if (field.number == 4 && scan) {
+        if (field.number == (scan ? 4 : 5)) {
             out->type = (enum lc_merge_type)proto_get_uint32(&r, &field);
         }
         if (field.number == (scan ? 5 : 4)) { lc__row_set_end(out, proto_get_fixed64(&r, &field)); }

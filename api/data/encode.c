@@ -50,6 +50,7 @@ void data__put_read_row(struct proto_writer *w, uint32_t field, const struct com
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_fixed64(w, 4, row->expires.v);
+    proto_put_uint(w, 5, row->type);
     proto_close(w, mark);
 }
 

@@ -250,6 +250,12 @@
     X(IMPORTED_FROM_FUTURE, 61, "a shard imports positions above its own time")                \
     X(RESTORED_ANYWHERE, 61, "a restore ignores the saved placement policy")                   \
     X(PRUNE_TAKES_MEMBER, 61, "prune removes a part of a cluster backup that stays")           \
+    X(REPLACE_MISSES_LATE, 61, "a replace ignores writes made after its listing")              \
+    X(LOCK_REVIVED, 61, "a replace rolls locks back")                                          \
+    X(ABORT_KEEPS_HALF, 61, "an aborted replace keeps the rows it wrote")                      \
+    X(RESUME_DECIDES_AGAIN, 61, "a resumed replace ignores the recorded decision")             \
+    X(UNDONE_SENT, 61, "the messages of undone commits stay pending")                          \
+    X(COPY_WITHOUT_FLOOR, 61, "the copy of the replaced rows has a false history")             \
     X(PRUNE_TAKES_PARENT, 61, "prune removes the parent of a backup that stays")               \
     X(BUILDS_ON_PRUNED, 61, "a new backup builds on one that is being pruned")                 \
     X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \

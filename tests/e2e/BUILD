@@ -69,6 +69,11 @@ SLOW = {
         "FeaturesTest",
         "OperationsTest",
     ],
+    "replace_test": [
+        "InterruptionTest.test_abort_in_every_phase",
+        "NodeFaultTest",
+        "SurvivalTest.test_rows_larger_than_one_read",
+    ],
     "send_test": [
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
@@ -106,6 +111,7 @@ exports_files(
         "backup_test.py",
         "fence_test.py",
         "regions_test.py",
+        "replace_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],
 )

@@ -67,6 +67,7 @@ class FoundTest(unittest.TestCase):
         sections = ("A cluster of three by hand", "Looking", "Moving replicas")
         script = "".join(re.search(rf"(?s)## {name}\n.*?```sh\n(.*?)```", page)[1] for name in sections)
         script += re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/BACKUP.md").read_text())[1].replace("/srv/backups", "backups")
+        script = script.replace("--at -1h", "--at now")  # the keyspace did not exist an hour ago
         ports = free_ports(8)
         script = re.sub(r"74([1-4])([01])\b", lambda port: str(ports[2 * int(port[1]) - 2 + int(port[2])]), script)
         path = os.pathsep.join([str(pathlib.Path(program).parent) for program in (LIGHTCONE, LIGHTCONED)] + [os.environ["PATH"]])

@@ -109,12 +109,14 @@ class OneNodeTest(unittest.TestCase):
         folder = f"{self.cluster.directory.name}/backup"
         self.command(f"backup create sales --to {folder}")
         self.command(f"backup restore {folder} --into sales --replace")
-        self.assertEqual(held(), [("sales", 2, False)])
+        self.assertEqual(held(), [("sales", 1, False)])
+        self.command(f"backup restore {folder} --into sales --replace --swap")
+        self.assertEqual(held(), [("sales", 3, False)])
         self.command("keyspace delete sales")
         self.cluster.create("sales", 1, replicas=1)
-        self.assertEqual(held(), [("sales", 2, True)])
+        self.assertEqual(held(), [("sales", 3, True)])
         self.assertIn("sales (deleted)", self.command("grant list").stdout)
-        self.command("keyspace erase sales --id 2")
+        self.command("keyspace erase sales --id 3")
         self.assertEqual(held(), [])
 
 

@@ -28,6 +28,7 @@ TABLE = [
     "//tests/e2e:backup_test.py",
     "//tests/e2e:fence_test.py",
     "//tests/e2e:regions_test.py",
+    "//tests/e2e:replace_test.py",
     "//tests/harness",
     "//tests/libraries:admin_failover_test.py",
     "//tests/libraries:fixtures",

@@ -494,6 +494,19 @@ class UpgradeTest(RollingCase):
             self.assertEqual(done.returncode, 1)
             self.assertIn("former release", done.stderr)
 
+    def test_a_replace_swaps_keyspaces_below_version_11(self):
+        with begin([FORMER[10].daemon()]) as cluster:
+            node = cluster.found().create("some", 1, replicas=1).nodes[0]
+            cli(*"outbox topics create some mail".split(), address=node.rpc)
+            for program in FORMER[10].daemon(), NEW:
+                restart(cluster, node, program)
+                good, _ = (put(node, "some", b"a", value).timestamp for value in (b"good", b"bad"))
+                undo = f"backup restore some --from live --at {good} --into some --replace".split()
+                self.assertIn("cluster version 11", cli(*undo, address=node.rpc).stderr)
+                self.assertEqual(cli(*undo, address=node.rpc, check=False).returncode, 1)
+                self.assertEqual(get(node, "some", b"a"), b"good")
+                cli(*"outbox show some mail".split(), address=node.rpc)
+
     def test_a_creation_with_a_policy_waits_for_the_upgrade(self):
         create = "keyspace create resident --regions region2 --voters 1".split()
         with begin([NEW, NEW, FORMER[10].daemon()]) as cluster:

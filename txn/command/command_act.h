@@ -22,6 +22,7 @@ enum command_act_kind {
     COMMAND_SKIP,      // removes the effect, and tells whether it was there
     COMMAND_BACK,      // makes a dead letter the last effect of its key
     COMMAND_DROP,      // removes a dead letter
+    COMMAND_BURY,      // only in a request: logged as REFUSED, whatever the number of refusals
     COMMAND_ACT_KIND_COUNT
 };
 
@@ -29,7 +30,7 @@ struct command_act {
     enum command_act_kind kind;
     struct command_effect effect;  // without COMMAND_TOPIC_DEAD
     uint32_t later_ms;             // LATER; 0 = the leader chooses
-    struct slice reason;           // LATER, REFUSED
+    struct slice reason;           // LATER, REFUSED, BURY
 };
 
 // Adds an act to the list that the writer's buffer holds; an empty buffer begins one.

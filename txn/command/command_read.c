@@ -215,7 +215,8 @@ struct hlc_ts command__get_expires(struct codec_reader *r, uint8_t first, struct
 
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row) {
     const bool expires = row->found && row->expires.v != 0;
-    codec_put_u8(w, (uint8_t)((row->found ? 1 : 0) | (expires ? COMMAND_ROW_EXPIRES : 0)));
+    codec_put_u8(w,
+                 (uint8_t)((row->found ? 1 + row->type : 0) | (expires ? COMMAND_ROW_EXPIRES : 0)));
     codec_put_u64(w, row->version.v);
     if (expires) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->found ? row->value : SLICE_EMPTY);
@@ -225,7 +226,8 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
     struct command_row row = {0};
     const uint8_t first = codec_get_u8(r);
     row.found = first != 0;
-    if (row.found && (first & ~COMMAND_ROW_EXPIRES) != 1) { codec_fail(r); }
+    if (row.found) { row.type = (uint8_t)((first & ~COMMAND_ROW_EXPIRES) - 1); }
+    if (row.type >= COMMAND_MERGE_TYPE_COUNT) { codec_fail(r); }
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);

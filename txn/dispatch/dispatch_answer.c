@@ -130,6 +130,7 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
             buried += line->head_size;
             logged = buried <= BURIALS_SIZE_MAX;
         }
+        if (act.kind == COMMAND_BURY) { act.kind = COMMAND_REFUSED; }
         if (logged) { command_act_encode(w, &act); }
     }
 }

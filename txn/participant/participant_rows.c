@@ -73,8 +73,14 @@ static enum status read_version(struct participant_walk *self, struct slice key,
     return mvcc_read(reader, key, snapshot, out);
 }
 
-static enum status read_one(struct participant_walk *self, struct slice key, struct codec_writer *w,
-                            const char **out_detail) {
+static uint8_t type_of(const struct mvcc_version *version) {
+    return version->kind >= MVCC_TYPED
+               ? (uint8_t)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER)
+               : 0;
+}
+
+static enum status read_one(struct participant_walk *self, struct slice key, bool types,
+                            struct codec_writer *w, const char **out_detail) {
     struct mvcc_version version;
     bool newest = false;
     const enum status st = read_version(self, key, &version, &newest);
@@ -85,6 +91,7 @@ static enum status read_one(struct participant_walk *self, struct slice key, str
     mvcc_forget_delete(&version, self->gc);
     note_expiry(self, version.expires);
     const struct command_row row = {.found = st == STATUS_OK,
+                                    .type = types && st == STATUS_OK ? type_of(&version) : 0,
                                     .value = version.value,
                                     .version = version.ts,
                                     .expires = version.expires};
@@ -111,7 +118,7 @@ static enum status read_rows(struct participant_walk *self,
             *out_detail = "a key of the read lies outside the shard";
             return STATUS_INVALID_ARGUMENT;
         }
-        const enum status st = read_one(self, key, &w, out_detail);
+        const enum status st = read_one(self, key, reader.snapshot.ignores_fence, &w, out_detail);
         if (st != STATUS_OK) { return st; }
     }
     return STATUS_OK;
@@ -153,9 +160,7 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
                               .value = value,
                               .version = version->ts,
                               .expires = version->expires};
-    if (self->scan->types && version->kind >= MVCC_TYPED) {
-        row.type = (uint8_t)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
-    }
+    if (self->scan->types) { row.type = type_of(version); }
     if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
     if (self->scan->reverse) { set_resume(self, key); }

@@ -9,6 +9,7 @@ from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 AMENDMENT_BACK: Amendment
+AMENDMENT_BURY: Amendment
 AMENDMENT_DROP: Amendment
 AMENDMENT_SKIP: Amendment
 AMENDMENT_UNSPECIFIED: Amendment
@@ -1135,14 +1136,16 @@ class Operation(_message.Message):
     def __init__(self, subject: _Optional[str] = ..., id: _Optional[int] = ..., name: _Optional[str] = ..., cause: _Optional[str] = ..., why: _Optional[str] = ..., since: _Optional[int] = ..., by: _Optional[str] = ..., done: bool = ...) -> None: ...
 
 class OutboxAmendRequest(_message.Message):
-    __slots__ = ["amendment", "effects", "keyspace"]
+    __slots__ = ["amendment", "effects", "keyspace", "reason"]
     AMENDMENT_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     amendment: Amendment
     effects: _containers.RepeatedCompositeFieldContainer[EffectRef]
     keyspace: str
-    def __init__(self, keyspace: _Optional[str] = ..., amendment: _Optional[_Union[Amendment, str]] = ..., effects: _Optional[_Iterable[_Union[EffectRef, _Mapping]]] = ...) -> None: ...
+    reason: str
+    def __init__(self, keyspace: _Optional[str] = ..., amendment: _Optional[_Union[Amendment, str]] = ..., effects: _Optional[_Iterable[_Union[EffectRef, _Mapping]]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class OutboxAmendResponse(_message.Message):
     __slots__ = ["absent", "amended", "locked"]
@@ -1293,16 +1296,18 @@ class ReadResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ...) -> None: ...
 
 class ReadRow(_message.Message):
-    __slots__ = ["expires_at", "found", "value", "version"]
+    __slots__ = ["expires_at", "found", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     found: bool
+    type: MergeType
     value: bytes
     version: int
-    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
 
 class ReadSpan(_message.Message):
     __slots__ = ["end", "start"]

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup_effects.h"
+
+#include "api/cli/backup_call.h"
+#include "api/cli/backup_definition.h"
+#include "api/cli/backup_live.h"
+#include "api/cli/backup_records.h"
+
+enum { PAGE_EFFECTS = 512 };
+
+static enum status amend_page(const struct session *session, struct backup_effects *effects,
+                              char *topic, const Lightcone__V1__OutboxShowResponse *page,
+                              struct err *err) {
+    Lightcone__V1__OutboxAmendRequest request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT;
+    Lightcone__V1__EffectRef refs[PAGE_EFFECTS];
+    Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
+    request.keyspace = (char *)effects->keyspace;
+    request.amendment = effects->amendment;
+    request.reason = "its commit was undone by a restore";
+    request.effects = list;
+    for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
+        const Lightcone__V1__WaitingEffect *it = page->effects[i];
+        if (it->timestamp <= effects->after || it->timestamp > effects->until) { continue; }
+        lightcone__v1__effect_ref__init(&refs[i]);
+        refs[i].topic = topic;
+        refs[i].key = it->effect->key;
+        refs[i].position = it->position;
+        list[request.n_effects++] = &refs[i];
+    }
+    if (request.n_effects == 0) { return STATUS_OK; }
+    Lightcone__V1__OutboxAmendResponse *response =
+        backup_call(session, BACKUP_CALL("Outbox/Amend", outbox_amend, request), err);
+    if (response == NULL) { return err->status; }
+    const bool locked = response->locked > 0;
+    effects->amended += response->amended;
+    backup_call_free(response);
+    return locked ? err_set(err, STATUS_ABORTED_RETRY, "a prepared transaction holds an effect")
+                  : STATUS_OK;
+}
+
+static enum status amend_topic(const struct session *session, struct backup_effects *effects,
+                               char *topic, struct err *err) {
+    Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
+    Lightcone__V1__OutboxShowResponse *page = NULL;
+    enum status st = STATUS_OK;
+    request.keyspace_id = session->keyspace;
+    request.topic = topic;
+    request.limit = PAGE_EFFECTS;
+    do {
+        Lightcone__V1__OutboxShowResponse *before = page;
+        page = backup_call(session, BACKUP_CALL("Outbox/Show", outbox_show, request), err);
+        backup_call_free(before);
+        if (page == NULL) { return err->status; }
+        request.resume = page->resume;
+        st = amend_page(session, effects, topic, page, err);
+    } while (st == STATUS_OK && request.resume.len > 0);
+    backup_call_free(page);
+    return st;
+}
+
+enum status backup_effects_amend(const struct session *session, struct backup_effects *effects,
+                                 struct err *err) {
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    request.keyspace = (char *)effects->keyspace;
+    Lightcone__V1__TopicListResponse *list =
+        backup_call(session, BACKUP_CALL("TopicList", topic_list, request), err);
+    if (list == NULL) { return err->status; }
+    enum status st = STATUS_OK;
+    effects->topic_count = list->n_topics;
+    for (size_t i = 0; i < list->n_topics && effects->after < effects->until && st == STATUS_OK;
+         i++) {
+        st = amend_topic(session, effects, list->topics[i]->name, err);
+    }
+    backup_call_free(list);
+    return st;
+}
+
+enum status backup_effects_copy(struct cli *cli, const struct session *from, uint64_t at,
+                                const struct session *to, struct err *err) {
+    struct backup_manifest state = {.timestamp = at};
+    enum status st = backup_describe(from, &state, err);
+    if (st == STATUS_OK) { st = backup_definition_add_topics(to, state.definition, false, err); }
+    if (st == STATUS_OK) {
+        struct backup_source *records = backup_records_of(from, &state);
+        st = backup_records_import(cli, to, &state, records, err);
+        records->close(records);
+    }
+    backup_manifest_deinit(&state);
+    return st;
+}

@@ -1,0 +1,453 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`backup restore --replace`: what survives it, and kills of the command and the nodes in every phase."""
+import collections
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import re
+import shlex
+import signal
+import subprocess
+import tempfile
+import threading
+import unittest
+
+import grpc
+
+from breakpoint import Breakpoint
+from cluster import LIGHTCONE, Cluster, channel, cli, get, put, transfer, wait
+from secure import SecureCluster
+from stubs import pb, rpc
+
+NUMBERS = itertools.count()
+ROWS = 9000  # more than the command has in flight, so that it can be stopped halfway
+UNDECIDED = ("fill", "list", "fence", "write", "decide")
+DECIDED = ("reopen", "copy", "delete")
+
+
+class ReplaceCase(unittest.TestCase):
+    size = 1
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(cls.size)).found()
+        cls.node = cls.cluster.nodes[0]
+
+    def setUp(self):
+        self.name = f"k{next(NUMBERS)}"
+        self.cluster.create(self.name, 0, self.size, splits=[b"m"])
+        self.dir = self.enterContext(tempfile.TemporaryDirectory())
+        self.keyspace_id = self.keyspaces()[self.name]["id"]
+
+    def words(self, line):
+        return line.replace("KS", self.name).replace("DIR", self.dir).split()
+
+    def command(self, line, **more):
+        return cli(*self.words(line), address=self.cluster.addresses, timeout=180, **more)
+
+    def ask(self, line, **more):
+        return json.loads(self.command("--format json " + line, **more).stdout)
+
+    def refused(self, line, text):
+        done = self.command(line, check=False)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        self.assertIn(text, done.stderr)
+
+    def start(self, line, address=None):
+        process = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", address or self.cluster.addresses, *self.words(line)],
+                                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def keyspaces(self):
+        return {it["name"]: it for it in self.ask("keyspace list")["keyspaces"]}
+
+    def staging(self):
+        return [name for name in self.keyspaces() if name.startswith(f"restoring-{self.name}-")]
+
+    def txn(self, *statements):
+        return int(self.ask("txn run KS -", stdin="\n".join(statements))["timestamp"])
+
+    def commit(self, *mutations, **more):
+        return self.node.data_service.Commit(pb.CommitRequest(keyspace=self.name, mutations=mutations, **more), timeout=60).timestamp
+
+    def rows(self, suffix="", **more):
+        pages = self.node.data_service.Scan(pb.ScanRequest(keyspace=self.name + suffix, **more), timeout=60)
+        return {row.key: (row.value, row.type, row.expires_at) for page in pages for row in page.rows}
+
+    def values(self, suffix="", **more):
+        return dict(collections.Counter(row[0] for row in self.rows(suffix, **more).values()))
+
+    def effects(self, **more):
+        request = pb.OutboxShowRequest(keyspace=self.name, topic="mail", **more)
+        return {it.effect.payload: (it.id, it.position) for it in rpc.OutboxStub(self.node.channel).Show(request, timeout=60).effects}
+
+    def undo(self, at, options=""):
+        return self.ask(f"backup restore KS --from live --at {at} --into KS --replace {options}")
+
+    def spoil(self, count=2):
+        """Overwrites good rows with bad ones. Returns the command that undoes this."""
+        keys = [b"a%d" % number for number in range(count - 1)] + [b"z-last"]
+        good, _ = (self.commit(*(pb.Mutation(put=pb.Put(key=key, value=value)) for key in keys)) for value in (b"good", b"spoilt"))
+        return f"backup restore KS --from live --at {good} --into KS --replace"
+
+    @contextlib.contextmanager
+    def stopped(self, line, step):
+        """Runs a restore up to a step, and freezes it. Kills it at the exit."""
+        fenced = threading.Event()
+
+        def step_of(method, message):
+            if method == "KeyspaceFence" and (request := pb.KeyspaceFenceRequest.FromString(message)).keyspace_id == self.keyspace_id:
+                if request.action == pb.FENCE_ACTION_FENCE:
+                    fenced.set()
+                return {pb.FENCE_ACTION_FENCE: "fence", pb.FENCE_ACTION_DECIDE: "decide", pb.FENCE_ACTION_FINISH: "reopen"}.get(request.action)
+            if method == "Batch" and b"z-last\x12\x04good" in message:
+                return "write" if fenced.is_set() else "fill"
+            if method == "Batch" and b"z-last\x12\x06spoilt" in message:
+                return "copy"
+            return {"Watch": "list", "KeyspaceDelete": "delete"}.get(method)
+
+        def go_on():
+            proxy.release()
+            process.send_signal(signal.SIGCONT)
+            return process.wait(180), process.stderr.read()
+        with Breakpoint(self.node.rpc, lambda *request: step_of(*request) == step) as proxy:
+            process = self.start(line, proxy.address)
+            wait(lambda: proxy.reached.is_set() or process.poll() is not None, 120, step)
+            if not proxy.reached.is_set():
+                self.fail(f"the restore ended before {step}: {process.communicate()}")
+            process.send_signal(signal.SIGSTOP)
+            yield go_on
+            process.kill()
+            process.wait()
+
+    def kill_at(self, line, step):
+        with self.stopped(line, step):
+            pass
+
+    @contextlib.contextmanager
+    def readers(self):
+        """Checks through every node that the first and the last row always agree."""
+        done = threading.Event()
+
+        def read(address, consistency):
+            with channel(address) as connection:
+                while True:
+                    last = done.wait(0.03)
+                    try:
+                        request = pb.ReadRequest(keyspace=self.name, keys=[b"a0", b"z-last"], consistency=consistency)
+                        first, second = rpc.DataStub(connection).Read(request, timeout=30 if last else 0.5, wait_for_ready=True).rows
+                        self.assertEqual(first.value, second.value)
+                    except grpc.RpcError:
+                        if last:
+                            raise
+                    if last:
+                        return
+        with concurrent.futures.ThreadPoolExecutor(2 * self.size) as pool:
+            jobs = [pool.submit(read, node.rpc, kind) for node in self.cluster.nodes for kind in (pb.CONSISTENCY_STRONG, pb.CONSISTENCY_ANY)]
+            try:
+                yield
+            finally:
+                done.set()
+        for job in jobs:
+            job.result()
+
+    def check_end(self, restored, count=2):
+        self.assertEqual(self.values(), {b"good" if restored else b"spoilt": count})
+        self.assertEqual((self.keyspaces()[self.name]["id"], self.staging(), self.ask("pin list KS")["pins"]), (self.keyspace_id, [], []))
+        self.txn("put a0 open", "put z-last open")
+        if restored:
+            self.command("keyspace restore KS --name KS-old")
+            self.assertEqual(self.values("-old"), {b"spoilt": count})
+
+    def interrupt(self, step, option, fault=lambda: None):
+        self.setUp()
+        count = ROWS if step == "write" else 2
+        line = self.spoil(count)
+        with self.readers():
+            self.kill_at(line, step)
+            if step == "write":
+                self.assertEqual(set(self.values(ignore_fence=True)), {b"good", b"spoilt"})
+            fault()
+            if option == "--abort" and step in DECIDED:
+                self.refused("backup restore --into KS --abort", "too late to abort")
+            else:
+                self.command(f"backup restore --into KS {option}")
+        self.check_end(option == "--resume" or step in DECIDED, count)
+
+
+class SurvivalTest(ReplaceCase):
+    def test_types_and_expiry_are_exact_and_other_rows_keep_their_versions(self):
+        def write(key, kind):
+            if kind == "absent":
+                return pb.Mutation(delete=pb.Delete(key=key))
+            if kind == "plain":
+                return pb.Mutation(put=pb.Put(key=key, value=b"5"))
+            if kind == "expiring":
+                return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=b"5", ttl_ms=3600000))
+            return pb.Mutation(merge=pb.Merge(key=key, type=kind, **({"amount": 5} if kind <= 2 else {"element": b"5"})))
+        pairs = {f"{old}-{new}".encode(): (old, new) for old, new in itertools.product(("absent", "plain", "expiring", 1, 2, 3, 4, 5), repeat=2)}
+        good = self.commit(write(b"same", "plain"), *(write(key, old) for key, (old, _) in pairs.items()))
+        self.commit(*(write(key, "absent") for key in pairs))
+        for _ in range(2):
+            self.commit(*(write(key, new) for key, (_, new) in pairs.items()))
+        self.command("keyspace alter KS --ttl 1h")
+        before, after = self.rows(at=good), self.rows()
+        result = self.undo(good)
+        self.assertEqual(self.rows(), before)
+        self.assertEqual(result["rows_changed"], sum(before.get(key) != after.get(key) for key in pairs))
+        self.assertEqual(self.node.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"same"]), timeout=60).rows[0].version, good)
+        self.command("keyspace restore KS --name KS-old")
+        self.assertEqual((self.rows("-old"), self.keyspaces()[self.name + "-old"]["ttl_ms"]), (after, 3600000))
+        with self.assertRaises(grpc.RpcError) as caught:
+            self.rows("-old", at=good)
+        self.assertEqual(caught.exception.code(), grpc.StatusCode.OUT_OF_RANGE)
+
+    def test_an_undo_can_be_repeated_and_undone(self):
+        times = [self.txn(f"put a {number}") for number in range(3)]
+        previous = self.undo(times[1])["previous"]
+        for at, value in (times[0], b"0"), (times[0], b"0"), (previous, b"2"):
+            self.undo(at)
+            self.assertEqual(self.values(), {value: 1})
+        self.refused("backup restore KS --from live --at -1h --into KS --replace", "had no rows")
+        self.assertEqual((self.values(), self.ask("pin list KS")["pins"]), ({b"2": 1}, []))
+
+    def test_policy_outbox_outcomes_and_watches_survive(self):
+        self.command("keyspace alter KS --regions region1")
+        self.command("outbox topics create KS mail")
+        payment, txn_id = pb.Mutation(merge=pb.Merge(key=b"paid", type=pb.MERGE_TYPE_COUNTER, amount=100)), os.urandom(16)
+        paid = self.commit(payment, txn_id=txn_id)
+        good = self.txn("emit mail a early")
+        bad = self.txn("put wrong 1", *(f"emit mail {'az'[number % 2]} late{number}" for number in range(600)))
+        pending = self.effects()
+        watch = self.node.data_service.Watch(pb.WatchRequest(keyspace=self.name, after=bad), timeout=60)
+        self.addCleanup(watch.cancel)
+        self.undo(good, "--effects keep")
+        self.assertEqual(self.effects(), pending)
+        self.assertEqual(next((it.key, it.deleted) for message in watch for it in message.changes), (b"wrong", True))
+        self.assertEqual(self.undo(good)["dead_letters"], 600)
+        self.assertEqual((self.effects(), self.effects(dead=True)), ({b"early": pending.pop(b"early")}, pending))
+        self.assertEqual((self.commit(payment, txn_id=txn_id), self.values()), (paid, {b"100": 1}))
+        self.assertEqual(self.keyspaces()[self.name]["policy"]["regions"], "region1")
+
+    def test_locks_are_not_rolled_back(self):
+        def hold(key):
+            holder = self.start(f"lock KS {key} --ttl 1h")
+            return holder, holder.stdout.readline().split()[1].encode()
+
+        def release(holders):
+            for holder, _ in holders:
+                holder.terminate()
+                self.assertEqual(holder.wait(60), 0)
+        former = [hold("passed"), hold("freed")]
+        good = self.txn("put data 1", f"put token {'f' * 32} ttl 1h")
+        release(former)
+        present = [hold("passed"), hold("taken")]
+        self.txn("delete token")
+        before = self.rows()
+        result = self.undo(good)
+        self.assertEqual((self.rows(), result["locks"], result["possible_lock_keys"]), (before, 3, ["token"]))
+        self.undo(good, "--include-locks")
+        self.assertEqual(self.rows(), {**before, b"token": self.rows(at=good)[b"token"]})
+        release(present)
+        self.undo(good, "--swap")
+        self.assertEqual(list(self.rows()), [b"data"])
+
+    def test_a_swap_keeps_topics_and_policy_and_has_no_history(self):
+        self.command("keyspace alter KS --regions region1")
+        self.command("outbox topics create KS mail")
+        line = self.spoil()
+        self.assertIn("warning", self.command(line + " --swap").stderr)
+        keyspace = self.keyspaces()[self.name]
+        self.assertNotEqual(keyspace["id"], self.keyspace_id)
+        self.assertEqual((self.values(), self.effects(), keyspace["policy"]["regions"]), ({b"good": 2}, {}, "region1"))
+        self.refused("--format json " + line, "SNAPSHOT_TOO_OLD")
+
+    def test_a_recreated_keyspace_gets_the_outbox_outcomes_and_settings_of_the_backup(self):
+        self.command("keyspace alter KS --regions region1 --retention 36h")
+        self.command("outbox topics create KS mail")
+        order = [pb.Mutation(put=pb.Put(key=b"a", value=b"paid")), pb.Mutation(emit=pb.Effect(topic="mail", key=b"a", payload=b"ship"))]
+        txn_id = os.urandom(16)
+        at, pending = self.commit(*order, txn_id=txn_id), self.effects()
+        self.command("backup create KS --to DIR")
+        self.command("keyspace delete KS")
+        self.command("keyspace create KS --ttl 1h --replicas 1")
+        self.keyspace_id = self.keyspaces()[self.name]["id"]
+        self.refused("backup restore DIR --into KS --replace", "--ignore-policy")
+        self.command("keyspace alter KS --regions region1")
+        self.kill_at("backup restore DIR --into KS --replace", "decide")
+        self.command("backup restore --into KS --resume")
+        keyspace = self.keyspaces()[self.name]
+        self.assertEqual((self.values(), self.effects(), keyspace["retention_ms"], keyspace["ttl_ms"]), ({b"paid": 1}, pending, 36 * 3600000, 0))
+        self.assertEqual(self.node.data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn_id, key=b"a"), timeout=60).timestamp, at)
+
+    def test_rows_larger_than_one_read(self):
+        good, _ = ([put(self.node, self.name, b"%c" % key, byte * (1 << 20), 60).timestamp for key in range(90, 112)][-1] for byte in (b"g", b"b"))
+        self.assertEqual(self.undo(good)["rows_changed"], 22)
+        self.assertTrue(self.values() == {b"g" * (1 << 20): 22})
+
+
+class InterruptionTest(ReplaceCase):
+    def test_resume_in_every_phase(self):
+        for step in UNDECIDED + DECIDED:
+            with self.subTest(step):
+                self.interrupt(step, "--resume")
+
+    def test_abort_in_every_phase(self):
+        for step in UNDECIDED + DECIDED:
+            with self.subTest(step):
+                self.interrupt(step, "--abort")
+
+    def test_writes_just_before_the_fence_are_undone(self):
+        self.txn("put same good")
+        with self.stopped(self.spoil(), "fence") as go_on:
+            self.txn("put late spoilt", "delete same")
+            self.assertEqual(go_on(), (0, ""))
+        self.assertNotIn(b"late", self.rows())
+        self.check_end(True, 3)
+
+    def test_a_resume_keeps_commits_made_after_the_reopening(self):
+        line = self.spoil()
+        self.kill_at(line, "copy")
+        self.txn("put a0 later")
+        self.command(line + " --resume")
+        self.assertEqual(self.values(), {b"good": 1, b"later": 1})
+
+    def test_a_relative_time_resumes_at_the_original_one(self):
+        for step in "fill", "write":
+            self.setUp()
+            line = self.spoil()
+            self.kill_at(line, step)
+            self.command("backup restore KS --from live --at -1ms --into KS --replace --resume")
+            self.check_end(True)
+
+    def test_an_unfinished_restore_blocks_others_and_can_be_aborted_without_its_staging_keyspace(self):
+        other = self.txn("put a0 other")
+        line = self.spoil()
+        for option in "--resume", "--abort":
+            self.refused(f"backup restore --into KS {option}", "no unfinished")
+        self.kill_at(line, "decide")
+        for wrong in line, f"{line} --resume --at {other}", f"{line} --resume --effects keep":
+            self.refused(wrong, f"lightcone backup restore --into {self.name} --resume")
+        self.command(f"keyspace delete {self.staging()[0]}")
+        self.refused("backup restore --into KS --resume", "can only be aborted")
+        self.command("backup restore --into KS --abort")
+        self.check_end(False)
+
+    def test_an_error_names_the_command_that_resumes(self):
+        self.dir += "/it's"
+        self.txn("put a0 good", "put z-last good")
+        self.command("backup create KS --to DIR")
+        self.txn("put a0 spoilt", "put z-last spoilt")
+        rows, = pathlib.Path(self.dir).glob("*/000001.rows")
+        moved = rows.rename(rows.with_name("moved"))
+        hint = re.search("next: lightcone (.*);", self.command("backup restore DIR --into KS --replace", check=False).stderr)[1]
+        moved.rename(rows)
+        self.command("backup create KS --to DIR")
+        cli(*shlex.split(hint), address=self.cluster.addresses)
+        self.check_end(True)
+
+    def test_a_resume_keeps_the_original_options(self):
+        for step in "fill", "write":
+            self.setUp()
+            self.command("outbox topics create KS mail")
+            line = self.spoil()
+            self.txn("emit mail a late")
+            self.kill_at(line + " --effects keep", step)
+            self.command("backup restore --into KS --resume")
+            self.assertEqual(list(self.effects()), [b"late"])
+            self.check_end(True)
+
+    def test_a_resume_checks_the_policy_of_the_staging_keyspace(self):
+        self.command("keyspace alter KS --regions region1")
+        self.kill_at(self.spoil(), "fill")
+        staging, = self.staging()
+        self.assertEqual(self.keyspaces()[staging]["policy"]["regions"], "region1")
+        self.command(f"keyspace alter {staging} --regions any")
+        self.refused("backup restore --into KS --resume", "--regions any instead of region1")
+        self.assertIsNone(get(self.node, staging, b"z-last"))
+
+    def test_a_run_that_wakes_late_changes_nothing(self):
+        for step in "fill", "fence", "write", "decide":
+            self.setUp()
+            with self.stopped(self.spoil(), step) as go_on:
+                self.command("backup restore --into KS --abort")
+                self.assertNotEqual(go_on()[0], 0)
+            self.check_end(False)
+
+    def test_two_concurrent_resumes_after_a_split(self):
+        line = self.spoil(ROWS)
+        with self.readers():
+            self.kill_at(line, "write")
+            self.command(f"shard split {Cluster.shards(self.name, self.node)[0].id} a5")
+            runs = [self.start("backup restore --into KS --resume") for _ in range(2)]
+            self.assertIn(0, [run.wait(180) for run in runs], [run.stderr.read() for run in runs])
+        self.check_end(True, ROWS)
+
+
+class NodeFaultTest(ReplaceCase):
+    size = 3
+
+    def restart_all(self):
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in self.cluster.nodes:
+            node.start()
+        self.cluster.wait_until_whole(120)
+
+    def test_the_command_and_all_nodes_are_killed_in_every_phase(self):
+        for step in UNDECIDED + DECIDED:
+            self.interrupt(step, "--resume", self.restart_all)
+        self.interrupt("write", "--abort", self.restart_all)
+
+    def test_a_swap_replaces_a_keyspace_with_a_lost_shard(self):
+        self.name += "-single"
+        self.cluster.create(self.name, 0, 1, splits=[b"h", b"p"])
+        self.txn("put a good", "put z good")
+        self.command("backup create KS --to DIR")
+        leaders = (self.cluster.leader_of(shard.id, self.node) for shard in Cluster.shards(self.name, self.node))
+        victim = next(node for node in leaders if node is not self.node)
+        victim.kill()
+        self.addCleanup(self.cluster.wait_until_whole, 120)
+        self.addCleanup(victim.start)
+        self.refused("backup restore DIR --into KS --replace --timeout 2000", "--swap")
+        self.command("backup restore DIR --into KS --replace --swap")
+        self.assertEqual(self.values(), {b"good": 2})
+
+    def test_the_command_outlasts_a_leader_in_every_phase(self):
+        victim_id, victim = next(item for item in self.cluster.node_ids().items() if item[1] is not self.node)
+        for step in UNDECIDED + DECIDED:
+            self.setUp()
+            line = self.spoil()
+            with self.readers(), self.stopped(line, step) as go_on:
+                transfer(self.cluster, Cluster.shards(self.name, self.node)[0].id, victim_id)
+                victim.kill()
+                result = go_on()
+                victim.start()
+                self.cluster.wait_until_whole(120)
+            self.assertEqual(result, (0, ""), step)
+            self.check_end(True)
+
+
+class UsersTest(unittest.TestCase):
+    def test_an_admin_restores_over_tls_and_grants_survive(self):
+        cluster = self.enterContext(SecureCluster(1)).found().create("shop", 2, 1)
+        users = {"root": cluster.root, "ops": cluster.pki.client("ops"), "app": cluster.pki.client("app")}
+
+        def run(user, line, **more):
+            return cli("--certs", str(users[user]), "--format", "json", *line.split(), address=cluster.addresses, **more)
+        run("root", "grant add ops admin")
+        run("root", "grant add app writer shop")
+        good = json.loads(run("app", "kv put shop a good").stdout)["timestamp"]
+        run("app", "kv put shop a bad")
+        line = f"backup restore shop --from live --at {good} --into shop --replace"
+        self.assertIn("PERMISSION_DENIED", run("app", line, check=False).stderr)
+        run("ops", line)
+        self.assertIn("good", run("app", "kv get shop a").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
