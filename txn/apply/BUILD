@@ -14,6 +14,7 @@ lightcone_cc_library(
         "apply_export.c",
         "apply_export.h",
         "apply_fence.c",
+        "apply_fence.h",
         "apply_filter.c",
         "apply_garbage.h",
         "apply_import.c",

@@ -12,6 +12,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
+#include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/command/command_act.h"

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies orders to the fence of a shard, by the rules of docs/protocols/restore.md. Any order may
 // arrive late or twice.
+#include "txn/apply/apply_fence.h"
+
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 
@@ -27,7 +29,9 @@ void apply__fence_trim(struct command_held *held) {
 }
 
 void apply__fence_split(const struct command_fence *left, struct command_fence *right) {
-    if (left->raised ? !MUTANT(FENCE_NOT_SPLIT) : !MUTANT(RUN_NOT_SPLIT)) { *right = *left; }
+    if (left->raised && MUTANT(FENCE_NOT_SPLIT)) { return; }
+    if (!left->raised && MUTANT(RUN_NOT_SPLIT)) { return; }
+    *right = *left;
 }
 
 static enum status raise_fence(struct apply_shard *shard, const struct command_fence_order *order,

@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
 
 void apply__answer(struct apply *self, const struct command_txn_answer *answer) {

@@ -9,6 +9,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 
