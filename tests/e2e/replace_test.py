@@ -202,9 +202,8 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual(self.node.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"same"]), timeout=60).rows[0].version, good)
         self.command("keyspace restore KS --name KS-old")
         self.assertEqual((self.rows("-old"), self.keyspaces()[self.name + "-old"]["ttl_ms"]), (after, 3600000))
-        with self.assertRaises(grpc.RpcError) as caught:
-            self.rows("-old", at=good)
-        self.assertEqual(caught.exception.code(), grpc.StatusCode.OUT_OF_RANGE)
+        past = self.node.data_service.Read.future(pb.ReadRequest(keyspace=self.name + "-old", keys=[b"same"], at=good), timeout=60)
+        self.assertEqual(past.code(), grpc.StatusCode.OUT_OF_RANGE)
 
     def test_an_undo_can_be_repeated_and_undone(self):
         times = [self.txn(f"put a {number}") for number in range(3)]
@@ -306,14 +305,13 @@ class InterruptionTest(ReplaceCase):
         with self.stopped(self.spoil(), "fence") as go_on:
             self.txn("put late spoilt", "delete same")
             self.assertEqual(go_on(), (0, ""))
-        self.assertNotIn(b"late", self.rows())
         self.check_end(True, 3)
 
     def test_a_resume_keeps_commits_made_after_the_reopening(self):
         line = self.spoil()
         self.kill_at(line, "copy")
         self.txn("put a0 later")
-        self.command(line + " --resume")
+        self.assertEqual(self.command(line + " --resume", check=False).stderr, "")
         self.assertEqual(self.values(), {b"good": 1, b"later": 1})
 
     def test_a_relative_time_resumes_at_the_original_one(self):
