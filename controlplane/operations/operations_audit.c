@@ -5,6 +5,16 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
+// Tells whether a voter or a learner is outside the regions that the keyspace allows.
+static bool violates_regions(const struct operations_survey *survey,
+                             const struct shard_descriptor *shard) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    if (keyspace == NULL || keyspace->policy.allowed[0] == '\0') { return false; }
+    const uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
+                             operations__members(survey, shard, SHARD_LEARNER);
+    return (members & ~operations__nodes_in(survey, keyspace->policy.allowed)) != 0;
+}
+
 static void audit_catalog(const struct operations_survey *survey,
                           const struct shard_descriptor *shard, struct operations_audit *audit) {
     const struct catalog_keyspace *strictest = operations__strictest(survey->operations->catalog);
@@ -25,7 +35,7 @@ void operations_audit(const struct operations *self, uint32_t begin, uint32_t en
             audit->survival.count++;
             audit->survival.keyspace = keyspace->id;
         }
-        if (operations__violates_regions(survey, shard)) {
+        if (violates_regions(survey, shard)) {
             audit->regions.count++;
             audit->regions.keyspace = keyspace->id;
         }

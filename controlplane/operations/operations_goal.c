@@ -86,15 +86,6 @@ bool operations__violates_goal(const struct operations_survey *survey,
            operations__is_exposed(survey, shard, keyspace->policy.survive);
 }
 
-bool operations__violates_regions(const struct operations_survey *survey,
-                                  const struct shard_descriptor *shard) {
-    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
-    if (keyspace == NULL || keyspace->policy.allowed[0] == '\0') { return false; }
-    const uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
-                             operations__members(survey, shard, SHARD_LEARNER);
-    return (members & ~operations__nodes_in(survey, keyspace->policy.allowed)) != 0;
-}
-
 bool operations__describe_exposure(const struct operations_survey *survey,
                                    const struct shard_descriptor *shard,
                                    char out[OPERATIONS_TEXT_SIZE]) {

@@ -195,9 +195,6 @@ bool operations__is_exposed(const struct operations_survey *survey,
 // Returns the keyspace with the widest explicit survival goal, which the catalogue has to meet
 // too; NULL if there is none.
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);
-// Tells whether a voter or a learner is outside the regions that the keyspace allows.
-bool operations__violates_regions(const struct operations_survey *survey,
-                                  const struct shard_descriptor *shard);
 // Tells whether the shard's voters violate a survival goal other than `auto`.
 bool operations__violates_goal(const struct operations_survey *survey,
                                const struct shard_descriptor *shard);
