@@ -31,10 +31,11 @@ enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000 };
 enum { DAEMON_STREAM_AGE_MS = 3600000 };
 static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
 
+enum daemon_directory { DIRECTORY_NONE, DIRECTORY_STALE, DIRECTORY_CONFIRMED };
+
 struct daemon {
-    bool current;             // loop: the catalogue is as new as others say
-    bool confirmed;           // loop: others have really said so
-    enum node_health health;  // loop: as published
+    enum daemon_directory directory;  // loop: as published
+    enum node_health health;          // loop: as published
     uint64_t health_due_ns;
     struct monitor *monitor;
     struct node *node;
@@ -62,8 +63,9 @@ static void add_topics(struct directory *directory, const struct catalog_keyspac
 
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
+    const bool confirmed = self->directory == DIRECTORY_CONFIRMED;
     // The grants go first: a request is never judged by grants older than its keyspace.
-    if (self->confirmed) { access_set_catalog(self->access, catalog); }
+    if (confirmed) { access_set_catalog(self->access, catalog); }
     const uint32_t all = catalog_keyspace_count(catalog);
     struct directory_entry *entries = mem_alloc_array(all + 1, sizeof(*entries));
     uint32_t count = 0;
@@ -79,7 +81,7 @@ static void publish_directory(struct daemon *self) {
         add_topics(directory, keyspace);
         directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
     }
-    if (!self->confirmed) { directory_set_stale(directory); }
+    if (!confirmed) { directory_set_stale(directory); }
     data_set_directory(self->data, directory);
     mem_free(entries);
 }
@@ -103,7 +105,7 @@ static void on_ready(void *ctx) {
 
 static void on_catalog_changed(void *ctx) {
     struct daemon *self = ctx;
-    if (self->current) { publish_directory(self); }
+    if (self->directory != DIRECTORY_NONE) { publish_directory(self); }
     tell_usable(self);
 }
 
@@ -112,10 +114,11 @@ static void on_catalog_changed(void *ctx) {
 // on the disk may be older than a removal that this node has confirmed.
 static void open_when_current(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
-    if (self->confirmed || core == NULL || !node_core_is_current(core)) { return; }
-    self->confirmed = node_core_is_confirmed_current(core);
-    if (self->current && !self->confirmed) { return; }
-    self->current = true;
+    if (core == NULL || !node_core_is_current(core)) { return; }
+    const enum daemon_directory wanted =
+        node_core_was_confirmed(core) ? DIRECTORY_CONFIRMED : DIRECTORY_STALE;
+    if (self->directory == wanted) { return; }
+    self->directory = wanted;
     publish_directory(self);
 }
 
@@ -141,7 +144,7 @@ static void publish_health(struct daemon *self) {
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
     if (self->data != NULL) { open_when_current(self); }
-    if (self->current) { publish_health(self); }
+    if (self->directory != DIRECTORY_NONE) { publish_health(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
     access_turn(self->access, env_now(node_env(self->node)));

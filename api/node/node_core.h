@@ -175,6 +175,8 @@ bool node_core_is_registered(const struct node_core *self);
 bool node_core_is_current(struct node_core *self);
 // Returns whether the catalogue's leader, or a majority of its replicas, has no newer version.
 bool node_core_is_confirmed_current(struct node_core *self);
+// Returns whether that was so at any time since the start.
+bool node_core_was_confirmed(struct node_core *self);
 // The error for something that the catalogue lacks, such as a "topic". NOT_FOUND is final, so it is
 // UNAVAILABLE until the catalogue has been confirmed once since the start.
 enum status node_core_not_found(struct node_core *self, const char *what, struct err *err);

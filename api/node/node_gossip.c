@@ -131,8 +131,12 @@ bool node_core_is_confirmed_current(struct node_core *self) {
     return confirmed;
 }
 
+bool node_core_was_confirmed(struct node_core *self) {
+    return self->was_confirmed || node_core_is_confirmed_current(self);
+}
+
 enum status node_core_not_found(struct node_core *self, const char *what, struct err *err) {
-    if (self->was_confirmed || node_core_is_confirmed_current(self)) {
+    if (node_core_was_confirmed(self)) {
         return err_set(err, STATUS_NOT_FOUND, "no such %s", what);
     }
     return err_set(err, STATUS_UNAVAILABLE,
