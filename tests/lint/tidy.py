@@ -278,7 +278,7 @@ class Tidy:
 
     def collect(self):
         for name in sorted(os.listdir(self.root)):
-            if name.startswith((".", "bazel-")):
+            if name.startswith((".", "bazel-")) or name == "fuzz-failures":
                 continue
             if name not in TOP_LEVEL:
                 self.report(name, 1, "top-level", "the top level of the repository is fixed")
