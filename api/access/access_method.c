@@ -27,6 +27,10 @@ static bool plans_recovery(const void *request) {
     return ((const Lightcone__V1__ShardUnsafeRecoverRequest *)request)->confirm == 0;
 }
 
+static bool plans_rebuild(const void *request) {
+    return ((const Lightcone__V1__ClusterUnsafeRecoverRequest *)request)->confirm == 0;
+}
+
 static bool lists_pins(const void *request) {
     const Lightcone__V1__ShardRetainRequest *retain = request;
     return retain->pin == NULL && retain->release == 0;
@@ -79,6 +83,8 @@ static const struct access_method METHODS[] = {
     {ADMIN "TokenList", ACCESS_ADMIN, .change = REQUEST(token_list), .only_looks = omits_hashes},
     {ADMIN "ClusterSettings", ACCESS_ADMIN, .change = REQUEST(cluster_settings),
      .only_looks = lists_settings},
+    {ADMIN "ClusterUnsafeRecover", ACCESS_ADMIN, .change = REQUEST(cluster_unsafe_recover),
+     .only_looks = plans_rebuild},
     {ADMIN "NodeChange", ACCESS_ADMIN, .change = REQUEST(node_change), .only_looks = plans_nodes},
     {ADMIN "ShardPlace", ACCESS_ADMIN, .change = REQUEST(shard_place), .only_looks = plans_members},
     {ADMIN "ShardUnsafeRecover", ACCESS_ADMIN, .change = REQUEST(shard_unsafe_recover),

@@ -24,6 +24,7 @@ lightcone_cc_library(
         "admin_permit.h",
         "admin_place.c",
         "admin_policy.c",
+        "admin_rebuild.c",
         "admin_records.c",
         "admin_recover.c",
         "admin_retain.c",

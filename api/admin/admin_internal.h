@@ -9,6 +9,7 @@
 #include "api/admin/admin.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 
 struct admin_call {
@@ -155,7 +156,16 @@ const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog
 // Returns NULL for a keyspace that is not deleted.
 Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace);
+// admin_rebuild.c
+void admin__cluster_unsafe_recover(struct admin_call *call);
 // admin_recover.c
+// Copies a request's lost nodes. False: the call has failed.
+bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
+                      struct catalog_gone *out);
+// Records who orders a recovery, and why. INVALID_ARGUMENT.
+NODISCARD enum status admin__sign_recovery(struct admin_call *call, const char *by,
+                                           const char *reason, struct shard_recovery *recovery,
+                                           struct err *err);
 void admin__shard_unsafe_recover(struct admin_call *call);
 // Returns NULL for a shard that was never recovered.
 Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,

@@ -65,6 +65,17 @@ static void reply_ordered(struct admin_call *call) {
     reply(call);
 }
 
+enum status admin__sign_recovery(struct admin_call *call, const char *by, const char *reason,
+                                 struct shard_recovery *recovery, struct err *err) {
+    if (reason[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "reason: it is needed for the record");
+    }
+    const enum status st =
+        admin__take_text("by", access_by(call->call, by), recovery->by, sizeof(recovery->by), err);
+    if (st != STATUS_OK) { return st; }
+    return admin__take_text("reason", reason, recovery->reason, sizeof(recovery->reason), err);
+}
+
 static enum status confirm(struct recovering *self, struct err *err) {
     struct admin_call *call = self->call;
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
@@ -72,14 +83,7 @@ static enum status confirm(struct recovering *self, struct err *err) {
     if (request->confirm != self->plan.token) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the plan is another now: read it again");
     }
-    if (request->reason[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "reason: it is needed for the record");
-    }
-    enum status st = admin__take_text("by", access_by(self->call->call, request->by), recovery->by,
-                                      sizeof(recovery->by), err);
-    if (st != STATUS_OK) { return st; }
-    st = admin__take_text("reason", request->reason, recovery->reason, sizeof(recovery->reason),
-                          err);
+    const enum status st = admin__sign_recovery(call, request->by, request->reason, recovery, err);
     if (st != STATUS_OK) { return st; }
     recovery->since = hlc_from_wall(node_core_wall_us(admin__core(call)));
     struct codec_writer w;
@@ -103,20 +107,25 @@ static void planned(struct node_recover_call *plan, enum status st, const char *
     }
 }
 
+bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
+                      struct catalog_gone *out) {
+    if (count > CATALOG_NODES_MAX) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes");
+        return false;
+    }
+    for (out->count = 0; out->count < count; out->count++) {
+        out->nodes[out->count].v = nodes[out->count];
+    }
+    return true;
+}
+
 void admin__shard_unsafe_recover(struct admin_call *call) {
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
-    if (request->n_gone > CATALOG_NODES_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes");
-        return;
-    }
     struct recovering *self = admin__alloc(call, sizeof(*self));
-    struct catalog_gone *gone = &self->plan.order.gone;
+    if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.order.gone)) { return; }
     self->call = call;
     self->plan.order.shard.v = request->shard;
     self->plan.done = planned;
-    for (; gone->count < request->n_gone; gone->count++) {
-        gone->nodes[gone->count].v = request->gone[gone->count];
-    }
     call->progress = self;
     call->version = 0;
     node_core_plan_recovery(admin__core(call), &self->plan);

@@ -144,6 +144,7 @@ lightcone_cc_library(
         "command_cluster_init.c",
         "command_cluster_settings.c",
         "command_cluster_status.c",
+        "command_cluster_unsafe_recover.c",
         "command_cluster_upgrade.c",
         "command_completion.c",
         "command_completion_fish.c",

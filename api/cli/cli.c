@@ -267,6 +267,13 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
     }
     text_add_string(&text, "\n");
     if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
+    if (cli->quorum_lost &&
+        (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
+         error->status == STATUS_UNKNOWN_OUTCOME)) {
+        text_add_string(&text,
+                        "  note: the node reaches no quorum. If the others are permanently lost: "
+                        "lightcone help cluster unsafe-recover\n");
+    }
     (void)fwrite(text.data, 1, text.size, cli->err);
     buf_deinit(&text);
 }

@@ -62,6 +62,7 @@ struct cli {
     const char *address;     // as given; NULL = not given
     const char *certs;       // likewise
     bool cut_off;            // the command has stopped because out is broken
+    bool quorum_lost;        // the node that was asked hears no majority, and no catalogue leader
     bool escapes;            // --escape
     uint64_t escaped_count;  // fields for a pipe that held a separator
     int write_error;         // errno of the first write to out that failed; 0 = none did

@@ -61,6 +61,7 @@ bool commands_stands_alone(const char *noun);
     X(cluster_status)        \
     X(cluster_settings)      \
     X(cluster_upgrade)       \
+    X(cluster_recover)       \
     X(node_list)             \
     X(node_show)             \
     X(node_skew)             \

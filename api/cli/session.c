@@ -138,6 +138,8 @@ static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
     ASSERT(status != NULL);
     bool initialized = status->initialized != 0;
     *out_version = status->cluster_version;
+    cli->quorum_lost = status->catalog_leader == 0 && status->n_away > 0 &&
+                       status->n_away >= status->node_live_count;
     lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
     if (initialized) { return CLI_OK; }
     return cli_fail(cli,

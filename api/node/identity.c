@@ -49,7 +49,7 @@ struct identity {
     bool founded;
     struct join_cluster cluster;  // when founded
     uint32_t needed_version;      // likewise; not below the cluster's
-    uint64_t support_ns;          // ends the file where programs need version 3
+    uint64_t support_ns;          // stored where programs need version 3
 };
 
 // --- Errors -------------------------------------------------------------------------------------
@@ -114,6 +114,7 @@ static void identity_encode(const struct identity *self, struct buf *out) {
     if (versioned && self->needed_version >= CLUSTER_VERSION_3) {
         codec_put_varint(&w, self->support_ns);
     }
+    if (versioned && !MUTANT(ORDER_VOLATILE)) { catalog_rebuild_put(&w, &self->cluster.rebuild); }
     ASSERT(w.status == STATUS_OK);
     const uint8_t format = versioned ? FORMAT_VERSION_VERSIONED : FORMAT_VERSION;
     enum status st = codec_seal(out, format, FORMAT_KIND, buf_slice(&payload));
@@ -145,6 +146,7 @@ static enum status identity_decode(struct identity *self, struct slice file) {
     uint8_t founded = codec_get_u8(&r);
     if (founded == 1) { get_cluster(&r, &cluster); }
     const uint64_t support_ns = needed >= CLUSTER_VERSION_3 ? codec_get_varint(&r) : 0;
+    if (needed >= CLUSTER_VERSION_REBUILD) { catalog_rebuild_get(&r, &cluster.rebuild); }
     if (kind != FORMAT_KIND || founded > 1 || incarnation == 0 || boot == 0) { codec_fail(&r); }
     st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
@@ -449,6 +451,13 @@ bool identity_cluster(const struct identity *self, struct join_cluster *out_clus
     return self->founded;
 }
 
+// Older binaries would not understand the order.
+static void require_version_for_rebuild(struct identity *self) {
+    if (self->cluster.rebuild.token != 0 && self->needed_version < CLUSTER_VERSION_REBUILD) {
+        self->needed_version = CLUSTER_VERSION_REBUILD;
+    }
+}
+
 enum status identity_found(struct identity *self, const struct join_cluster *cluster,
                            struct err *err) {
     ASSERT(cluster->self.v != 0);
@@ -462,6 +471,7 @@ enum status identity_found(struct identity *self, const struct join_cluster *clu
     }
     self->cluster = *cluster;
     self->needed_version = cluster->version;
+    require_version_for_rebuild(self);
     self->founded = true;
     enum status st = identity_store(self, err);
     if (st != STATUS_OK) { self->founded = false; }
@@ -505,5 +515,20 @@ enum status identity_keep_support(struct identity *self, uint64_t support_ns, st
     self->support_ns = support_ns;
     const enum status st = identity_store(self, err);
     if (st != STATUS_OK) { self->support_ns = before_ns; }
+    return st;
+}
+
+enum status identity_keep_rebuild(struct identity *self, const struct catalog_rebuild *order,
+                                  struct err *err) {
+    ASSERT(self->founded);
+    const struct catalog_rebuild before = self->cluster.rebuild;
+    const uint32_t needed_before = self->needed_version;
+    self->cluster.rebuild = *order;
+    require_version_for_rebuild(self);
+    const enum status st = identity_store(self, err);
+    if (st != STATUS_OK) {
+        self->cluster.rebuild = before;
+        self->needed_version = needed_before;
+    }
     return st;
 }

@@ -53,6 +53,9 @@ uint64_t identity_support_ns(const struct identity *self);
 // Keeps another one, as identity_keep_versions does. From version 3 of the cluster on.
 NODISCARD enum status identity_keep_support(struct identity *self, uint64_t support_ns,
                                             struct err *err);
+// Stores the order to rebuild the cluster, likewise, and raises the needed version with it.
+NODISCARD enum status identity_keep_rebuild(struct identity *self,
+                                            const struct catalog_rebuild *order, struct err *err);
 // Writes down the cluster, durably before it returns. ALREADY_EXISTS when there is one, IO or
 // NO_SPACE when the disk refuses; the identity is as before then.
 NODISCARD enum status identity_found(struct identity *self, const struct join_cluster *cluster,

@@ -67,6 +67,7 @@ void join_welcome_encode(struct codec_writer *w, const struct join_cluster *clus
         codec_put_u64(w, cluster->members[i].incarnation);
         put_text(w, cluster->members[i].peer_address);
     }
+    catalog_rebuild_put(w, &cluster->rebuild);
 }
 
 bool join_get_versions(struct codec_reader *r, struct join_cluster *out) {
@@ -103,6 +104,7 @@ enum status join_welcome_decode(struct slice body, struct join_cluster *out) {
         if (member->id.v == 0) { codec_fail(&r); }
     }
     cluster.member_count = (uint32_t)count;
+    catalog_rebuild_get(&r, &cluster.rebuild);
     enum status st = codec_finish(&r);
     if (st == STATUS_OK) { *out = cluster; }
     return st;

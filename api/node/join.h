@@ -9,6 +9,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 
 // A founding member: one of the catalogue's group.
 struct join_member {
@@ -25,6 +26,7 @@ struct join_cluster {
     struct join_member members[SHARD_REPLICAS_MAX];
     uint32_t founded_version;  // of the cluster (cluster_version.h) when it was founded; from 1
     uint32_t version;          // the highest that this node has seen; not below founded_version
+    struct catalog_rebuild rebuild;
 };
 
 // JOIN carries the asker as it describes itself; its id is 0. An uninitialised receiver remembers

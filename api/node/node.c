@@ -259,7 +259,9 @@ static void on_catalog_changed(void *ctx) {
     const struct catalog *catalog = node_core_catalog(self->core);
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
-        if (node_id_equal(node->id, self->self.id) || node->fenced) { continue; }
+        if (node_id_equal(node->id, self->self.id) || node__is_removed(self, node->id)) {
+            continue;
+        }
         enum status st = transport_set_peer(self->transport, node->id, node->peer_address);
         if (st == STATUS_OK) {
             st = transport_set_peer_incarnation(self->transport, node->id, node->incarnation);
@@ -284,7 +286,9 @@ static void set_members(struct node *self) {
     transport_set_identity(self->transport, &identity);
     for (uint32_t i = 0; i < self->cluster.member_count; i++) {
         const struct join_member *member = &self->cluster.members[i];
-        if (node_id_equal(member->id, self->cluster.self)) { continue; }
+        if (node_id_equal(member->id, self->cluster.self) || node__is_removed(self, member->id)) {
+            continue;
+        }
         enum status st = transport_set_peer(self->transport, member->id, member->peer_address);
         if (st != STATUS_OK) {
             LOG_WARN("node.peer.address", LOG_U64("node", member->id.v), LOG_STATUS("status", st));
@@ -309,6 +313,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.spoken_version = node_spoken_version(self);
     config.needed_version = identity_needed_version(self->identity);
     config.support_record_ns = identity_support_ns(self->identity);
+    config.rebuild = self->cluster.rebuild;
     config.env = &self->machine;
     config.trace_events = NODE_TRACE_EVENTS;
     config.tells_waits = true;
@@ -436,7 +441,8 @@ static enum status open_transport(struct node *self, struct err *err) {
                      .on_closed = node__on_join_closed,
                      .on_peer = node__on_peer,
                      .on_address = node__on_address,
-                     .on_refused = node__on_refused},
+                     .on_refused = node__on_refused,
+                     .is_removed = node__is_removed},
         .listen_address = self->options.peer_listen,
         .advertise_address = self->options.peer_advertise,
         .insecure = self->options.insecure,

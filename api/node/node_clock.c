@@ -119,6 +119,10 @@ uint64_t node_core_certificate_time_us(struct node_core *self) {
     return self->time.was_confirmed ? self->time.time_us : self->time.wall_us;
 }
 
+uint64_t node_core_machine_time_us(const struct node_core *self) {
+    return env_wall_us(self->outer);
+}
+
 void node_core__clock_init(struct node_core *self) {
     self->outer = self->config.env;
     self->env = (struct env){

@@ -21,6 +21,8 @@ bool node_core_clock_trust(struct node_core *self);
 // The time for checking peers' certificates. After a boot it is the machine's: by a lagging time,
 // a renewed certificate would not be valid yet, and no peer could ever confirm the clock.
 uint64_t node_core_certificate_time_us(struct node_core *self);
+// The machine's clock, confirmed or not.
+uint64_t node_core_machine_time_us(const struct node_core *self);
 
 // A log_hlc_fn of a struct node_core.
 uint64_t node_core_log_hlc(void *core, uint64_t stamped);

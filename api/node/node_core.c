@@ -255,6 +255,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
             goto fail;
         }
     }
+    node_core__rebuild_resume(self);
     self->catalog_dirty = true;
     *out_core = self;
     return STATUS_OK;
@@ -265,6 +266,7 @@ fail:
 
 void node_core_destroy(struct node_core *self) {
     node_core__recoveries_end(self);
+    timer_stop(&self->timers, &self->rebuild.timer);
     timer_stop(&self->timers, &self->erase.timer);
     node_core__streams_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
@@ -327,6 +329,7 @@ static void take_catalog(struct node_core *self) {
 enum status node_core_on_message(struct node_core *self, struct node_id from,
                                  enum peer_message_type type, struct bytes *owner,
                                  struct slice body) {
+    if (node_core__rebuild_ignores(self, from)) { return STATUS_OK; }
     if (catalog_node_is_gone(self->catalog, from) && !MUTANT(RECOVER_UNFENCED)) {
         return STATUS_OK;
     }

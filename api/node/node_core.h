@@ -13,6 +13,7 @@
 
 #include "api/node/node_watchdog.h"
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 #include "dataplane/port/job.h"
 #include "dataplane/replica/replica_brake.h"
 #include "dataplane/replica/replica_members.h"
@@ -73,6 +74,7 @@ struct node_core_config {
     struct hlc_ts clock_floor;         // timestamps up to here may have been used; HLC_ZERO = none
     struct node_watchdog_config disk;  // thresholds of syncs of the raft log; 0 = the defaults
     struct replica_brake_limits admission;  // stop 0 = the defaults
+    struct catalog_rebuild rebuild;         // the latest durable order (node_rebuild.h)
     struct dispatch_limits dispatch;
     struct changes_limits changes;
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.

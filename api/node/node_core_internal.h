@@ -63,6 +63,15 @@ struct node_seal {
     uint32_t in_flight;
 };
 
+enum node_rebuild_phase { NODE_REBUILD_NONE, NODE_REBUILD_STORING, NODE_REBUILD_RUNNING };
+
+struct node_rebuild {
+    struct replica_proposal proposal;  // first
+    bool proposed;
+    enum node_rebuild_phase phase;
+    struct timer timer;
+};
+
 struct node_core {
     struct node_core_config config;  // its env is the one below
     const struct env *outer;         // as given
@@ -120,6 +129,7 @@ struct node_core {
     struct node_seal seal;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
+    struct node_rebuild rebuild;
     uint64_t gossip_due_ns;
     uint64_t told_version;  // of the catalogue: the latest that this node said it holds
     struct node_heard heard[CATALOG_NODES_MAX];
@@ -249,6 +259,16 @@ enum status node_core__on_recover(struct node_core *self, struct node_id from, s
 // Has the replica here go on alone, if the catalogue orders that.
 void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
 void node_core__recoveries_end(struct node_core *self);
+
+// node_rebuild.c
+// Continues config.rebuild, if that is this node's order and unfinished.
+void node_core__rebuild_resume(struct node_core *self);
+bool node_core__rebuild_ignores(const struct node_core *self, struct node_id peer);
+// Returns whether the replica is complete, and has ever received an entry.
+bool node_core__has_copy(const struct replica *replica);
+// Returns false for an entry that is truncated or unreadable. The caller unrefs it.
+bool node_core__read_entry(const struct node_core *self, struct shard_id shard, uint64_t index,
+                           struct log_entry *out);
 
 // node_split.c
 void node_core__splits_create(struct node_core *self);

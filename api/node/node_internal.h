@@ -87,6 +87,14 @@ struct node_support_job {
     bool running;
 };
 
+struct node_rebuild_job {
+    struct worker_job job;
+    struct node *node;
+    struct catalog_rebuild order;
+    struct err result;
+    bool running;
+};
+
 struct node_peers_job {
     struct worker_job job;
     struct node *node;
@@ -152,6 +160,7 @@ struct node {
     struct node_mark_job mark_job;
     struct node_versions_job versions_job;
     struct node_support_job support_job;
+    struct node_rebuild_job rebuild_job;
     enum node_disk_state disk;  // as told to the log
     enum replica_room room;
     bool many_files;  // beside the limit; as told to the log
@@ -192,7 +201,8 @@ enum status node__start_core(struct node *self, struct err *err);
 // node_peers.c
 void node__on_peer(void *ctx, struct node_id peer, bool is_up);
 void node__on_address(void *ctx);
-void node__on_refused(void *ctx, enum transport_refusal refusal);
+bool node__is_removed(void *ctx, struct node_id node);
+void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal refusal);
 enum status node__on_addresses(struct node *self, struct node_id from, struct slice body);
 // What the data directory remembers of where the others were.
 void node__peers_load(struct node *self);

@@ -8,6 +8,7 @@
 // difference. Reports are idempotent, so they are simply repeated until the catalogue shows them.
 
 #include "api/node/node_core_internal.h"
+#include "api/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -112,6 +113,7 @@ static void report_next(struct node_core *self, uint64_t now_ns) {
 void node_core__members_on_time(struct node_core *self, uint64_t now_ns) {
     if (self->watch_count == 0 || now_ns < self->watch_due_ns) { return; }
     self->watch_due_ns = now_ns + WATCH_INTERVAL_NS;
+    if (node_core_is_rebuilding(self)) { return; }
     for (uint32_t i = 0; i < self->watch_count;) {
         struct node_watch watch = self->watches[i];
         if (!is_watchable(self, watch.shard)) {

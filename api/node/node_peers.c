@@ -17,6 +17,7 @@
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 #include <fcntl.h>
@@ -158,7 +159,18 @@ _Noreturn static void stop_as_gone(const struct node *self) {
           self->self.id.v, self->data_dir);
 }
 
-void node__on_refused(void *ctx, enum transport_refusal refusal) {
+bool node__is_removed(void *ctx, struct node_id node) {
+    const struct node *self = ctx;
+    return catalog_rebuild_is_former(&self->cluster.rebuild, node) ||
+           (self->core != NULL && catalog_node_is_gone(node_core_catalog(self->core), node));
+}
+
+void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal refusal) {
+    // A refusal does not name its sender. In a rebuilt cluster, a seed may be a former peer.
+    const struct node *self = ctx;
+    const bool distrusted =
+        peer.v == 0 ? self->cluster.rebuild.token != 0 : node__is_removed(ctx, peer);
+    if (distrusted && !MUTANT(FORMER_PEER_STOPS)) { return; }
     bool is_old = refusal == TRANSPORT_REFUSAL_OLD_BOOT || refusal == TRANSPORT_REFUSAL_OLD_COPY;
     if (is_old) { stop_as_old_copy(ctx); }
     if (refusal == TRANSPORT_REFUSAL_REMOVED) { stop_as_gone(ctx); }
@@ -323,8 +335,10 @@ static void prune(struct node *self) {
     const struct catalog *catalog = node_core_catalog(self->core);
     self->peers.is_pruned = true;
     if (catalog_node_is_gone(catalog, self->self.id)) { stop_as_gone(self); }
-    for (struct node_id node = {1}; node.v < catalog_node_next(catalog); node.v++) {
-        if (!catalog_node_is_gone(catalog, node)) { continue; }
+    const uint32_t first_new = self->cluster.rebuild.first_new_node;
+    for (struct node_id node = {1}; node.v < catalog_node_next(catalog) || node.v < first_new;
+         node.v++) {
+        if (!node__is_removed(self, node)) { continue; }
         transport_remove_peer(self->transport, node);
         node_origins_remove(&self->peers.origins, node);
     }

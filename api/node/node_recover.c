@@ -291,7 +291,8 @@ void node_core_plan_recovery(struct node_core *self, struct node_recover_call *c
     struct err err;
     enum status st = catalog_gone_check(self->catalog, &call->order.gone, &err);
     if (st == STATUS_OK && shard_id_equal(call->order.shard, SHARD_CATALOG)) {
-        st = err_set(&err, STATUS_FAILED_PRECONDITION, "the catalogue cannot be recovered");
+        st = err_set(&err, STATUS_FAILED_PRECONDITION,
+                     "this is the catalogue: see `lightcone help cluster unsafe-recover`");
     }
     if (st != STATUS_OK) {
         call->done(call, st, err.message);

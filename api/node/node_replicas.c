@@ -10,6 +10,7 @@
 // - One without it that was split off waits while a whole replica here holds its first key. Else it
 //   is hollow.
 #include "api/node/node_core_internal.h"
+#include "api/node/node_rebuild.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -17,12 +18,18 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
+// A replica that has moved to the lost nodes is the last copy of its shard.
+static bool keeps_all_replicas(const struct node_core *self) {
+    return node_core_is_rebuilding(self) && !MUTANT(REBUILD_REMOVES);
+}
+
 // A committed configuration without this incarnation, not earlier than the one that was to bring
 // it: it has been removed, or its addition was rolled back, and it is gone for good, whatever
 // became of the messages that would have told it.
 bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
                            uint64_t incarnation) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
+    if (keeps_all_replicas(self)) { return false; }
     return at->config_epoch >= incarnation && (mine == NULL || mine->incarnation > incarnation);
 }
 
@@ -50,6 +57,7 @@ static uint64_t incarnation_here(struct node_core *self, const struct shard_desc
     struct log_bounds bounds = bounds_of(self, at->id);
     uint64_t wanted = mine == NULL ? 0 : mine->incarnation;
     uint64_t written = written_by(&bounds);
+    if (keeps_all_replicas(self) && written > bounds.removed_incarnation) { return written; }
     uint64_t here = written > wanted ? written : wanted;
     return here > bounds.removed_incarnation ? here : 0;
 }

@@ -45,6 +45,7 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
 // Counts no node that is dead or decommissioned, and of those that the catalogue lacks only the
 // founders.
 static bool counts(const struct node_core *self, struct node_id node) {
+    if (catalog_rebuild_is_former(&self->config.rebuild, node)) { return false; }
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known != NULL) {
         return known->state != CATALOG_NODE_DECOMMISSIONED && known->state != CATALOG_NODE_DEAD;

@@ -210,6 +210,15 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     }
 }
 
+// The missing leader is the critical finding; this one only shows the way out.
+static void check_quorum(struct node_verdict *self, struct node_core *core) {
+    const struct shard_descriptor *group = catalog_shard(node_core_catalog(core), SHARD_CATALOG);
+    if (self->local || group == NULL || !node_health_is_lost(core, group)) { return; }
+    report(self, NODE_CHECK_NODES, NODE_NOTICE,
+           "the catalogue has no quorum; if the other nodes are permanently lost, "
+           "see `lightcone help cluster unsafe-recover`");
+}
+
 // --- What only this node knows
 
 static void check_replicas(struct node_verdict *self, struct node *node,
@@ -292,6 +301,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     if (!self->local) { check_peers(self, node); }
     check_node(self, node->core, node->self.id);
     if (!self->local) { check_shards(self, catalog, survey); }
+    check_quorum(self, node->core);
     check_replicas(self, node, survey);
     check_fences(self, catalog, survey);
     check_time(self, node);

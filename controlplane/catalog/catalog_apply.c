@@ -150,6 +150,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_RECOVER_SHARD) {
         return catalog__apply_recover(self, &command->recover, err);
     }
+    if (command->kind == CATALOG_REBUILD) {
+        return catalog__apply_rebuild(self, &command->rebuild, err);
+    }
     return catalog__apply_alter_keyspace(self, &command->alter_keyspace, err);
 }
 
@@ -223,6 +226,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_ALTER_KEYSPACE:
         case CATALOG_RETIRE_KEYSPACE:
         case CATALOG_RECOVER_SHARD:
+        case CATALOG_REBUILD:
             st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;

@@ -166,6 +166,9 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     } else if (kind == CATALOG_RECOVER_SHARD) {
         out->kind = CATALOG_RECOVER_SHARD;
         catalog__recover_decode(&r, &out->recover);
+    } else if (kind == CATALOG_REBUILD) {
+        out->kind = CATALOG_REBUILD;
+        catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {
         out->kind = CATALOG_CHANGE_ACCESS;
         catalog__access_change_decode(&r, &out->access);
@@ -185,6 +188,8 @@ void catalog__command_deinit(struct catalog__command *self) {
     self->splits = NULL;
     mem_free(self->steer);
     self->steer = NULL;
+    if (self->rebuild.shards != NULL) { shard_map_destroy(self->rebuild.shards); }
+    self->rebuild.shards = NULL;
 }
 
 enum status catalog_result_decode(struct slice encoded, struct catalog_result *out) {

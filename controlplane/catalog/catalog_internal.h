@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
@@ -103,6 +104,10 @@ struct catalog__report_split {
     uint64_t epoch;
     struct shard_split split;
 };
+struct catalog__rebuild {
+    struct catalog_rebuild order;
+    struct shard_map *shards;  // owned; applying adds to it
+};
 struct catalog__command {
     enum catalog_command_kind kind;
     struct catalog__report_split report_split;
@@ -119,6 +124,7 @@ struct catalog__command {
     struct catalog_alter_keyspace alter_keyspace;
     struct catalog_retire retire;
     struct catalog_recover recover;
+    struct catalog__rebuild rebuild;
     struct catalog_access_change access;
     struct catalog_steer *steer;  // owned
     struct slice *splits;         // owned; views into the input
@@ -204,9 +210,17 @@ NODISCARD enum status catalog__apply_access(struct catalog *self,
                                             struct catalog_receipt *out, struct err *err);
 
 // --- Recovery (catalog_recover.c) ---------------------------------------------------------------
+void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
+                         const struct shard_recovery *recovery);
 void catalog__recover_decode(struct codec_reader *r, struct catalog_recover *out);
 NODISCARD enum status catalog__apply_recover(struct catalog *self,
                                              const struct catalog_recover *command,
+                                             struct err *err);
+
+// --- Rebuilding (catalog_rebuild.c) -------------------------------------------------------------
+void catalog__rebuild_decode(struct codec_reader *r, struct catalog__rebuild *out);
+NODISCARD enum status catalog__apply_rebuild(struct catalog *self,
+                                             const struct catalog__rebuild *command,
                                              struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------

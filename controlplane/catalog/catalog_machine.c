@@ -651,3 +651,18 @@ void catalog_machine_destroy(struct catalog_machine *self) {
 const struct state_machine *catalog_machine_port(struct catalog_machine *self) {
     return &self->port;
 }
+
+struct catalog *catalog_machine_copy(const struct catalog_machine *self) {
+    if (self->state != self->config.catalog) { return NULL; }
+    struct catalog *copy = catalog_create();
+    struct buf delta;
+    struct codec_writer w;
+    buf_init(&delta, INT32_MAX);
+    codec_writer_init(&w, &delta);
+    catalog_encode_delta(self->state, 0, &w);
+    ASSERT(w.status == STATUS_OK);
+    const enum status st = catalog_apply_delta(copy, buf_slice(&delta));
+    ASSERT(st == STATUS_OK);
+    buf_deinit(&delta);
+    return copy;
+}

@@ -50,7 +50,8 @@ enum status catalog_gone_check(const struct catalog *catalog, const struct catal
     }
     if (margins[0] > 0 && margins[1] > 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "the catalogue has no majority without these nodes, and cannot be recovered");
+                   "the catalogue has no majority without these nodes: "
+                   "see `lightcone help cluster unsafe-recover`");
 }
 
 void catalog_recover_encode(struct codec_writer *w, const struct catalog_recover *self) {
@@ -92,35 +93,28 @@ static enum status check(const struct catalog *self, const struct shard_descript
     return STATUS_OK;
 }
 
-static void fence(struct catalog *self, const struct catalog_recover *command) {
+void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
+                         const struct shard_recovery *recovery) {
     static_assert(SHARD_RECOVERY_BY_SIZE == (int)CATALOG_BY_SIZE, "one size for a name");
+    node->fenced = true;
+    node->state = CATALOG_NODE_DECOMMISSIONED;
+    node->intent = (struct catalog_intent){.since = recovery->since};
+    memcpy(node->intent.by, recovery->by, sizeof(node->intent.by));
+    node->version = self->version;
+}
+
+static void fence(struct catalog *self, const struct catalog_recover *command) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct catalog_node *node = &self->nodes[i];
         if (node->fenced || !catalog_gone_has(self, &command->gone, node->id)) { continue; }
-        node->fenced = true;
-        node->state = CATALOG_NODE_DECOMMISSIONED;
-        node->intent = (struct catalog_intent){.since = command->recovery.since};
-        memcpy(node->intent.by, command->recovery.by, sizeof(node->intent.by));
-        node->version = self->version;
+        catalog__fence_node(self, node, &command->recovery);
     }
-}
-
-static struct bytes *record_of(const struct shard_recovery *recovery) {
-    struct buf buf;
-    struct codec_writer w;
-    buf_init(&buf, SHARD_RECOVERY_SIZE_MAX);
-    codec_writer_init(&w, &buf);
-    shard_recovery_encode(&w, recovery);
-    ASSERT(w.status == STATUS_OK);
-    struct bytes *record = bytes_copy(buf_slice(&buf));
-    buf_deinit(&buf);
-    return record;
 }
 
 enum status catalog__apply_recover(struct catalog *self, const struct catalog_recover *command,
                                    struct err *err) {
     const struct shard_descriptor *shard = catalog_shard(self, command->shard);
-    struct bytes *record = record_of(&command->recovery);
+    struct bytes *record = shard_recovery_record(&command->recovery);
     const bool repeated =
         shard != NULL && slice_equal(bytes_slice(shard->recovery), bytes_slice(record));
     enum status st = repeated ? STATUS_OK : check(self, shard, command, err);

@@ -25,6 +25,7 @@ enum cluster_version {
 
     // From version 11 on, code names the feature that it needs.
     CLUSTER_VERSION_FENCE = CLUSTER_VERSION_11,            // in-place restores, sealed keyspaces
+    CLUSTER_VERSION_REBUILD = CLUSTER_VERSION_11,          // a rebuild itself upgrades to it
     CLUSTER_VERSION_BURY = CLUSTER_VERSION_11,             // Outbox.Amend makes dead letters
     CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation
     CLUSTER_VERSION_BACKUP_RECORDS = CLUSTER_VERSION_11,   // journals, exports and imports

@@ -74,6 +74,14 @@
     X(ERASE_UNGUARDED, 51, "a late order erases a keyspace that was restored")                 \
     X(ERASE_OPEN_ONLY, 60, "a node erases only the replicas that are open")                    \
     X(RECOVER_OLD_EPOCH, 52, "a recovery counts on from the survivor's own epoch and term")    \
+    X(ORDER_VOLATILE, 52, "a restart forgets the order to rebuild the cluster")                \
+    X(APPLIED_ONLY, 52, "a survivor drops the entries that it has not applied")                \
+    X(IDS_SAME, 52, "a rebuilt cluster reuses ids that lost nodes gave out")                   \
+    X(REBUILD_WHILE_HEARD, 52, "a cluster is rebuilt while a peer is heard")                   \
+    X(REBUILD_NOT_FIRST, 52, "commands pass a rebuild that is under way")                      \
+    X(REBUILD_REMOVES, 52, "the old catalogue removes a survivor's last copy")                 \
+    X(FORMER_PEER_HEARD, 54, "a rebuilt cluster listens to former peers")                      \
+    X(FORMER_PEER_STOPS, 54, "a former peer's refusal stops the survivor")                     \
     X(RECOVER_UNFENCED, 54, "a node that was given up is still listened to")                   \
     X(BY_MEAN, 54, "a replica goes from above the mean to below it, whatever it weighs")       \
     X(STARVED, 54, "balance fills only the emptiest node, even one that a policy keeps empty") \

@@ -228,7 +228,7 @@ struct replica_table {
 
     struct replica_halves *halves;  // of this turn's splits, in order
     bool removal_waits;             // for a flush (replica__may_go)
-
+    bool holds_proposals;
     uint64_t sequence_high;  // largest log sequence of any replica that was removed
 
     // Snapshots.

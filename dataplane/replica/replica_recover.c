@@ -26,7 +26,8 @@ static struct log_entry lone_entry(const struct replica *self, uint64_t epoch) {
     codec_writer_init(&w, &encoded);
     raft_membership_encode(&w, &members);
     ASSERT(w.status == STATUS_OK);
-    struct log_entry entry = {.index = raft_last_index(self->raft) + 1,
+    const uint64_t last = MUTANT(APPLIED_ONLY) ? self->applied : raft_last_index(self->raft);
+    struct log_entry entry = {.index = last + 1,
                               .term = raft_term(self->raft) +
                                       (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
                               .shard_epoch = self->descriptor.epoch,
@@ -59,11 +60,20 @@ enum status replica_table_go_alone(struct replica_table *self,
     ASSERT(entry.index > f.commit);
     ASSERT(hard.incarnation > replica->incarnation);
     replica__close(replica);
-    const struct log_write write = {descriptor->id, ++self->sequence_high, .hard_state = &hard,
-                                    .entries = &entry, .entry_count = 1};
+    const struct log_write write = {
+        descriptor->id,
+        ++self->sequence_high,
+        .truncate_from = MUTANT(APPLIED_ONLY) && entry.index <= f.last ? entry.index : 0,
+        .hard_state = &hard,
+        .entries = &entry,
+        .entry_count = 1};
     self->config.log->submit(self->config.log->ctx, &write, 1);
     LOG_WARN("replica.goes_alone", LOG_U64("shard", descriptor->id.v),
              LOG_U64("last", entry.index - 1), LOG_U64("config_epoch", order->epoch));
     log_entry_unref(&entry);
     return replica_table_open_as(self, descriptor, order->epoch, false);
+}
+
+void replica_table_hold_proposals(struct replica_table *self, bool hold) {
+    self->holds_proposals = hold;
 }

@@ -18,3 +18,6 @@ uint64_t replica_last_term(const struct replica *self);
 NODISCARD enum status replica_table_go_alone(struct replica_table *self,
                                              const struct shard_descriptor *descriptor,
                                              const struct shard_recovery *order);
+
+// While they are held, every leader on this node answers proposals with UNAVAILABLE.
+void replica_table_hold_proposals(struct replica_table *self, bool hold);

@@ -2,6 +2,8 @@
 // A descriptor holds the record encoded, so a shard that was never recovered pays one pointer.
 #include "dataplane/shard/shard_recovery.h"
 
+#include "dataplane/base/assert.h"
+
 #include <string.h>
 
 void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self) {
@@ -13,6 +15,18 @@ void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *
     codec_put_u64(w, self->since.v);
     codec_put_slice(w, slice_from_string(self->by));
     codec_put_slice(w, slice_from_string(self->reason));
+}
+
+struct bytes *shard_recovery_record(const struct shard_recovery *self) {
+    struct buf buf;
+    struct codec_writer w;
+    buf_init(&buf, SHARD_RECOVERY_SIZE_MAX);
+    codec_writer_init(&w, &buf);
+    shard_recovery_encode(&w, self);
+    ASSERT(w.status == STATUS_OK);
+    struct bytes *record = bytes_copy(buf_slice(&buf));
+    buf_deinit(&buf);
+    return record;
 }
 
 static void get_text(struct codec_reader *r, char *out, size_t size) {

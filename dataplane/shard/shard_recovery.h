@@ -31,6 +31,8 @@ struct shard_recovery {
 
 void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self);
 void shard_recovery_decode(struct codec_reader *r, struct shard_recovery *out);
+// Returns the record for a descriptor. The caller unrefs it.
+struct bytes *shard_recovery_record(const struct shard_recovery *self);
 // Returns false for a shard without a record.
 bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recovery *out);
 // Returns true, with the order, while the survivor has not reported.

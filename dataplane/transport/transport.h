@@ -56,8 +56,10 @@ struct transport_handlers {
     void (*on_peer)(void *ctx, struct node_id peer, bool is_up);
     // transport_address_at tells something new: a peer announced another address. May be NULL.
     void (*on_address)(void *ctx);
-    // Another node refuses this one. May be NULL.
-    void (*on_refused)(void *ctx, enum transport_refusal refusal);
+    // Another node refuses this one. `peer` is the node that was dialled, or 0. May be NULL.
+    void (*on_refused)(void *ctx, struct node_id peer, enum transport_refusal refusal);
+    // Whether to refuse a node as removed, even one that was never a peer. May be NULL.
+    bool (*is_removed)(void *ctx, struct node_id node);
 };
 
 // Where a node announced to be.

@@ -104,6 +104,10 @@ static enum transport_refusal judge(struct transport_connection *conn,
                                          .removed = peer->removed,
                                          .version_min = self->version_min};
     }
+    const struct transport_handlers *handlers = &self->config.handlers;
+    if (handlers->is_removed != NULL && handlers->is_removed(handlers->ctx, theirs->node)) {
+        known.removed = true;
+    }
     return transport_hello_judge(&self->hello, theirs, &known);
 }
 
@@ -190,8 +194,9 @@ static void hear_refusal(struct transport_connection *conn, struct slice body) {
                  LOG_STR("reason", transport_refusal_name(refusal)), LOG_SLICE("text", text));
     }
     const struct transport_handlers *handlers = &conn->transport->config.handlers;
+    const struct node_id peer = {conn->peer != NULL ? conn->peer->node.v : 0};
     transport__connection_close(conn, transport_refusal_status(refusal), NULL);
-    if (handlers->on_refused != NULL) { handlers->on_refused(handlers->ctx, refusal); }
+    if (handlers->on_refused != NULL) { handlers->on_refused(handlers->ctx, peer, refusal); }
 }
 
 void transport__handshake_frame(struct transport_connection *conn, struct slice payload) {

@@ -64,6 +64,10 @@ SLOW = {
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
+    "rebuild_test": [
+        "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
+        "RebuildTest.test_users_a_kill_after_the_commit_point_and_a_second_recovery",
+    ],
     "regions_test": [
         "DataTest",
         "FeaturesTest",
@@ -110,6 +114,7 @@ exports_files(
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",
+        "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",
     ],

@@ -162,7 +162,7 @@ ROWS = [
     *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "TopicList")),
     *((ADMIN + name, OPERATORS, b"") for name in (
         "NodeList", "NodeShow", "NodeSkew", "OpList", "ShardList", "ShardShow", "ShardHeat", "ShardTroubles", "TxnList", "TxnWhy", "TxnTrace",
-        "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover")),
+        "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover", "ClusterUnsafeRecover")),
     (ADMIN + "NodeChange", OPERATORS, pb.NodeChangeRequest(nodes=[NONE], action=pb.NODE_ACTION_DRAIN, plan=True)),
     (ADMIN + "ShardPlace", OPERATORS, pb.ShardPlaceRequest(shard=NONE, plan=True)),
     (ADMIN + "ShardPlace", ADMINS, pb.ShardPlaceRequest(shard=NONE, plan=True).SerializeToString() + b"\x28\x00"),  # plan is taken back
@@ -171,6 +171,7 @@ ROWS = [
     (ADMIN + "ClusterSettings", ADMINS, pb.ClusterSettingsRequest(set=[pb.Setting(name="none", value="1")])),
     (ADMIN + "ShardRetain", ADMINS, pb.ShardRetainRequest(pin=pb.Pin())),
     (ADMIN + "ShardRetain", ADMINS, pb.ShardRetainRequest(release=1)),
+    (ADMIN + "ClusterUnsafeRecover", ADMINS, pb.ClusterUnsafeRecoverRequest(confirm=1)),
     (ADMIN + "ShardUnsafeRecover", ADMINS, pb.ShardUnsafeRecoverRequest(shard=NONE, confirm=1)),
     *((ADMIN + name, ADMINS, b"") for name in (
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",

@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
@@ -266,6 +267,21 @@ static void put_command(struct buf *out, struct buf *command) {
     buf_reset(command);
 }
 
+static void encode_rebuild(struct codec_writer *w) {
+    const struct catalog_rebuild order = {
+        1, CATALOG_REBUILD_NODE_LEAP, {{1}, 1, .epoch = SHARD_RECOVERY_LEAP}};
+    struct shard_descriptor shard = {{99},
+                                     bytes_copy(SLICE_LITERAL("\0\0\0\1k")),
+                                     bytes_copy(SLICE_LITERAL("\0\0\0\1m")),
+                                     .epoch = 3,
+                                     .split_off = true};
+    struct shard_map *kept = shard_map_create();
+    catalog_rebuild_keep(kept, &shard, &order.recovery);
+    catalog_rebuild_encode(w, &order, kept);
+    shard_map_destroy(kept);
+    shard_descriptor_deinit(&shard);
+}
+
 static void seed_catalog(const struct fuzz_seeds *seeds) {
     struct buf buf;
     struct buf command;
@@ -320,6 +336,8 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
                                            .replicas = {{{4}, SHARD_VOTER, 2, false}}});
     put_command(&buf, &command);
     catalog_cancel_shard_encode(&w, &(struct catalog_cancel_shard){.shard = shard});
+    put_command(&buf, &command);
+    encode_rebuild(&w);
     put_command(&buf, &command);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&command);

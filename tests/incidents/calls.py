@@ -156,6 +156,7 @@ def admin(side: Side, method: str) -> str:
         "ShardPlace": {"shard": 18, "voters": [1]},
         "ShardCancel": {"shard": 19},
         "ShardUnsafeRecover": {"shard": 16, "gone": [1, 2] if side.node.number == 3 else [3]},
+        "ClusterUnsafeRecover": {"gone": [1, 2] if side.node.number == 3 else [3]},
         "ShardSplit": {"shard": 17, "key": b"x"},
         "ShardRetain": {"keyspace_id": 1},
         "ShardTransferLeader": {"shard": 16, "target_node": 2},

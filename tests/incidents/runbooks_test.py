@@ -250,9 +250,13 @@ class RunbooksTest(unittest.TestCase):
             put(node[1], "shop", b"bob", b"late", PATIENCE_S)
             self.lose(cluster, b"bob", b"late", node[2], node[3])
             book.look("cluster status")
-            book.act("kv scan")
-            rescued = {row["key"]: row["value"] for row in json.loads((book.folder / "rescued.json").read_text())["rows"]}
+            book.act("kv export")
+            rescued = {row["key"]: row["value"] for row in map(json.loads, (book.folder / "rescued.jsonl").read_text().splitlines())}
             self.assertEqual(rescued, {"alice": "paid", "bob": "late"})
+            book.variables["PLAN"] = re.search(r"--confirm (\w+)", book.look("cluster unsafe-recover"))[1]
+            book.act("--force")
+            self.assertEqual(get(node[1], "shop", b"bob", PATIENCE_S), b"late")
+            put(node[1], "shop", b"carol", b"new", PATIENCE_S)
         with Cluster() as new:
             book.variables["NEW"] = new.found(deadline=PATIENCE_S).nodes[0].rpc
             book.act("backup restore")

@@ -358,6 +358,19 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "rebuild_test",
+    size = "medium",
+    srcs = ["rebuild_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//api/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",

@@ -94,6 +94,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.founded_version = config.cluster_version = CLUSTER_VERSION_MAX;
     config.env = &at->env;
     config.clock_floor = at->mark;
+    config.rebuild = at->rebuild;
     config.data = at->data_engine;
     config.log = at->log;
     if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
@@ -112,12 +113,13 @@ void fleet_stop(struct fleet *self, uint32_t node) {
     sim_engine_crash_at(at->data_engine, sim_engine_durable(at->data_engine));
 }
 
-static uint32_t add(struct fleet *self) {
+static uint32_t add(struct fleet *self, uint32_t through) {
     ASSERT(self->count < FLEET_IDS_MAX);
     struct fleet_node *node = &self->nodes[++self->count];
     *node = (struct fleet_node){
         self, {self->count}, .flushes = true, .random = (uint64_t)self->count << 40};
     node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL};
+    node->rebuild = self->nodes[through].rebuild;
     node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
     node->data_engine = sim_engine_create(&(struct sim_engine_options){0, true});
     fleet_start(self, self->count);
@@ -131,7 +133,7 @@ struct fleet *fleet_create(uint32_t founders) {
     buf_init(&self->payload, BUF_SIZE_MAX);
     buf_init(&self->answer, BUF_SIZE_MAX);
     while (self->count < founders) {
-        (void)add(self);
+        (void)add(self, 0);
     }
     fleet_run(self, CALL_MS);
     return self;
@@ -139,6 +141,7 @@ struct fleet *fleet_create(uint32_t founders) {
 
 void fleet_destroy(struct fleet *self) {
     for (uint32_t id = 1; id <= self->count; id++) {
+        if (self->nodes[id].fleet == NULL) { continue; }
         if (self->nodes[id].core != NULL) { fleet_stop(self, id); }
         engine_close(self->nodes[id].log_engine);
         engine_close(self->nodes[id].data_engine);
@@ -170,7 +173,8 @@ static uint64_t cpu_ns(const struct fleet *self) {
 
 static void deliver(struct fleet *self, struct fleet_letter letter) {
     struct fleet_node *to = &self->nodes[letter.to];
-    if (to->core != NULL && to->side == self->nodes[letter.from].side) {
+    if (to->core != NULL && to->side == self->nodes[letter.from].side &&
+        to->deaf_to != letter.from) {
         const uint64_t begun_ns = cpu_ns(self);
         const enum status st =
             node_core_on_message(to->core, (struct node_id){letter.from}, letter.type, letter.body,
@@ -262,11 +266,13 @@ enum status fleet_order(struct fleet *self, uint32_t through) {
 }
 
 uint32_t fleet_join(struct fleet *self, uint32_t through) {
+    const uint32_t first_new = self->nodes[through].rebuild.first_new_node;
+    if (first_new > self->count) { self->count = first_new - 1; }
     struct catalog_register_node command = {describe(self->count + 1)};
     struct codec_writer w = fleet_writer(self);
     command.node.id.v = 0;
     catalog_register_node_encode(&w, &command);
-    return fleet_order(self, through) == STATUS_OK ? add(self) : 0;
+    return fleet_order(self, through) == STATUS_OK ? add(self, through) : 0;
 }
 
 enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards) {

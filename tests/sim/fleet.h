@@ -9,17 +9,19 @@
 
 #include "api/node/node_core.h"
 
-enum { FLEET_IDS_MAX = 160, FLEET_STEP_MS = 5 };
+enum { FLEET_IDS_MAX = 2100, FLEET_STEP_MS = 5 };
 
 struct fleet_node {
     struct fleet *fleet;
     struct node_id id;
     uint32_t boot;
-    uint32_t side;  // it hears the nodes of its own side
-    bool flushes;   // its data store is flushed each second
+    uint32_t side;     // it hears the nodes of its own side
+    uint32_t deaf_to;  // except this one; 0 = none
+    bool flushes;      // its data store is flushed each second
     bool touched;
-    int64_t wall_offset_us;  // from true time
-    struct hlc_ts mark;      // its durable clock mark
+    int64_t wall_offset_us;          // from true time
+    struct hlc_ts mark;              // its durable clock mark
+    struct catalog_rebuild rebuild;  // its durable order
     struct engine *log_engine;
     struct engine *data_engine;
     struct raftlog *log;
@@ -32,7 +34,7 @@ struct fleet_node {
 struct fleet {
     uint64_t now_ns;
     uint32_t founders;
-    uint32_t count;                              // of ids given
+    uint32_t count;                              // the highest id given
     struct fleet_node nodes[FLEET_IDS_MAX + 1];  // by id
     struct fleet_letter *letters;
     uint32_t letter_count;

@@ -318,6 +318,36 @@ class ClusterStatusResponse(_message.Message):
     version: str
     def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ..., health: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[HealthFinding, _Mapping]]] = ...) -> None: ...
 
+class ClusterUnsafeRecoverRequest(_message.Message):
+    __slots__ = ["by", "confirm", "gone", "reason"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    GONE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    confirm: int
+    gone: _containers.RepeatedScalarFieldContainer[int]
+    reason: str
+    def __init__(self, gone: _Optional[_Iterable[int]] = ..., confirm: _Optional[int] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class ClusterUnsafeRecoverResponse(_message.Message):
+    __slots__ = ["catalog_complete_until", "clock", "finished", "keyspaces", "survivor", "token", "upgrades_to"]
+    CATALOG_COMPLETE_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACES_FIELD_NUMBER: _ClassVar[int]
+    SURVIVOR_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    UPGRADES_TO_FIELD_NUMBER: _ClassVar[int]
+    catalog_complete_until: int
+    clock: int
+    finished: bool
+    keyspaces: _containers.RepeatedCompositeFieldContainer[KeyspaceRemains]
+    survivor: int
+    token: int
+    upgrades_to: int
+    def __init__(self, survivor: _Optional[int] = ..., token: _Optional[int] = ..., finished: bool = ..., keyspaces: _Optional[_Iterable[_Union[KeyspaceRemains, _Mapping]]] = ..., catalog_complete_until: _Optional[int] = ..., clock: _Optional[int] = ..., upgrades_to: _Optional[int] = ...) -> None: ...
+
 class ClusterUpgradeRequest(_message.Message):
     __slots__ = ["without"]
     WITHOUT_FIELD_NUMBER: _ClassVar[int]
@@ -806,6 +836,18 @@ class KeyspaceListResponse(_message.Message):
     KEYSPACES_FIELD_NUMBER: _ClassVar[int]
     keyspaces: _containers.RepeatedCompositeFieldContainer[Keyspace]
     def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
+
+class KeyspaceRemains(_message.Message):
+    __slots__ = ["complete_until", "lost_shards", "name", "shard_count"]
+    COMPLETE_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    LOST_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
+    complete_until: int
+    lost_shards: _containers.RepeatedScalarFieldContainer[int]
+    name: str
+    shard_count: int
+    def __init__(self, name: _Optional[str] = ..., shard_count: _Optional[int] = ..., lost_shards: _Optional[_Iterable[int]] = ..., complete_until: _Optional[int] = ...) -> None: ...
 
 class KeyspaceRetireRequest(_message.Message):
     __slots__ = ["by", "keyspace", "keyspace_id", "new_name"]

@@ -550,6 +550,28 @@ static void test_identity_keeps_the_record_of_support(void **state) {
     identity_close(identity);
 }
 
+// Goal: the order outlives a restart, and older binaries no longer open the directory.
+static void test_identity_keeps_the_order_to_rebuild(void **state) {
+    struct identity *identity = open_ok(*state);
+    struct join_cluster cluster = {.self = {1},
+                                   .member_count = 1,
+                                   .members = {{{1}, 1, "a:1"}},
+                                   .founded_version = 1,
+                                   .version = 1};
+    const struct catalog_rebuild order = {7, 1004, {{1}, 1, 2, .reason = "fire"}};
+    struct err err;
+    assert_int_equal(identity_found(identity, &cluster, &err), STATUS_OK);
+    assert_int_equal(identity_keep_rebuild(identity, &order, &err), STATUS_OK);
+    identity_close(identity);
+    identity = open_ok(*state);
+    assert_true(identity_cluster(identity, &cluster));
+    assert_int_equal(identity_check_version(identity, CLUSTER_VERSION_10, &err),
+                     STATUS_NOT_SUPPORTED);
+    identity_close(identity);
+    assert_int_equal(cluster.rebuild.first_new_node, 1004);
+    assert_string_equal(cluster.rebuild.recovery.reason, "fire");
+}
+
 int main(void) {
 #define IDENTITY_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -573,6 +595,7 @@ int main(void) {
         IDENTITY_TEST(test_identity_sound_envelope_bad_content),
         IDENTITY_TEST(test_identity_not_a_file),
         IDENTITY_TEST(test_identity_keeps_the_record_of_support),
+        IDENTITY_TEST(test_identity_keeps_the_order_to_rebuild),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,7 +117,7 @@ struct transport_config mesh_config(struct mesh *self, uint32_t place) {
     config.identity.boot = 1;
     config.identity.incarnation = 100 + place;
     config.handlers =
-        (struct transport_handlers){node, on_message, on_join, on_closed, on_peer, NULL, NULL};
+        (struct transport_handlers){node, on_message, on_join, on_closed, .on_peer = on_peer};
     config.listen_address = "127.0.0.1:0";
     return config;
 }
