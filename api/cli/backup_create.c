@@ -10,6 +10,7 @@
 #include "api/cli/progress.h"
 #include "api/cli/retain.h"
 #include "api/cli/text.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 
@@ -155,6 +156,7 @@ static enum status begin(struct creating *self) {
 // --- The rows
 
 static enum status step_parent(struct creating *self) {
+    ASSERT(self->parent != NULL);
     return self->parent->next(self->parent, &self->old, self->err);
 }
 

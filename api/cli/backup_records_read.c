@@ -2,6 +2,7 @@
 // A backup has all its effects. An incremental one leaves the older outcomes to its ancestors,
 // which are read one after the other.
 #include "api/cli/backup_records.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/command/command_records.h"
 
@@ -43,6 +44,7 @@ static enum status read_row(struct stored *self, struct backup_row *out, struct 
         const enum status st = backup_source_open(self->shelf, &self->view, &self->objects, err);
         if (st != STATUS_OK) { return st; }
     }
+    ASSERT(self->objects != NULL);
     const enum status st = self->objects->next(self->objects, out, err);
     return st == STATUS_OK && out->key.size == 0 ? go_to_parent(self, err) : st;
 }

@@ -205,6 +205,9 @@ class AllTest(CommandCase):
         second = self.ask("backup create --all --to saved --resume")
         self.ask("backup prune saved --keep 1")
         self.assertEqual({path.name for path in self.folder.glob("saved/*")}, {it["id"] for it in (second, *second["backups"])})
+        self.sh("lightcone kv put last b wrong")
+        self.ask("backup restore saved --all --replace")
+        self.assertEqual(get(self.node, "last", b"b"), b"late")
         shutil.rmtree(self.folder / "saved" / second["backups"][-1]["id"])
         for line in "verify saved", "restore saved --all --replace":
             self.sh(f"lightcone backup {line}", code=1, says="keyspace last is missing")

@@ -449,14 +449,22 @@ class UpgradeTest(RollingCase):
 
     def test_a_backup_of_version_10_has_its_messages_and_the_release_reads_it(self):
         def waiting(cluster):
-            request = pb.OutboxShowRequest(keyspace="some", topic="mail")
-            return list(rpc.OutboxStub(cluster.nodes[0].channel).Show(request, timeout=30).effects)
+            requests = (pb.OutboxShowRequest(keyspace="some", topic="mail", dead=dead) for dead in (False, True))
+            return [it for request in requests for it in rpc.OutboxStub(cluster.nodes[0].channel).Show(request, timeout=30).effects]
         with begin([NEW]) as new, begin([FORMER[10].daemon()]) as old, tempfile.TemporaryDirectory() as folder:
             new.found()
             old.found().create("some", 2, replicas=1)
             cli(*"outbox topics create some mail".split(), address=old.addresses)
             emits = [{"emit": {"topic": "mail", "key": key, "payload": key, "headers": {"a": "b"}}} for key in (b"a", b"\xf0")]
             old.nodes[0].data_service.Commit(pb.CommitRequest(keyspace="some", mutations=emits), timeout=30)
+            old.nodes[0].admin.TopicAlter(pb.TopicAlterRequest(keyspace="some", name="mail", refusals_max=1), timeout=30)
+            requests = queue.SimpleQueue()
+            requests.put(pb.SubscribeRequest(keyspace="some", topic="mail"))
+            stream = rpc.OutboxStub(old.nodes[0].channel).Subscribe(iter(requests.get, None), timeout=60)
+            bad = next(it for batch in stream for it in batch.effects)
+            requests.put(pb.SubscribeRequest(answers=[{"effect": {"key": bad.effect.key, "position": bad.position}, "refused": "no"}]))
+            requests.put(None)
+            wait(lambda: waiting(old)[-1].buried)
             self.assertIn("may lack", cli("backup", "create", "--all", "--to", folder, address=old.addresses).stderr)
             cli("backup", "restore", folder, "--all", address=new.addresses)
             self.assertEqual((len(waiting(new)), waiting(new)), (2, waiting(old)))
