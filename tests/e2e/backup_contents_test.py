@@ -133,7 +133,7 @@ class ContentsTest(TopicCase):
         self.restore()
         nodes = self.cluster.node_ids()
         for name in self.name, "undone":
-            self.assertEqual({nodes[it.node].number for shard in Cluster.shards(name, self.node()) for it in shard.replicas}, {2})
+            self.assertEqual([nodes[it.node].number for shard in Cluster.shards(name, self.node()) for it in shard.replicas], [2] * 3)
         abroad = self.enterContext(Cluster(1)).found().addresses
         words = "backup", "restore", str(self.folder / "saved"), "--into", "abroad"
         self.assertIn("--ignore-policy", cli(*words, address=abroad, check=False).stderr)
