@@ -74,6 +74,7 @@ SLOW = {
         "OperationsTest",
     ],
     "replace_test": [
+        "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
         "InterruptionTest.test_abort_in_every_phase",
         "NodeFaultTest",
         "SurvivalTest.test_rows_larger_than_one_read",
