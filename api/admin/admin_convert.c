@@ -3,6 +3,7 @@
 
 #include "api/admin/admin_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
 
@@ -130,6 +131,8 @@ Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_d
     out->epoch = shard->epoch;
     out->config_epoch = shard->config_epoch;
     out->version = shard->map_version;
+    struct shard_recovery recovery;
+    if (shard_recovery_of(shard, &recovery)) { out->recovered_at = recovery.since.v; }
     const struct shard_descriptor *hint =
         shard_map_by_id(catalog_shard_map(node_core_catalog(admin__core(call))), shard->id);
     out->leader = hint != NULL ? hint->leader.v : shard->leader.v;

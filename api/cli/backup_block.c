@@ -9,6 +9,30 @@
 
 #include <zstd.h>
 
+void backup_row_encode(struct buf *out, const struct backup_row *row) {
+    struct codec_writer w;
+    codec_writer_init(&w, out);
+    const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
+    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends));
+    codec_put_slice(&w, row->key);
+    codec_put_varint(&w, row->version);
+    codec_put_slice(&w, row->value);
+    if (ends != 0) { codec_put_varint(&w, row->expires_at); }
+    if (w.status != STATUS_OK) { FATAL("out of memory"); }
+}
+
+void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
+    *out = (struct backup_row){0};
+    const uint8_t type = codec_get_u8(r);
+    out->gone = type == BACKUP_GONE;
+    out->type = out->gone ? 0 : type & ~(uint32_t)BACKUP_ENDS;
+    out->key = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    out->version = codec_get_varint(r);
+    out->value = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    if (!out->gone && (type & BACKUP_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
+    if (out->key.size == 0 || out->type > LC_REGISTER) { codec_fail(r); }
+}
+
 void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,
                        size_t place, const char *salt) {
     char context[BACKUP_ID_SIZE + TEXT_SIZE];

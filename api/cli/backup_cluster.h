@@ -37,7 +37,8 @@ enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create 
 // Restores one keyspace under its own name, and reports the result or the failure.
 typedef enum cli_exit (*backup_cluster_restore_fn)(struct cli *cli,
                                                    const struct backup_shelf *shelf,
-                                                   const struct backup_manifest *backup);
+                                                   const struct backup_manifest *backup,
+                                                   uint64_t at);
 // `backup restore --all`, from the newest cluster backup up to `at` (0 = any). Reports likewise.
 enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
                                      backup_cluster_restore_fn restore);

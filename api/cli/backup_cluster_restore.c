@@ -6,8 +6,10 @@
 #include "api/cli/backup_cluster.h"
 #include "api/cli/backup_json.h"
 #include "api/cli/backup_origin.h"
+#include "api/cli/backup_replay.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,7 +20,9 @@ struct restoring {
     const struct backup_shelf *shelf;
     struct session session;
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
+    uint64_t at;
     json_t *cluster;
+    const struct backup_manifest **members;  // ends with NULL
     json_t *report;
     struct err err;
 };
@@ -52,10 +56,30 @@ static enum status choose(struct restoring *self, uint64_t at) {
                          "there is no such finished backup from `backup create --all`");
 }
 
-// Returns NULL after the last.
-static const struct backup_manifest *member_at(const struct restoring *self, size_t place) {
-    const json_t *keyspace = json_array_get(json_object_get(self->cluster, "keyspaces"), place);
-    return keyspace != NULL ? backup_cluster_member(self->shelf, self->cluster, keyspace) : NULL;
+// With --until, later backups count too: a keyspace may have been created or swapped since, or
+// its log may begin later.
+static void find_members(struct restoring *self) {
+    const struct backup_shelf *shelf = self->shelf;
+    const json_t *keyspaces = json_object_get(self->cluster, "keyspaces");
+    self->members = mem_alloc_array(json_array_size(keyspaces) + shelf->count + 1,
+                                    sizeof(struct backup_manifest *));
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        self->members[i] =
+            backup_cluster_member(shelf, self->cluster, json_array_get(keyspaces, i));
+    }
+    for (size_t i = 0; i < shelf->count && args_has(&self->cli->args, "until"); i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        const struct backup_manifest **slot = self->members;
+        if (!it->finished || it->timestamp > self->at ||
+            it->timestamp <= backup_json_number(self->cluster, "timestamp") ||
+            strcmp(it->cluster_id, backup_json_text(self->cluster, "cluster_id")) != 0) {
+            continue;
+        }
+        while (*slot != NULL && strcmp((*slot)->keyspace, it->keyspace) != 0) {
+            slot++;
+        }
+        *slot = it;
+    }
 }
 
 static bool is_in_the_way(const struct restoring *self, const char *name) {
@@ -72,14 +96,21 @@ static enum status check_target(struct restoring *self) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                        "--tokens needs cluster version 11: run `lightcone cluster upgrade`");
     }
-    for (size_t i = 0; !args_flag(args, "resume") && (it = member_at(self, i)) != NULL; i++) {
+    for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
         if (is_in_the_way(self, it->keyspace)) {
             return err_set(&self->err, STATUS_ALREADY_EXISTS,
                            "keyspace %s exists: give --resume to skip it, or --replace",
                            it->keyspace);
         }
     }
-    return STATUS_OK;
+    enum status st = STATUS_OK;
+    for (size_t i = 0;
+         st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
+        if (!is_in_the_way(self, it->keyspace)) {
+            st = backup_replay_check(it, self->at, &self->err);
+        }
+    }
+    return st;
 }
 
 // A command prints one JSON value, so that of each keyspace is captured.
@@ -92,13 +123,13 @@ static enum cli_exit restore_member(struct restoring *self, const struct backup_
                                     json_string(backup->keyspace));
         return CLI_OK;
     }
-    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup); }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup, self->at); }
     char *text = NULL;
     size_t size = 0;
     FILE *out = cli->out;
     cli->out = open_memstream(&text, &size);
     if (cli->out == NULL) { FATAL("out of memory"); }
-    const enum cli_exit exit = restore(cli, self->shelf, backup);
+    const enum cli_exit exit = restore(cli, self->shelf, backup, self->at);
     (void)fclose(cli->out);
     cli->out = out;
     (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
@@ -153,7 +184,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     const char *id = backup_json_text(self->cluster, "id");
     self->report = json_pack("{s:s,s:[],s:[],s:[]}", "backup", id, "keyspaces", "keyspaces_skipped",
                              "tokens_skipped");
-    for (size_t i = 0; (it = member_at(self, i)) != NULL; i++) {
+    for (size_t i = 0; (it = self->members[i]) != NULL; i++) {
         const enum cli_exit exit = restore_member(self, it, restore);
         if (exit != CLI_OK) { return exit; }
     }
@@ -172,13 +203,17 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
 
 enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
                                      backup_cluster_restore_fn restore) {
-    struct restoring self = {.cli = cli, .shelf = shelf};
+    struct restoring self = {.cli = cli, .shelf = shelf, .at = at};
     enum cli_exit exit = backup_origin_required(cli, shelf, NULL, self.origin);
     if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
     if (exit != CLI_OK) { return exit; }
     enum status st = choose(&self, at);
-    if (st == STATUS_OK) { st = check_target(&self); }
+    if (st == STATUS_OK) {
+        find_members(&self);
+        st = check_target(&self);
+    }
     exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, NULL);
+    mem_free(self.members);
     json_decref(self.cluster);
     json_decref(self.report);
     session_close(&self.session);

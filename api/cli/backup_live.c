@@ -65,19 +65,16 @@ enum status backup_describe(const struct session *session, struct backup_manifes
     out->cuts = mem_alloc_array(map->n_shards + 1, sizeof(struct bytes *));
     for (size_t i = 0; i < map->n_shards; i++) {
         const struct admin_json_range range = admin_json_range_of(map->shards[i]);
-        if (range.keyspace == session->keyspace && range.start.size > 0) {
-            out->cuts[out->cut_count++] = bytes_copy(range.start);
+        if (range.keyspace != session->keyspace) { continue; }
+        if (map->shards[i]->recovered_at > out->recovered_at) {
+            out->recovered_at = map->shards[i]->recovered_at;
         }
+        if (range.start.size > 0) { out->cuts[out->cut_count++] = bytes_copy(range.start); }
     }
     qsort(out->cuts, out->cut_count, sizeof(struct bytes *), by_bytes);
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return out->keyspace[0] != '\0' ? backup_definition_read(session, &out->definition, err)
                                     : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
-}
-
-static void note_timestamp(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
-    uint64_t *latest = ctx;
-    if (shard->timestamp > *latest) { *latest = shard->timestamp; }
 }
 
 // The present is not known before all shards are pinned, so they are first held where they are.
@@ -100,7 +97,7 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     request.pin = &pin;
     request.ttl_ms = PIN_TTL_MS;
     if (backup->timestamp == 0) {
-        return retain_walk(session->client, request, note_timestamp, &backup->timestamp, err);
+        return retain_walk(session->client, request, retain_note_present, &backup->timestamp, err);
     }
     pin.at = backup->timestamp;
     return retain_walk(session->client, request, NULL, NULL, err);

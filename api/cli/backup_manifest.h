@@ -65,8 +65,9 @@ struct backup_manifest {
     uint64_t ending_rows;  // those of `state` that have an end
     json_t *definition;    // see backup_definition.h; NULL = none was saved
     struct backup_records records;
-    bool pin_effects;  // not stored: backup_pin also keeps what the records need
-    bool of_records;   // not stored: this is the view below
+    uint64_t recovered_at;  // not stored: backup_describe finds the latest unsafe recovery
+    bool pin_effects;       // not stored: backup_pin also keeps what the records need
+    bool of_records;        // not stored: this is the view below
 };
 
 // Returns a view whose rows are the backup's records. It borrows their objects.

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "api/cli/backup_rows.h"
+#include "dataplane/codec/codec.h"
 
 #include <openssl/evp.h>
 
@@ -21,6 +22,11 @@ enum {
     BACKUP_ENDS = 64,
     BACKUP_GONE = 255,
 };
+
+// Appends a row.
+void backup_row_encode(struct buf *out, const struct backup_row *row);
+// Fails the reader if the row is invalid.
+void backup_row_decode(struct codec_reader *r, struct backup_row *out);
 
 // Encodes or decodes the blocks of one object, in their order.
 struct backup_codec {

@@ -126,18 +126,9 @@ static enum status read_row(struct reader *self, struct err *err) {
         const enum status st = read_block(self, err);
         if (st != STATUS_OK) { return st; }
     }
-    const uint8_t type = codec_get_u8(&self->rows);
-    self->row.gone = type == BACKUP_GONE;
-    self->row.type = self->row.gone ? 0 : type & ~(uint32_t)BACKUP_ENDS;
-    self->row.key = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
-    self->row.version = codec_get_varint(&self->rows);
-    self->row.value = codec_get_slice(&self->rows, BACKUP_BLOCK_SIZE_MAX);
-    if (!self->row.gone && (type & BACKUP_ENDS) != 0) {
-        self->row.expires_at = codec_get_varint(&self->rows);
-    }
-    const bool sound =
-        self->rows.status == STATUS_OK && self->row.key.size > 0 && self->row.type <= LC_REGISTER;
-    return sound ? STATUS_OK : damaged(self, "has a row that does not decode", err);
+    backup_row_decode(&self->rows, &self->row);
+    return self->rows.status == STATUS_OK ? STATUS_OK
+                                          : damaged(self, "has a row that does not decode", err);
 }
 
 // --- The chain

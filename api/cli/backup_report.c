@@ -20,14 +20,18 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
                                     const struct err *err) {
     const struct args *args = &cli->args;
     const bool is_undo = args->operand_count == 0;
-    const char *time = "at";
+    const char *until = args_text(args, "until");
+    const char *time = until != NULL ? "until" : "at";
+    // Each keyspace's log ends at another time.
+    const bool stays = until != NULL && strcmp(until, "latest") == 0 && args_flag(args, "all");
     char text[TEXT_SIZE];
     struct buf hint;
     buf_init(&hint, TEXT_BUF_MAX);
     text_add_string(&hint, "lightcone backup restore");
     if (!is_undo) {
         add_shell_word(&hint, args_operand(args, 0));
-        text_addf(&hint, " --%s %s", time, text_format_timestamp(order->of->timestamp, text));
+        text_addf(&hint, " --%s %s", time,
+                  stays ? until : text_format_timestamp(order->of->timestamp, text));
     }
     for (uint32_t i = 0; i < cli->command->options.count; i++) {
         const struct args_option *option = &cli->command->options.options[i];

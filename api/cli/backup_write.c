@@ -5,7 +5,6 @@
 #include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/codec/codec.h"
 
 struct backup_writer {
     struct backup_manifest *manifest;
@@ -108,15 +107,7 @@ static enum status end_object(struct backup_writer *self, struct err *err) {
 
 enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
                               struct err *err) {
-    struct codec_writer w;
-    codec_writer_init(&w, &self->block);
-    const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
-    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends));
-    codec_put_slice(&w, row->key);
-    codec_put_varint(&w, row->version);
-    codec_put_slice(&w, row->value);
-    if (ends != 0) { codec_put_varint(&w, row->expires_at); }
-    if (w.status != STATUS_OK) { return err_set(err, w.status, "no memory for a row"); }
+    backup_row_encode(&self->block, row);
     self->object.rows++;
     buf_reset(&self->last_key);
     text_add(&self->last_key, row->key);

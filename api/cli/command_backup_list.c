@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads manifests only, and needs no cluster.
-#include "api/cli/backup_shelf.h"
+// Reads only manifests and file names, and needs no cluster.
+#include "api/cli/backup_cluster.h"
+#include "api/cli/backup_json.h"
+#include "api/cli/backup_log.h"
 #include "api/cli/commands.h"
 #include "api/cli/text.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 
-static void print_table(struct cli *cli, const struct backup_shelf *shelf) {
+static void print_table(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
+                        const json_t *clusters) {
     static const struct table_column columns[] = {{.title = "ID"},
                                                   {.title = "TIMESTAMP"},
                                                   {.title = "ROWS", .right = true},
                                                   {.title = "SIZE", .right = true},
                                                   {.title = "KIND", .elastic = true},
-                                                  {.title = "CLUSTER"}};
+                                                  {.title = "CLUSTER"},
+                                                  {.title = "LOG UNTIL"}};
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
@@ -25,17 +30,35 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf) {
         table_cell(&table, "%s%s%s", it->finished ? "" : "unfinished, ",
                    it->parent[0] != '\0' ? "on top of " : "full", it->parent);
         table_cell(&table, "%.8s", it->cluster_id[0] != '\0' ? it->cluster_id : "-");
+        table_cell(&table, "%s",
+                   reaches[i] > it->timestamp ? text_format_timestamp(reaches[i], text) : "-");
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
+    for (size_t i = json_array_size(clusters); i > 0; i--) {
+        const json_t *it = json_array_get(clusters, i - 1);
+        (void)fprintf(cli->out, "%s: the whole cluster at %s%s\n", backup_json_text(it, "id"),
+                      text_format_timestamp(backup_json_number(it, "timestamp"), text),
+                      backup_cluster_is_finished(it) ? "" : ", unfinished");
+    }
 }
 
-static void print_json(struct cli *cli, const struct backup_shelf *shelf) {
+static void print_json(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
+                       const json_t *clusters) {
     json_t *list = json_array();
     for (size_t i = 0; i < shelf->count; i++) {
         (void)json_array_append_new(list, backup_manifest_json(&shelf->items[i]));
+        cli_json_timestamp(json_array_get(list, i), "restorable_until", reaches[i]);
     }
-    json_t *object = json_pack("{s:o}", "backups", list);
+    json_t *cluster_list = json_array();
+    for (size_t i = json_array_size(clusters); i > 0; i--) {
+        const json_t *it = json_array_get(clusters, i - 1);
+        json_t *item = json_pack("{s:s,s:b}", "id", backup_json_text(it, "id"), "finished",
+                                 backup_cluster_is_finished(it));
+        cli_json_timestamp(item, "timestamp", backup_json_number(it, "timestamp"));
+        (void)json_array_append_new(cluster_list, item);
+    }
+    json_t *object = json_pack("{s:o,s:o}", "backups", list, "cluster_backups", cluster_list);
     cli_json_u64(object, "unreadable", shelf->unreadable);
     cli_print_json(cli, object);
 }
@@ -43,15 +66,22 @@ static void print_json(struct cli *cli, const struct backup_shelf *shelf) {
 static enum cli_exit run(struct cli *cli) {
     struct backup_shelf shelf;
     struct err err = {0};
-    if (backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err) !=
-        STATUS_OK) {
-        backup_shelf_deinit(&shelf);
-        return cli_fail_err(cli, &err, NULL);
+    uint64_t *reaches = NULL;
+    json_t *clusters = json_array();
+    enum status st =
+        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
+    if (st == STATUS_OK) { st = backup_log_reaches(&shelf, &reaches, &err); }
+    if (st == STATUS_OK) {
+        if (backup_cluster_list(&shelf, clusters, &err) != STATUS_OK && shelf.unreadable++ == 0) {
+            shelf.why = err;
+        }
+        (cli->format == CLI_JSON ? print_json : print_table)(cli, &shelf, reaches, clusters);
+        if (shelf.unreadable > 0) { cli_warn(cli, "%s", shelf.why.message); }
     }
-    (cli->format == CLI_JSON ? print_json : print_table)(cli, &shelf);
-    if (shelf.unreadable > 0) { cli_warn(cli, "%s", shelf.why.message); }
+    json_decref(clusters);
+    mem_free(reaches);
     backup_shelf_deinit(&shelf);
-    return CLI_OK;
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
 static const struct args_option options[] = {
@@ -64,7 +94,8 @@ const struct cli_command commands_backup_list = {
     .verb = "list",
     .operands = "DIR",
     .summary = "the backups of a directory, the oldest first",
-    .details = "ROWS are those of the keyspace; SIZE is that of the backup's own files.",
+    .details = "ROWS are those of the keyspace; SIZE is that of the backup's own files.\n"
+               "`backup restore --until` takes any time from TIMESTAMP to LOG UNTIL.",
     .examples = "  lightcone backup list /srv/backups\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -5,9 +5,11 @@
 // prune may rely on it.
 #include "api/cli/backup_cluster.h"
 #include "api/cli/backup_folder.h"
+#include "api/cli/backup_log.h"
 #include "api/cli/backup_rows.h"
 #include "api/cli/commands.h"
 #include "api/cli/text.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
 #include <string.h>
@@ -71,6 +73,39 @@ static enum status choose(struct pruning *self) {
     return st;
 }
 
+// A backup is as recent as the last time that only it can restore with the log.
+static enum status spare_log_bases(struct pruning *self) {
+    const struct backup_shelf *shelf = &self->shelf;
+    uint64_t *reaches = NULL;
+    const enum status st = backup_log_reaches(shelf, &reaches, &self->err);
+    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        const uint64_t next = backup_next_timestamp(shelf, it);
+        const struct backup_manifest last = {.timestamp = next < reaches[i] ? next : reaches[i]};
+        if (backup_manifest_age_us(&last) < self->age_us) {
+            (void)json_object_del(self->victims, it->folder);
+        }
+    }
+    mem_free(reaches);
+    return st;
+}
+
+// Trims the log of this backup up to the oldest backup that stays.
+static enum status trim_log(struct pruning *self, const struct backup_manifest *victim) {
+    struct backup_log log;
+    uint64_t until = self->shelf.items[self->shelf.count - 1].timestamp;
+    for (size_t i = self->shelf.count; i > 0; i--) {
+        const struct backup_manifest *it = &self->shelf.items[i - 1];
+        if (!it->finished || !backup_shares_log(it, victim)) { continue; }
+        if (it < victim) { return STATUS_OK; }  // it stays, or has had the log trimmed
+        if (!is_victim(self, it)) { until = it->timestamp; }
+    }
+    enum status st = backup_log_open(&log, victim, &self->err);
+    if (st == STATUS_OK) { st = backup_log_trim(&log, until, &self->err); }
+    backup_log_deinit(&log);
+    return st;
+}
+
 static enum status spare_ancestors(struct pruning *self) {
     const struct backup_shelf *shelf = &self->shelf;
     if (shelf->unreadable > 0) {
@@ -117,6 +152,7 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 // Children go before their parents, so an interrupted run leaves only complete chains.
 static enum status prune(struct pruning *self, bool dry_run) {
     enum status st = choose(self);
+    if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
         st = backup_cluster_prune(self->cli, &self->shelf, self->age_us, self->victims, &self->err);
     }
@@ -124,6 +160,9 @@ static enum status prune(struct pruning *self, bool dry_run) {
     if (st == STATUS_OK && !dry_run) { st = mark(self); }
     for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {
         st = remove_at_depth(self, depth, dry_run);
+    }
+    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK && !dry_run; i++) {
+        if (is_victim(self, &self->shelf.items[i])) { st = trim_log(self, &self->shelf.items[i]); }
     }
     for (size_t i = 0; i < json_array_size(self->shelf.others) && st == STATUS_OK && !dry_run;
          i++) {
@@ -192,7 +231,7 @@ const struct cli_command commands_backup_prune = {
     .operands = "DIR",
     .summary = "remove old backups that no other backup needs",
     .details = "Unfinished backups stay, and so do the parents of every backup that stays. Take a\n"
-               "full backup regularly, so that older chains can be removed.",
+               "full backup regularly, so that older chains and their logs can be removed.",
     .examples = "  lightcone backup prune /srv/backups --keep 7 --older-than 30d\n",
     .operand_min = 1,
     .operand_max = 1,

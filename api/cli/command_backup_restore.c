@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
 #include "api/cli/backup_cluster.h"
+#include "api/cli/backup_log.h"
 #include "api/cli/backup_origin.h"
 #include "api/cli/backup_records.h"
 #include "api/cli/backup_replace.h"
+#include "api/cli/backup_replay.h"
 #include "api/cli/commands.h"
 #include "api/cli/read_options.h"
 
@@ -31,21 +33,52 @@ static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
     order.rows = rows;
     order.records = args_flag(&cli->args, "rows-only") ? NULL : records;
     if (args_flag(&cli->args, "all")) { order.into = of->keyspace; }
-    const enum cli_exit exit = backup_restore(cli, &order);
-    rows->close(rows);
-    if (records != NULL) { records->close(records); }
+    return backup_restore(cli, &order);
+}
+
+static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *shelf,
+                                 const struct backup_manifest *backup, uint64_t until) {
+    struct backup_replay replay;
+    struct err err = {0};
+    if (!backup->records.saved && !args_flag(&cli->args, "rows-only")) {
+        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                      "backup %s has no messages and outcomes for the log to continue", backup->id);
+        return cli_fail_err(cli, &err, "give --rows-only, or choose an earlier one with --backup");
+    }
+    const enum cli_exit exit = backup_replay_open(shelf, backup, until, &replay, &err) == STATUS_OK
+                                   ? restore(cli, &replay.state, replay.rows, replay.records)
+                                   : cli_fail_err(cli, &err, "lightcone backup list DIR");
+    backup_replay_close(&replay);
     return exit;
 }
 
+// Someone who names neither a time nor a backup probably wants the newest data.
+static void warn_of_log(struct cli *cli, const struct backup_manifest *backup) {
+    struct backup_log log = {0};
+    if (!args_has(&cli->args, "at") && !args_has(&cli->args, "backup") &&
+        backup_log_open(&log, backup, &(struct err){0}) == STATUS_OK &&
+        log.end > backup->timestamp) {
+        cli_warn(cli,
+                 "warning: the log of %s continues after this backup; --until latest replays it",
+                 backup->keyspace);
+    }
+    backup_log_deinit(&log);
+}
+
 static enum cli_exit restore_backup(struct cli *cli, const struct backup_shelf *shelf,
-                                    const struct backup_manifest *backup) {
+                                    const struct backup_manifest *backup, uint64_t at) {
     struct backup_source *rows = NULL;
     struct err err = {0};
+    if (args_has(&cli->args, "until")) { return restore_log(cli, shelf, backup, at); }
     if (backup_source_open(shelf, backup, &rows, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
-    return restore(cli, backup, rows,
-                   backup->records.saved ? backup_records_open(shelf, backup) : NULL);
+    warn_of_log(cli, backup);
+    struct backup_source *records = backup_records_open(shelf, backup);
+    const enum cli_exit exit = restore(cli, backup, rows, backup->records.saved ? records : NULL);
+    rows->close(rows);
+    records->close(records);
+    return exit;
 }
 
 struct wanted {
@@ -68,6 +101,7 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
         const struct backup_manifest *it = &shelf->items[n];
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
             (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) ||
+            (args_has(&cli->args, "until") && it->cluster_id[0] == '\0') ||  // no log continues it
             (wanted->at != 0 && it->timestamp > wanted->at)) {
             continue;
         }
@@ -80,8 +114,11 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
         if (backup_origin_fits(it, wanted->origin)) { *out = it; }
     }
     if (*out == NULL && any != NULL) { return backup_origin_ambiguous(err); }
-    return *out != NULL ? STATUS_OK
-                        : err_set(err, STATUS_NOT_FOUND, "there is no such finished backup");
+    return *out != NULL
+               ? STATUS_OK
+               : err_set(err, STATUS_NOT_FOUND, "there is no such finished backup%s",
+                         wanted->at != 0 && wanted->at != BACKUP_LATEST ? " at or before that time"
+                                                                        : "");
 }
 
 static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
@@ -95,7 +132,7 @@ static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shel
         backup_origin_required(cli, shelf, args_text(&cli->args, "keyspace"), wanted.origin);
     if (exit != CLI_OK) { return exit; }
     return choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL
-               ? restore_backup(cli, shelf, backup)
+               ? restore_backup(cli, shelf, backup, at)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
 }
 
@@ -113,7 +150,8 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
 // Returns whether the option names another time in each run.
 static bool is_relative(const struct args *args, const char *name) {
     const char *text = args_text(args, name);
-    return text != NULL && (text[0] == '-' || strcmp(text, "now") == 0);
+    return text != NULL &&
+           (text[0] == '-' || strcmp(text, "now") == 0 || strcmp(text, "latest") == 0);
 }
 
 static const char *misuse_of(const struct args *args) {
@@ -124,6 +162,10 @@ static const char *misuse_of(const struct args *args) {
     if (args->operand_count == 0 && (args_flag(args, "all") || args_has(args, "at") ||
                                      args_has(args, "backup") || !(order.resume || order.abort))) {
         return "name the source: DIR, or KEYSPACE with --from live";
+    }
+    if (args_has(args, "until") && (args->operand_count == 0 || args_has(args, "at") ||
+                                    strcmp(args_text(args, "from"), "live") == 0)) {
+        return "--until needs DIR, and excludes --at and --from live";
     }
     if (!order.replace && (order.swap || order.include_locks || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects need --replace";
@@ -136,7 +178,8 @@ static enum cli_exit from_source(struct cli *cli, uint64_t at) {
     const struct backup_restore order = order_of(&cli->args);
     const char *source = args_operand(&cli->args, 0);
     const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
-    const bool any_time = source == NULL || is_relative(&cli->args, "at");
+    const bool any_time =
+        source == NULL || is_relative(&cli->args, "at") || is_relative(&cli->args, "until");
     enum cli_exit exit = CLI_OK;
     if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
         return cli_usage(cli, "--from live excludes --backup and --keyspace");
@@ -166,10 +209,13 @@ static enum cli_exit run(struct cli *cli) {
     if (!all && !args_has(&cli->args, "into")) {
         return cli_usage(cli, "name the new keyspace: --into NAME");
     }
-    const enum cli_exit exit = read_options_timestamp(cli, "at", &at);
+    const char *until = args_text(&cli->args, "until");
+    if (until != NULL && strcmp(until, "latest") == 0) { return from_source(cli, BACKUP_LATEST); }
+    const char *time = until != NULL ? "until" : "at";
+    const enum cli_exit exit = read_options_timestamp(cli, time, &at);
     if (exit != CLI_OK) { return exit; }
-    if (at == 0 && args_has(&cli->args, "at")) {
-        return cli_usage(cli, "--at: 0 is no time to restore");
+    if (at == 0 && args_has(&cli->args, time)) {
+        return cli_usage(cli, "--%s: 0 is no time to restore", time);
     }
     return from_source(cli, at);
 }
@@ -189,6 +235,10 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
      .help = "that moment, or the last backup up to it; as in kv get"},
+    {.name = "until",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIMESTAMP|latest",
+     .help = "replay the log of `backup follow` up to exactly that time"},
     {.name = "backup",
      .kind = ARGS_TEXT,
      .placeholder = "ID",
@@ -247,7 +297,7 @@ const struct cli_command commands_backup_restore = {
                "are written. It keeps its topics, policy, grants, outcomes, watches and locks.\n"
                "If that is interrupted, it stays unavailable until --resume or --abort.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
-                "  lightcone backup restore /srv/backups --all --tokens\n"
+                "  lightcone backup restore /srv/backups --all --tokens --until latest\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"
                 "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,

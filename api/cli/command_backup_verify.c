@@ -6,6 +6,7 @@
 #include "api/cli/backup_live.h"
 #include "api/cli/backup_origin.h"
 #include "api/cli/backup_records.h"
+#include "api/cli/backup_replay.h"
 #include "api/cli/commands.h"
 
 #include <string.h>
@@ -62,6 +63,7 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
         if (st == STATUS_OK) {
             st = backup_source_drain(cli, backup_records_open(shelf, backup), &digest, &err);
         }
+        if (st == STATUS_OK) { st = backup_replay_verify(shelf, backup, &err); }
     } else if (args_flag(&cli->args, "clean")) {
         st = clean(cli, backup, &err);
     }

@@ -87,6 +87,7 @@ bool commands_stands_alone(const char *noun);
     X(shard_transfer_leader) \
     X(shard_unsafe_recover)  \
     X(backup_create)         \
+    X(backup_follow)         \
     X(backup_list)           \
     X(backup_verify)         \
     X(backup_prune)          \

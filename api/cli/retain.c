@@ -44,6 +44,11 @@ enum status retain_walk(struct lc_client *client, Lightcone__V1__ShardRetainRequ
     return STATUS_OK;
 }
 
+void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    uint64_t *latest = ctx;
+    if (shard->timestamp > *latest) { *latest = shard->timestamp; }
+}
+
 enum status retain_release(const struct session *session, uint64_t id, struct err *err) {
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;

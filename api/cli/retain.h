@@ -19,6 +19,8 @@ typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainRespo
 NODISCARD enum status retain_walk(struct lc_client *client,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);
+// A visitor that raises the uint64_t at ctx to the timestamp of each answer.
+void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
 
 // Calls KeyspaceFence, and retries while shards are unavailable. The caller frees the answer.

@@ -108,7 +108,7 @@ struct lc_row {
     struct slice key;   // scans only
     struct slice value;
     uint64_t version;
-    enum lc_merge_type type;  // lc_scan_next, from cluster version 5 on; 0 = a plain value
+    enum lc_merge_type type;  // 0 = plain; in scans from cluster version 5, in watches from 11
     uint32_t end_low;
 };
 // Returns the timestamp from which the row counts as deleted; 0 = never. Takes any row that was

@@ -71,6 +71,7 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
         struct lc_change item = {
             {change.values[3] == 0, .key = change.bytes[1], change.bytes[4], change.values[2]},
             {old.values[1] != 0, .key = change.bytes[1], old.bytes[2], old.values[3]}};
+        item.row.type = (enum lc_merge_type)change.values[7];
         lc__row_set_end(&item.row, change.values[6]);
         lc__row_set_end(&item.old, old.values[4]);
         if (item.row.version > resolved) {

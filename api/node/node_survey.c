@@ -149,7 +149,13 @@ static void add_fence(struct node_survey *self, struct node_core *core,
     }
 }
 
+static uint64_t backup_lag_us(struct node_core *core, struct shard_id shard) {
+    const struct hlc_ts saved = apply_followed_from(core->apply, shard);
+    return saved.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(saved)) : 0;
+}
+
 static void publish(const struct node_survey *self) {
+    metrics_set(METRIC_backup_lag_seconds, NULL, (int64_t)self->backup_lag_us * 1000);
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
     metrics_set(METRIC_shards_without_leader, NULL,
@@ -185,6 +191,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         }
         if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             add_fence(self, core, shard);
+            self->backup_lag_us = larger(self->backup_lag_us, backup_lag_us(core, shard->id));
         }
         add(self, replica, &trouble);
         add_voters(self, shard, wanted, &hearing, &disks);

@@ -46,6 +46,7 @@ struct node_survey {
     uint32_t sealed_keyspace;  // likewise, one that waits to be replaced
     struct operations_audit placement;
     struct node_trouble worst;
+    uint64_t backup_lag_us;  // of the shards led here
 };
 
 // Goes on with the pass, and sets the gauges at its end. One begins each second, or less often

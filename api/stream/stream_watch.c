@@ -96,6 +96,7 @@ static void put_change(struct proto_writer *w, const struct command_change *chan
     proto_put_uint(w, 3, !change->now.found);
     proto_put_bytes(w, 4, change->now.value);
     proto_put_fixed64(w, 6, change->now.expires.v);
+    proto_put_uint(w, 7, change->now.type);
     if (with_old) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);

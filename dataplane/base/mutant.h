@@ -264,6 +264,12 @@
     X(RESUME_DECIDES_AGAIN, 61, "a resumed replace ignores the recorded decision")             \
     X(UNDONE_SENT, 61, "the messages of undone commits stay pending")                          \
     X(COPY_WITHOUT_FLOOR, 61, "the copy of the replaced rows has a false history")             \
+    X(LOG_UNTYPED, 61, "the backup log saves counters and sets as plain values")               \
+    X(PIN_BEFORE_SEGMENT, 61, "the pin moves before its log segment is durable")               \
+    X(GAP_IGNORED, 61, "a restore skips a gap in the backup log")                              \
+    X(SEGMENT_END_UNCHECKED, 61, "a truncated or renamed log segment is accepted")             \
+    X(LOG_FENCE_IGNORED, 61, "the log is restored to the middle of an in-place restore")       \
+    X(LOG_SPANS_RECOVERY, 61, "the backup log continues across an unsafe recovery")            \
     X(PRUNE_TAKES_PARENT, 61, "prune removes the parent of a backup that stays")               \
     X(BUILDS_ON_PRUNED, 61, "a new backup builds on one that is being pruned")                 \
     X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")             \

@@ -75,6 +75,7 @@ X(GAUGE, process_open_fds, "Open file descriptors.", NULL)                      
 X(GAUGE, process_max_fds, "Limit of open file descriptors.", NULL)                                 \
 X(GAUGE, certificate_expiry_timestamp_seconds, "Its end, as Unix time.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Start of the process, as Unix time.", NULL)                  \
+X(GAUGE, backup_lag_seconds, "How far backup follow is behind, in the shards led here.", NULL)     \
 X(GAUGE, outbox_pending_messages, "Effects that wait in the shards led here.", NULL)               \
 X(GAUGE, outbox_oldest_seconds, "Time since the commit of the oldest of them.", NULL)              \
 X(GAUGE, outbox_dead_letters, "Dead letters in the shards led here.", NULL)                        \

@@ -58,6 +58,8 @@ static inline struct slice shard_user_key(struct slice key) {
 
 // The catalogue's own Raft group. Its range is empty: no user key lives there.
 #define SHARD_CATALOG ((struct shard_id){1})
+// Nodes recognize the pins of `backup follow` by this prefix of their owner.
+#define SHARD_FOLLOW_PIN_OWNER "backup follow by "
 
 static inline bool shard_id_equal(struct shard_id a, struct shard_id b) {
     return a.v == b.v;

@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: "A transaction keeps keys locked at {{ $labels.instance }}"
           runbook: docs/OPERATIONS.md#stucklock
+      - alert: BackupStalled
+        expr: max(lightcone_backup_lag_seconds) > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A continuous backup is {{ $value | humanizeDuration }} behind"
+          runbook: docs/OPERATIONS.md#backupstalled
       - alert: ClockOff
         expr: lightcone_clock_synced == 0
         for: 5m

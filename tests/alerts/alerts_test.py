@@ -159,6 +159,22 @@ class IncidentTest(unittest.TestCase):
         self.fires("DiskFills", node)
         self.shows("DiskFills", r"^replicas +3")
 
+    def test_a_continuous_backup_stops(self):
+        self.begin()
+        self.variables["KEYSPACE"] = "bench"
+        words = [LIGHTCONE, "--address", self.cluster.addresses, "--format", "json", "backup", "follow", "bench"]
+        words += ["--interval", "1s", "--to", self.enterContext(tempfile.TemporaryDirectory())]
+        with subprocess.Popen(words, stdout=subprocess.PIPE) as follower:
+            follower.stdout.readline()
+            follower.kill()
+        for node in self.nodes:
+            node.admin.DevClock(pb.DevClockRequest(offset_ms=400000), timeout=10)
+        self.fires("BackupStalled")
+        self.shows("BackupStalled", "backup follow by")
+        follower = self.enterContext(subprocess.Popen(words, stdout=subprocess.DEVNULL))
+        self.addCleanup(follower.kill)
+        self.ends("BackupStalled")
+
     def test_a_certificate_expires(self):
         self.begin(secure=True)
         node, pki = self.nodes[2], self.cluster.pki

@@ -71,6 +71,14 @@ tests:
     promql_expr_test:
       - {expr: &StuckLock 'count by (instance) (ALERTS{alertname="StuckLock",alertstate="firing"})', eval_time: 30s, exp_samples: []}
       - {expr: *StuckLock, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: BackupStalled
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_backup_lag_seconds{instance="a"}', values: '0+30x40'}
+      - {series: 'lightcone_backup_lag_seconds{instance="b"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: &BackupStalled 'count(ALERTS{alertname="BackupStalled",alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
   - name: ClockOff
     interval: 30s
     input_series:

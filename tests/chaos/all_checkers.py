@@ -192,6 +192,7 @@ def backups(model: Model) -> Iterator[str]:
     acknowledged = Timeline(((version.commit.end, version.timestamp) for versions in model.versions.values() for version in versions), max)
     for restore in model.history.of(Restore):
         expected = model.rows(b"", restore.timestamp, max(restore.timestamp, restore.read_at))
+        expected.pop(restore.spared, None)
         yield from (f"{text}: backup at {restore.timestamp}, read at {restore.read_at}" for text in _differences(restore.rows, expected))
         if restore.timestamp < acknowledged.before(restore.start):
             yield f"the backup at {restore.timestamp} misses the commit at {acknowledged.before(restore.start)}"

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The features that run together. They only act and record; all_checkers.py decides what is right."""
+import base64
 import json
 import pathlib
 import random
+import subprocess
 import time
 from typing import Any
 
@@ -12,10 +14,11 @@ from all_checkers import FENCED
 from all_client import Part, rows_of
 from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
 from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
-from cluster import Node, cli
+from cluster import LIGHTCONE, Node, cli
 from stubs import pb
 
 TOPIC = "jobs"
+LOCK = b"b/lock"
 
 
 def unique(chance: random.Random) -> bytes:
@@ -170,7 +173,7 @@ class Locks(Feature):
 
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         with self.load.connect(chance) as own:
-            lock = own.lock(b"b/lock", ttl=3, wait=1)
+            lock = own.lock(LOCK, ttl=3, wait=1)
             start = time.time()
             for _ in range(chance.randint(1, 4)):
                 self.write(chance, db, lock)
@@ -295,7 +298,7 @@ class Backups(Feature):
     def erase_copies(self, node: Node) -> None:
         for deleted in (False, True):
             for keyspace in node.admin.KeyspaceList(pb.KeyspaceListRequest(deleted=deleted), timeout=TIMEOUT).keyspaces:
-                if keyspace.name != KEYSPACE:
+                if "copy-" in keyspace.name:
                     command(self.load, "keyspace", "erase" if deleted else "delete", keyspace.name)
 
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
@@ -312,5 +315,49 @@ class Backups(Feature):
         self.backup, self.pause = None, min(25, 3 * self.load.counts["restores"])  # A restore costs more with every split.
 
 
+class PointsInTime(Feature):
+    """Follows the keyspace into an encrypted log, and restores past commits from it, in place over the previous one."""
+    goals, clients, pause = ("points in time",), 1, 1.0
+    TARGET = "past"
+    until = 0
+
+    def __init__(self, load: Workload) -> None:
+        super().__init__(load)
+        folder = pathlib.Path(load.cluster.directory.name)
+        (folder / "key").write_bytes(base64.b64encode(bytes(32)))
+        self.store = [str(folder / "followed"), "--key-file", str(folder / "key")]
+        load.cluster.create(self.TARGET, shards=0, splits=GROUPS[3:4])
+        self.follow()
+
+    def follow(self) -> None:
+        words = [LIGHTCONE, "--address", self.load.cluster.addresses, "backup", "follow", KEYSPACE, "--interval", "2s", "--to", *self.store]
+        self.follower = self.load.cleanups.enter_context(subprocess.Popen(words, stderr=subprocess.DEVNULL))
+        self.load.cleanups.callback(self.follower.kill)
+
+    def saved(self) -> range:
+        backups = command(self.load, "backup", "list", *self.store)["backups"]
+        assert self.follower.poll() is None and len(backups) <= 1, f"the log has broken off: {backups}"
+        return range(int(backups[0]["timestamp"]), int(backups[0]["restorable_until"])) if backups else range(0)
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        saved, self.pause = self.saved(), 1
+        self.until = self.until or chance.choice([at for at in self.load.recorder.timestamps if at in saved][-100:] or [0])
+        if not self.until:
+            return
+        command(self.load, "backup", "restore", *self.store, "--until", self.until, "--into", self.TARGET, "--replace", "--resume")
+        view, read_at = scan(chance.choice(self.load.cluster.nodes), self.TARGET, b"")
+        self.load.history.append(Restore(0, self.until, read_at, view.rows, LOCK))
+        self.load.count("points in time")
+        self.until, self.pause = 0, min(25, 3 * self.load.counts["points in time"])
+        if chance.random() < 0.5:
+            self.follower.kill()
+            self.follower.wait()
+            self.follow()
+
+    def is_finished(self) -> bool:
+        return max(self.load.recorder.timestamps) in self.saved()
+
+
 # Features finish in this order.
-ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, Splits, Moves, Backups)
+ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, Splits, Moves, Backups,
+       PointsInTime)

@@ -73,7 +73,7 @@ def _attack(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
 
 
 def _exercise(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
-    with load.recorder.installed():
+    with load.cleanups, load.recorder.installed():
         with load.clients(draining=True):
             with load.clients(draining=False):
                 try:

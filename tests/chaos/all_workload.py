@@ -57,6 +57,7 @@ class Workload:
         self.counts: collections.Counter[str] = collections.Counter()
         self.failures: list[str] = []
         self._reached: set[str] = set()
+        self.cleanups = contextlib.ExitStack()  # for the processes of features
         self.features = [kind(self) for kind in kinds]
         self.keys = [group + key for group in GROUPS for feature in self.features for key in feature.keys]
 

@@ -19,6 +19,7 @@ DATA = {
     "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "distance_test": ["//tests/bench:load"],
+    "drill_test": ["//:docs/DRILL.md"],
     "everyday_test": [
         "//:README.md",
         "//:docs/COMMAND.md",
@@ -43,6 +44,7 @@ TAGS = {
     "dev_distance_test": ["full"],
     "disk_test": ["full"],
     "distance_test": ["full"],
+    "drill_test": ["full"],
     "examples_test": ["full"],
     "hostile_test": ["full"],
     "lock_faults_test": ["full"],
@@ -50,6 +52,10 @@ TAGS = {
 
 # The cases of the other files that only --full runs.
 SLOW = {
+    "backup_follow_test": [
+        "ChainTest",
+        "RecoveryTest",
+    ],
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
     "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],
     "keyspace_test": [
@@ -112,6 +118,7 @@ SLOW = {
 exports_files(
     [
         "backup_contents_test.py",
+        "backup_follow_test.py",
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",

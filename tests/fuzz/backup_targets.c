@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a backup's store returns. Each input is read with and without a key.
-#include "api/cli/backup_object.h"
+#include "api/cli/backup_segment.h"
 #include "api/cli/s3_xml.h"
 #include "api/cli/text.h"
 #include "dataplane/base/checksum.h"
@@ -79,6 +79,54 @@ static void seed_block(const struct fuzz_seeds *seeds) {
     buf_deinit(&block);
 }
 
+// A store with one file, whose name is `name`.
+struct one_file {
+    struct backup_store store;  // first
+    const char *name;
+    struct slice contents;
+};
+
+static enum status get_file(struct backup_store *store, struct backup_path path,
+                            struct backup_range range, struct buf *out, struct err *err) {
+    (void)path, (void)range, (void)err;
+    return buf_append(out, ((struct one_file *)store)->contents);
+}
+
+static enum status list_file(struct backup_store *store, const char *folder, json_t *names,
+                             struct err *err) {
+    (void)folder, (void)err;
+    (void)json_object_set_new_nocheck(names, ((struct one_file *)store)->name, json_false());
+    return STATUS_OK;
+}
+
+// The input serves as a file name, as a file, and as the entries of an intact block.
+static void run_log(struct slice in) {
+    struct buf name;
+    struct backup_log log;
+    struct backup_segment_writer writer;
+    buf_init(&name, TEXT_BUF_MAX);
+    text_add(&name, in);
+    struct one_file file = {{.get = get_file, .list = list_file}, text_string(&name), in};
+    (void)!backup_log_open(&log, &(struct backup_manifest){.store = &file.store}, NULL);
+    ASSERT(backup_log_reach(&log, 0) <= log.end);
+    backup_segment_writer_init(&writer, &log, 0);
+    (void)!backup_segment_read(&log, &writer.segment, NULL, NULL, NULL);
+    backup_block_encode(&writer.codec, in, &writer.part);
+    file.contents = buf_slice(&writer.part);
+    (void)!backup_segment_read(&log, &writer.segment, NULL, NULL, NULL);
+    backup_segment_writer_deinit(&writer);
+    backup_log_deinit(&log);
+    buf_deinit(&name);
+}
+
+static void seed_log(const struct fuzz_seeds *seeds) {
+    const struct backup_segment segment = {.to = 2, .salt = "0123456789abcdef0123456789abcdef"};
+    char name[BACKUP_LOG_NAME_SIZE];
+    fuzz_seed(seeds, slice_from_string(backup_segment_name(&segment, 0, name)));
+    fuzz_seed(seeds, SLICE_LITERAL("\0\0\1k\1\1v"));
+    fuzz_seed(seeds, SLICE_LITERAL("\4\0\1-\0\0"));
+}
+
 static void run_xml(struct slice in) {
     char code[S3_CODE_SIZE];
     json_t *names = json_object();
@@ -100,6 +148,7 @@ static void seed_xml(const struct fuzz_seeds *seeds) {
 const struct fuzz_target fuzz_backup_targets[] = {
     {"backup_manifest", run_manifest, seed_manifest, false},
     {"backup_block", run_block, seed_block, false},
+    {"backup_log", run_log, seed_log, false},
     {"s3_xml", run_xml, seed_xml, false},
     {NULL, NULL, NULL, false},
 };

@@ -24,6 +24,7 @@ TABLE = [
     "//dataplane/base:mutant.h",
     "//tests/data/raft:scripts",
     "//tests/e2e:backup_contents_test.py",
+    "//tests/e2e:backup_follow_test.py",
     "//tests/e2e:backup_store_test.py",
     "//tests/e2e:backup_test.py",
     "//tests/e2e:fence_test.py",

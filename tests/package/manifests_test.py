@@ -13,10 +13,12 @@ from programs import CHECKOUT
 
 MANIFESTS = {(each["kind"], each["metadata"]["name"]): each
              for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())}
-API_VERSIONS = {"Service": "v1", "Pod": "v1", "StatefulSet": "apps/v1", "PodDisruptionBudget": "policy/v1"}
+API_VERSIONS = {"Service": "v1", "Pod": "v1", "StatefulSet": "apps/v1", "Deployment": "apps/v1", "PodDisruptionBudget": "policy/v1"}
 SCALARS = {"str": (str,), "int": (int,), "bool": (bool,), "object": (int, str)}
 SET = MANIFESTS["StatefulSet", "lightcone"]["spec"]
 NODE, ADMIN = SET["template"], MANIFESTS["Pod", "lightcone-admin"]
+BACKUP = MANIFESTS["Deployment", "lightcone-backup-shop"]
+PODS = NODE, ADMIN, BACKUP["spec"]["template"]
 (CONTAINER,) = NODE["spec"]["containers"]
 
 
@@ -55,10 +57,13 @@ class Manifests(unittest.TestCase):
             self.assertRaises(ValueError, build, "V1StatefulSetSpec", spec)
 
     def test_each_selector_takes_the_nodes_and_not_the_administrators_pod(self):
-        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each is not ADMIN]
+        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each not in (ADMIN, BACKUP)]
         selectors += [each["labelSelector"] for each in NODE["spec"]["topologySpreadConstraints"]]
         for selector in (each.get("matchLabels", each) for each in selectors):
-            self.assertEqual([selects(selector, pod["metadata"]["labels"]) for pod in (NODE, ADMIN)], [True, False], selector)
+            self.assertEqual([selects(selector, pod["metadata"]["labels"]) for pod in PODS], [True, False, False], selector)
+
+    def test_the_backup_selects_only_its_own_pod(self):
+        self.assertEqual([selects(BACKUP["spec"]["selector"]["matchLabels"], pod["metadata"]["labels"]) for pod in PODS], [False, False, True])
 
     def test_the_services_and_the_image_name_the_ports_that_the_node_opens(self):
         ports = {each["name"]: each["containerPort"] for each in CONTAINER["ports"]}
@@ -75,5 +80,5 @@ class Manifests(unittest.TestCase):
         self.assertLess(2 * MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["maxUnavailable"], SET["replicas"])
 
     def test_all_files_name_this_release(self):
-        for name in ("deploy/container/Containerfile", "deploy/kubernetes/cluster.yaml", "deploy/kubernetes/admin.yaml", "docs/KUBERNETES.md"):
+        for name in ("deploy/container/Containerfile", *CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/KUBERNETES.md"):
             self.assertEqual(set(re.findall(r"(?:lightcone:|VERSION=)(\d+\.[\d.]*\d)", (CHECKOUT / name).read_text())), {VERSION}, name)

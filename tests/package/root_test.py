@@ -93,6 +93,14 @@ class Install(InRoot):
         self.root.run("sh", "-e", "-c", documented("a cluster of this one node"))
         self.assertEqual(self.root.run("lightcone", "kv", "get", "users", "42").strip(), "Ada")
 
+    def test_2_the_backup_unit_saves_every_commit_until_it_is_stopped(self):
+        self.root.run("systemctl", "start", "lightcone-backup@users")
+        self.root.run("timeout", "60", "sh", "-c", "until ls /var/lib/lightcone-backup/log-*/*.log; do sleep 0.2; done")
+        self.root.run("lightcone", "kv", "put", "users", "43", "Grace")
+        self.root.run("systemctl", "stop", "lightcone-backup@users")
+        self.root.run("lightcone", "backup", "restore", "/var/lib/lightcone-backup", "--until", "latest", "--into", "copy")
+        self.assertEqual(self.root.run("lightcone", "kv", "get", "copy", "43").strip(), "Grace")
+
     def test_3_three_nodes_import_and_read_back(self):
         Install.trio = installed.trio()
         self.trio.import_rows()

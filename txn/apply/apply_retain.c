@@ -213,6 +213,20 @@ struct hlc_ts apply_gc(struct apply *self, struct shard_id id) {
     return apply__shard(self, id)->held.gc;
 }
 
+struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id) {
+    const struct command_held *held = &apply__shard(self, id)->held;
+    struct hlc_ts oldest = HLC_MAX;
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        const struct command_pin *pin = &held->pins[i];
+        if (pin->effects && pin->at.v != 0 &&
+            slice_has_prefix(slice_from_string(pin->owner),
+                             SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER))) {
+            oldest = hlc_smaller(oldest, pin->at);
+        }
+    }
+    return hlc_equal(oldest, HLC_MAX) ? HLC_ZERO : oldest;
+}
+
 static uint64_t space_size(const struct apply *self, uint64_t name) {
     static const uint8_t kinds[] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
     uint64_t size = 0;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pages: the places come from the notes or from a walk, the values from the versions. A node runs
 // one walk at a time.
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/changes/changes_internal.h"
+#include "txn/command/command_merge.h"
 
 enum { WALK_PAUSE_NS = 1000000, CROWDED_SIZE = 16 << 10, SHARES = 8, SHARES_WHEN_FULL = 1024 };
 
@@ -91,6 +93,13 @@ static struct hlc_ts gc_of(const struct changes_reader *reader) {
     return apply_gc(reader->shard->changes->config.apply, reader->shard->id);
 }
 
+// The pin of `backup follow` proves the upgrade, even if this node has not heard of it yet.
+static bool sends_types(const struct changes_shard *shard) {
+    const struct changes_config *config = &shard->changes->config;
+    return env_has_version(config->env, CLUSTER_VERSION_CHANGE_TYPES) ||
+           apply_followed_from(config->apply, shard->id).v != 0;
+}
+
 static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
                             struct command_row *out) {
     struct mvcc_version version = {0};
@@ -102,6 +111,9 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
                                 .value = version.value,
                                 .version = version.ts,
                                 .expires = version.expires};
+    if (out->found && version.kind >= MVCC_TYPED && sends_types(reader->shard)) {
+        out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
+    }
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 

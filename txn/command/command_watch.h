@@ -60,7 +60,7 @@ void command_changes_encode(struct codec_writer *w, const struct command_changes
 // Verifies the rows too.
 NODISCARD enum status command_changes_decode(struct slice encoded, struct command_changes *out);
 
-// A row is the key as a slice, and two rows of a read.
+// A row is the key as a slice, and two rows of a read; from cluster version 11 on with their types.
 struct command_change {
     struct slice key;
     struct command_row now;

@@ -225,20 +225,22 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expires_at", "key", "old", "timestamp", "value"]
+    __slots__ = ["deleted", "expires_at", "key", "old", "timestamp", "type", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
     expires_at: int
     key: bytes
     old: ReadRow
     timestamp: int
+    type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -1542,12 +1544,13 @@ class Setting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., default_value: _Optional[str] = ..., help: _Optional[str] = ...) -> None: ...
 
 class Shard(_message.Message):
-    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "replicas", "size_mib", "start", "targets", "term", "version"]
+    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "recovered_at", "replicas", "size_mib", "start", "targets", "term", "version"]
     CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
+    RECOVERED_AT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
@@ -1559,13 +1562,14 @@ class Shard(_message.Message):
     epoch: int
     id: int
     leader: int
+    recovered_at: int
     replicas: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     size_mib: int
     start: bytes
     targets: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     term: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ..., recovered_at: _Optional[int] = ...) -> None: ...
 
 class ShardCancelRequest(_message.Message):
     __slots__ = ["shard"]

@@ -34,6 +34,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     ],
 ) for name in [
     "backup_format_test",
+    "backup_sort_test",
     "backup_replace_test",
     "cli_test",
     "commands_test",

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`backup follow` and `backup restore --until`."""
+import base64
+import json
+import os
+import resource
+import signal
+import subprocess
+
+from cluster import Cluster, wait
+from stubs import pb
+from topic_case import TopicCase, consume, emit, put
+
+
+def add(key):
+    return pb.Mutation(merge=pb.Merge(key=key, type=pb.MERGE_TYPE_COUNTER, amount=1))
+
+
+class FollowCase(TopicCase):
+    def setUp(self):
+        super().setUp()
+        self.saved, self.options = self.folder / "saved", []
+
+    def ask(self, *words):
+        return json.loads(self.cli("--format", "json", *words).stdout)
+
+    def follow(self, **more):
+        self.follower = self.command("--format", "json", "backup", "follow", self.name, "--to", self.saved, "--interval", "1s", *self.options,
+                                     stdout=subprocess.PIPE, **more)
+        self.wait_until_saved(0)
+
+    def wait_until_saved(self, timestamp):
+        while int(json.loads(self.follower.stdout.readline())["saved_until"]) < timestamp:
+            pass
+        return timestamp
+
+    def save(self, *mutations):
+        return self.wait_until_saved(self.commit(*mutations).timestamp)
+
+    def stop(self):
+        self.follower.terminate()
+        self.assertEqual(self.follower.wait(60), 0)
+
+    def rows(self, name=None, at=0):
+        request = pb.ScanRequest(keyspace=name or self.name, at=at, consistency=pb.CONSISTENCY_AT if at else pb.CONSISTENCY_STRONG)
+        return {row.key: (row.value, row.type, row.expires_at) for page in self.node().data_service.Scan(request, timeout=30) for row in page.rows}
+
+    def restore(self, until="latest"):
+        name = "copy-" + os.urandom(4).hex()
+        self.cli("backup", "restore", self.saved, "--until", until, "--into", name, *self.options)
+        return name
+
+    def refused(self, until, says):
+        done = self.cli("backup", "restore", self.saved, "--until", until, "--into", self.name, "--replace", *self.options, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, says)
+
+    def backups(self):
+        return self.ask("backup", "list", self.saved, *self.options)["backups"]
+
+    def segments(self):
+        return sorted(self.saved.glob("log-*/*.log"))
+
+
+class LogTest(FollowCase):
+    def test_every_commit_can_be_restored_with_its_messages_and_outcome(self):
+        self.commit(put(b"a"), put(b"b"), put(b"z"), emit(b"first"))
+        self.follow()
+        self.cli("outbox", "topics", "create", self.name, "late")
+        states = []
+        for mutations in ((add(b"count"), pb.Mutation(put=pb.Put(key=b"x", ttl_ms=3600000)), emit(b"y"), emit(b"a", topic="late")),
+                          (add(b"count"), consume(self.show()[0]), put(b"z", b"2")),
+                          (add(b"count"), pb.Mutation(delete_range=pb.DeleteRange(start=b"a", end=b"c")))):
+            txn = os.urandom(16)
+            states.append((self.commit(*mutations, txn_id=txn).timestamp, txn, (self.rows(), self.show(), self.show("late"))))
+        self.stop()
+        for until, _, state in states:
+            self.name = self.restore(until)
+            self.assertEqual((self.rows(), self.show(), self.show("late")), state)
+            for timestamp, txn, _ in states:
+                status = self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn, key=b"count"), timeout=30)
+                self.assertEqual(status.known, timestamp <= until)
+
+    def test_a_failed_write_and_a_kill_leave_no_gap(self):
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        self.follow(stderr=subprocess.PIPE, restore_signals=False)
+        resource.prlimit(self.follower.pid, resource.RLIMIT_FSIZE, (1, 1))
+        at = self.commit(put(b"a"), emit(b"a")).timestamp
+        next(line for line in self.follower.stderr if "File too large" in line)
+        self.follower.kill()
+        self.follower.wait()
+        self.commit(put(b"b"), consume(self.show()[0]))
+        self.follow()
+        self.assertIn("another `backup follow`", self.cli("backup", "follow", self.name, "--to", self.saved, check=False).stderr)
+        self.stop()
+        self.assertEqual(len(self.backups()), 1)
+        self.name = self.restore(at)
+        self.assertEqual((list(self.rows()), len(self.show())), ([b"a"], 1))
+
+    def test_damage_and_gaps_leave_the_target_alone(self):
+        (self.folder / "key").write_bytes(base64.b64encode(os.urandom(32)))
+        self.options = ["--key-file", self.folder / "key"]
+        self.follow()
+        secret = os.urandom(100)
+        self.save(put(b"a", secret))
+        self.stop()
+        self.assertFalse(any(secret in path.read_bytes() for path in self.segments()))
+        self.refused(self.commit(put(b"later")).timestamp, "the log ends before")
+        first, *_, last = self.segments()
+        data = first.read_bytes()
+        for content in b"", data[:-1], data[:-1] + bytes([data[-1] ^ 1]), last.read_bytes():
+            first.write_bytes(content)
+            self.refused("latest", f"{first.name} is damaged")
+            self.assertIn("is damaged", self.cli("backup", "verify", self.saved, *self.options, check=False).stderr)
+        first.write_bytes(data)
+        self.cli("backup", "verify", self.saved, *self.options)
+        first.rename(stretched := first.with_name(first.name[:-20] + last.name[-20:]))
+        self.refused("latest", "is damaged or was replaced")
+        stretched.unlink()
+        self.refused("latest", "the log has a gap")
+        self.assertIn("has a gap", self.cli("backup", "verify", self.saved, *self.options, check=False).stderr)
+        self.assertEqual(list(self.rows()), [b"a", b"later"])
+
+    def test_no_time_during_an_in_place_restore_is_restored(self):
+        self.follow()
+        good = self.commit(put(b"a", b"good"), put(b"z", b"good")).timestamp
+        bad = self.save(put(b"a", b"bad"), put(b"z", b"bad"))
+        self.cli("backup", "restore", self.saved, "--until", good, "--into", self.name, "--replace")
+        self.assertEqual(self.rows(), self.rows(at=good))
+        written = self.node().data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"a"]), timeout=30).rows[0].version
+        keyspace = int.from_bytes(Cluster.shards(self.name, self.node())[0].start[:4])
+        fence = self.node().admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=9999), timeout=30)
+        self.commit(put(b"a", b"half"), restore=9999, run=fence.run)
+        self.stop()
+        self.node().admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FINISH, restore=9999, run=fence.run),
+                                        timeout=30)
+        self.refused(written, "an in-place restore was in progress")
+        self.assertEqual(self.rows(self.restore()), self.rows(at=good))
+        self.assertEqual(self.rows(self.restore(bad)), self.rows(at=bad))
+
+
+class ChainTest(FollowCase):
+    def test_a_lost_pin_and_a_swap_start_new_chains(self):
+        self.follow()
+        first = self.commit(put(b"a")).timestamp
+        self.stop()
+        self.cli("pin", "release", self.name, self.ask("pin", "list", self.name)["pins"][0]["id"])
+        lost = self.commit(put(b"b")).timestamp
+        self.follow()
+        self.wait_until_saved(lost)
+        self.save(put(b"c"))
+        self.refused(lost, "the log has a gap")
+        self.cli("backup", "restore", self.saved, "--until", first, "--into", self.name, "--replace", "--swap")
+        wait(lambda: sum(backup["finished"] for backup in self.backups()) == 3, 60)
+        self.save(put(b"d"))
+        self.cli("backup", "verify", self.saved)
+        self.assertEqual(list(self.rows(self.restore())), [b"a", b"d"])
+
+    def test_prune_keeps_the_log_of_every_backup_that_stays(self):
+        self.follow()
+        old = self.save(put(b"a"))
+        self.save(put(b"b"))
+        self.follower.send_signal(signal.SIGSTOP)
+        for number in range(20):  # a segment of several files, which spans the backup
+            self.commit(put(b"big%d" % number, os.urandom(1 << 20)))
+        self.cli("backup", "create", self.name, "--to", self.saved)
+        self.follower.send_signal(signal.SIGCONT)
+        self.save(put(b"c"))
+        first = self.segments()[0]
+        self.assertEqual(len(self.ask("backup", "prune", self.saved, "--keep", 1)["removed"]), 1)
+        self.assertFalse(first.exists())
+        self.save(put(b"d"))
+        self.cli("backup", "verify", self.saved)
+        self.refused(old, "at or before that time")
+        self.assertTrue(self.rows(self.restore()) == self.rows())
+
+    def test_the_log_outlasts_splits_and_node_failures(self):
+        self.follow()
+        db, times = self.client(), []
+        for number, node in enumerate(self.cluster.nodes):
+            self.cli("shard", "split", Cluster.shards(self.name, node)[-1].id, f"x{number}")
+            node.kill() if number else node.pause()
+            times += [db.put(b"x%d-%d" % (index % 3, index), os.urandom(1 << 20)) for index in range(14)]  # in all, more than one sorted run
+            self.wait_until_saved(times[-1])
+            node.start() if number else node.resume()
+            self.cluster.wait_until_whole()
+        self.assertEqual(len(self.backups()), 1)
+        self.assertTrue(self.rows(self.restore(times[-3])) == self.rows(at=times[-3]))
+
+
+class RecoveryTest(FollowCase):
+    def test_commits_that_an_unsafe_recovery_lost_do_not_return(self):
+        survivor, *others = self.cluster.nodes
+        gone = ",".join(str(number) for number, node in self.cluster.node_ids().items() if node in others)
+        self.follow()
+        self.save(put(b"kept"))
+        wait(lambda: survivor.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"kept"], consistency=pb.CONSISTENCY_ANY)).rows[0].found)
+        survivor.stop()
+        lost = self.save(put(b"lost"))
+        for node in others:
+            node.kill()
+        survivor.start()
+        words = "cluster", "unsafe-recover", "--gone", gone
+        wait(lambda: self.cli(*words, check=False).returncode == 0, 60)
+        self.cli(*words, "--confirm", self.ask(*words)["token"], "--force", "--reason", "test")
+        self.save(put(b"new"))
+        self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
+        self.assertEqual(list(self.rows(self.restore(lost))), [b"kept", b"lost"])
