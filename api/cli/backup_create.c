@@ -28,6 +28,10 @@ struct creating {
     struct err *err;
 };
 
+uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp) {
+    return hash64_u64(pin + timestamp) | 1;
+}
+
 static enum status pin(const struct creating *self, struct backup_manifest *backup) {
     backup->pin_effects = !backup->records.saved && !self->order->rows_only;
     return self->owns_pin ? backup_pin(self->order->session, backup, self->err) : STATUS_OK;
@@ -86,7 +90,7 @@ static enum status begin_anew(struct creating *self) {
     const struct backup_create *order = self->order;
     struct backup_manifest *backup = self->backup;
     // The manifest must not name a pin that the caller keeps: `--resume` would release it.
-    backup->pin = self->owns_pin ? order->pin : hash64_u64(order->pin + order->timestamp) | 1;
+    backup->pin = self->owns_pin ? order->pin : backup_pin_alias(order->pin, order->timestamp);
     backup->timestamp = order->timestamp;
     backup->store = order->shelf->store;
     backup->compressed = order->compress;

@@ -26,6 +26,8 @@ struct backup_create {
 // The caller ends *out, whatever the status. out->id is empty if there is nothing to resume.
 NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *order,
                                     struct backup_manifest *out, struct err *err);
+// Returns the id that a manifest records in place of a pin that the caller keeps.
+uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp);
 // Opens the store that --to names for writing, and checks that its backups use the same key.
 NODISCARD enum status backup_create_open(struct cli *cli, struct backup_shelf *out,
                                          struct err *err);

@@ -63,8 +63,9 @@ static const struct backup_manifest *find_base(const struct following *self,
     const struct backup_log *log = &self->log;
     for (size_t i = shelf->count; i > 0; i--) {
         const struct backup_manifest *it = &shelf->items[i - 1];
+        const bool is_own = it->pin == backup_pin_alias(log->pin, it->timestamp);
         if (!backup_shares_log(it, subject) ||
-            !(it->timestamp <= log->end ? it->finished : it->pin == log->pin)) {
+            !(it->timestamp <= log->end ? it->finished : is_own)) {
             continue;
         }
         const uint64_t reach = backup_log_reach(log, it->timestamp);

@@ -67,8 +67,8 @@ class LogTest(FollowCase):
         self.commit(put(b"a"), put(b"b"), put(b"z"), emit(b"first"))
         self.follow()
         self.cli("outbox", "topics", "create", self.name, "late")
-        states = []
-        for mutations in ((add(b"count"), pb.Mutation(put=pb.Put(key=b"x", ttl_ms=3600000)), emit(b"y"), emit(b"a", topic="late")),
+        states, expiring = [], pb.Mutation(put_expiring=pb.PutExpiring(key=b"x", ttl_ms=3600000))
+        for mutations in ((add(b"count"), expiring, emit(b"y"), emit(b"a", topic="late")),
                           (add(b"count"), consume(self.show()[0]), put(b"z", b"2")),
                           (add(b"count"), pb.Mutation(delete_range=pb.DeleteRange(start=b"a", end=b"c")))):
             txn = os.urandom(16)
@@ -128,18 +128,30 @@ class LogTest(FollowCase):
         self.cli("backup", "restore", self.saved, "--until", good, "--into", self.name, "--replace")
         self.assertEqual(self.rows(), self.rows(at=good))
         written = self.node().data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"a"]), timeout=30).rows[0].version
-        keyspace = int.from_bytes(Cluster.shards(self.name, self.node())[0].start[:4])
-        fence = self.node().admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=9999), timeout=30)
-        self.commit(put(b"a", b"half"), restore=9999, run=fence.run)
+        self.cluster.create("staging", shards=1)
+        keyspace, staging = (int.from_bytes(Cluster.shards(name, self.node())[0].start[:4]) for name in (self.name, "staging"))
+        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        request.run, request.action = self.node().admin.KeyspaceFence(request, timeout=30).run, pb.FENCE_ACTION_FINISH
+        self.commit(put(b"a", b"half"), restore=staging, run=request.run)
         self.stop()
-        self.node().admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FINISH, restore=9999, run=fence.run),
-                                        timeout=30)
+        self.node().admin.KeyspaceFence(request, timeout=30)
         self.refused(written, "an in-place restore was in progress")
         self.assertEqual(self.rows(self.restore()), self.rows(at=good))
         self.assertEqual(self.rows(self.restore(bad)), self.rows(at=bad))
 
 
 class ChainTest(FollowCase):
+    def test_the_first_backup_is_resumed(self):
+        self.commit(put(b"a", bytes(100000)))
+        slow = self.command("backup", "follow", self.name, "--to", self.saved, "--rate", 100)
+        wait(lambda: list(self.saved.glob("*/progress")))
+        slow.kill()
+        slow.wait()
+        at = self.commit(put(b"b")).timestamp
+        self.follow()
+        self.stop()
+        self.assertEqual((len(self.backups()), list(self.rows(self.restore(at)))), (1, [b"a", b"b"]))
+
     def test_a_lost_pin_and_a_swap_start_new_chains(self):
         self.follow()
         first = self.commit(put(b"a")).timestamp

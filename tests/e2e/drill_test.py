@@ -45,17 +45,15 @@ class DrillTest(unittest.TestCase):
             with contextlib.closing(sqlite3.connect(folder / database)) as store:
                 return sorted(json.loads(body)["order"] for body, in store.execute(f"SELECT body FROM {table}"))
 
-        def shop():
-            return connect(f"lightcone://127.0.0.1:{ports['8401']}/shop", certs=str(folder / "cluster/certs/root"), timeout=60)
         run(opening + selling)
-        with shop() as db:
-            paid = {row.key[6:].decode(): row.timestamp for row in db.scan("order/")}
+        changes = map(json.loads, run("lightcone watch shop --prefix order/ --after 0 --until now --format json").splitlines())
+        paid = {change["key"][6:]: int(change["timestamp"]) for change in changes if change["kind"] == "put"}
         lost_at = time.time()
         run(losing)
         mailed = orders_in("mails.db", "mails")
         saved = json.loads(run("lightcone backup list $TO --key-file backup.key --format json"))["backups"][-1]
         run(restoring)
-        with shop() as db:
+        with connect(f"lightcone://127.0.0.1:{ports['8401']}/shop", certs=str(folder / "cluster/certs/root"), timeout=60) as db:
             orders = {key[6:].decode(): seat for key, seat in db.scan("order/")}
             seats = {key[5:]: state.decode() for key, state in db.scan("seat/")}
             self.assertEqual(int(db.get("tickets")), 1000 - len(seats))
