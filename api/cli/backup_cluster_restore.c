@@ -7,6 +7,7 @@
 #include "api/cli/backup_json.h"
 #include "api/cli/backup_origin.h"
 #include "api/cli/backup_replay.h"
+#include "api/cli/backup_resume.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
@@ -23,6 +24,7 @@ struct restoring {
     uint64_t at;
     json_t *cluster;
     const struct backup_manifest **members;  // ends with NULL
+    size_t replaced;                         // members that an earlier run has finished
     json_t *report;
     struct err err;
 };
@@ -88,6 +90,18 @@ static bool is_in_the_way(const struct restoring *self, const char *name) {
            lc_keyspace(self->session.client, name, &id, &(struct err){0}) == STATUS_OK;
 }
 
+static enum status count_replaced(struct restoring *self) {
+    const struct args *args = &self->cli->args;
+    const struct backup_resume_all all = {
+        .members = self->members,
+        .timestamp =
+            args_has(args, "until") ? self->at : backup_json_number(self->cluster, "timestamp"),
+        .is_newest = self->at == 0 && !args_has(args, "backup"),
+        .swap = args_flag(args, "swap")};
+    if (!args_flag(args, "replace") || !args_flag(args, "resume")) { return STATUS_OK; }
+    return backup_resume_count(&self->session, &all, &self->replaced, &self->err);
+}
+
 static enum status check_target(struct restoring *self) {
     const struct args *args = &self->cli->args;
     const struct backup_manifest *it = NULL;
@@ -103,8 +117,8 @@ static enum status check_target(struct restoring *self) {
                            it->keyspace);
         }
     }
-    enum status st = STATUS_OK;
-    for (size_t i = 0;
+    enum status st = count_replaced(self);
+    for (size_t i = self->replaced;
          st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
         if (!is_in_the_way(self, it->keyspace)) {
             st = backup_replay_check(it, self->at, &self->err);
@@ -114,11 +128,14 @@ static enum status check_target(struct restoring *self) {
 }
 
 // A command prints one JSON value, so that of each keyspace is captured.
-static enum cli_exit restore_member(struct restoring *self, const struct backup_manifest *backup,
+static enum cli_exit restore_member(struct restoring *self, size_t index,
                                     backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
-    if (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace)) {
-        cli_warn(cli, "keyspace %s exists, and is left as it is", backup->keyspace);
+    const struct backup_manifest *backup = self->members[index];
+    const bool replaced = index < self->replaced;
+    if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace))) {
+        cli_warn(cli, "keyspace %s %s, and is left as it is", backup->keyspace,
+                 replaced ? "was already restored" : "exists");
         (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
                                     json_string(backup->keyspace));
         return CLI_OK;
@@ -180,12 +197,11 @@ static enum status restore_tokens(struct restoring *self) {
 
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
-    const struct backup_manifest *it = NULL;
     const char *id = backup_json_text(self->cluster, "id");
     self->report = json_pack("{s:s,s:[],s:[],s:[]}", "backup", id, "keyspaces", "keyspaces_skipped",
                              "tokens_skipped");
-    for (size_t i = 0; (it = self->members[i]) != NULL; i++) {
-        const enum cli_exit exit = restore_member(self, it, restore);
+    for (size_t i = 0; self->members[i] != NULL; i++) {
+        const enum cli_exit exit = restore_member(self, i, restore);
         if (exit != CLI_OK) { return exit; }
     }
     enum status st = backup_grants_add(&self->session, json_object_get(self->cluster, "grants"),

@@ -5,6 +5,7 @@
 #include "api/cli/backup_access.h"
 #include "api/cli/backup_call.h"
 #include "api/cli/backup_json.h"
+#include "api/cli/backup_placement.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 
@@ -95,27 +96,23 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
     const bool at_creation = backup_has_version(session, CLUSTER_VERSION_PLACED_CREATION);
     Lightcone__V1__KeyspaceCreateResponse *response = NULL;
     if (has_policy && at_creation) { request.policy = &policy; }
-    const enum status st =
-        !at_creation && policy.regions[0] != '\0'
-            ? err_set(err, STATUS_FAILED_PRECONDITION,
-                      "keeping rows in their regions needs cluster version 11")
-            : lc_admin_keyspace_create(session->client, 0, &request, &response, err);
+    enum status st =
+        at_creation ? STATUS_OK : backup_placement_fit(session, &policy, &request.replicas, err);
+    if (st == STATUS_OK) {
+        st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
+    }
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(cli, "warning: %s", response->warnings[i]);
     }
     backup_call_free(response);
+    if (has_policy && !at_creation && (st == STATUS_OK || st == STATUS_ALREADY_EXISTS)) {
+        const enum status placed = backup_placement_apply(cli, session, request.name, &policy, err);
+        if (placed != STATUS_OK) { st = placed; }
+    }
     if (has_policy && st == STATUS_FAILED_PRECONDITION) {
         err_wrap(err, "the placement policy cannot be met (--ignore-policy overrides it)");
     }
-    if (!has_policy || at_creation || (st != STATUS_OK && st != STATUS_ALREADY_EXISTS)) {
-        return st;
-    }
-    Lightcone__V1__KeyspaceAlterRequest alter = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
-    alter.keyspace = request.name;
-    alter.policy = &policy;
-    const enum status altered =
-        backup_call_only(session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, alter), err);
-    return altered == STATUS_OK ? st : altered;
+    return st;
 }
 
 // --- Topics and grants

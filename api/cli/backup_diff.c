@@ -16,6 +16,10 @@ static int compare_keys(struct slice a, struct slice b) {
     return a.size == 0 || b.size == 0 ? (a.size == 0) - (b.size == 0) : slice_compare(a, b);
 }
 
+static bool is_dropped(const struct backup_diff *self, const struct backup_row *from) {
+    return self->drops_locks && backup_locks_is_marked(from);
+}
+
 static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, struct err *err) {
     static const struct backup_row absent;
     struct backup_source *from = backup_keys_open(self->keys, self->from, self->snapshot);
@@ -32,7 +36,7 @@ static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, str
         if (st != STATUS_OK || (a.key.size == 0 && b.key.size == 0)) { break; }
         progress_show(&progress, count, 0);
         order = compare_keys(a.key, b.key);
-        if (backup_rows_equal(&a, &b)) { continue; }
+        if (backup_rows_equal(&a, &b) && !is_dropped(self, &a)) { continue; }
         if (!visit(ctx, order <= 0 ? &a : &absent, order >= 0 ? &b : &absent)) { break; }
     }
     progress_end(&progress);
@@ -64,14 +68,15 @@ static bool write_row(void *ctx, const struct backup_row *from, const struct bac
     struct pass *self = ctx;
     struct backup_diff *diff = self->diff;
     const uint64_t now = lc_session_token(diff->to->client);
-    if (is_gone(from, now) && is_gone(to, now)) { return true; }
+    const bool removes = is_gone(from, now) || is_dropped(diff, from);
+    if (removes && is_gone(to, now)) { return true; }
     if (diff->locks != NULL && backup_locks_skip(diff->locks, from, to)) { return true; }
     const struct pipeline_row removal = {to->key, .deletes = true};
     const struct pipeline_row put = {from->key, from->value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};
     diff->changed++;
     backup_pace(&self->pace, from);
-    return pipeline_put(self->pipeline, is_gone(from, now) ? &removal : &put);
+    return pipeline_put(self->pipeline, removes ? &removal : &put);
 }
 
 static enum status write_pass(struct backup_diff *self, struct err *err) {

@@ -17,6 +17,7 @@ struct backup_diff {
     const struct session *to;
     struct backup_keys *keys;    // to compare
     struct backup_locks *locks;  // NULL = locks are rows like any other
+    bool drops_locks;            // marked locks of `from` always differ, and are written as absent
     uint64_t rate;               // of writes; 0 = no limit
     uint64_t changed;            // read-only: rows written or deleted
 };

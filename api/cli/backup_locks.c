@@ -18,6 +18,10 @@ static bool may_be_lock(const struct backup_row *row, uint64_t written) {
            lc_lock_value_has_form(row->value) && !MUTANT(LOCK_REVIVED);
 }
 
+bool backup_locks_is_marked(const struct backup_row *row) {
+    return may_be_lock(row, row->version) && lc_lock_value_is_marked(row->value);
+}
+
 static void list_key(struct backup_locks *self, struct slice key) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);

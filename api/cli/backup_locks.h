@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_locks.h - recognises the locks that a replace must not roll back, and reports them.
+// backup_locks.h - recognises the locks that a restore must not bring back, and reports them.
 // Invariants: a marked lock is always skipped.
 // Ownership:  the struct owns its list of keys.
 // Thread:     one.
@@ -16,6 +16,7 @@ struct backup_locks {
     json_t *keys;           // private: the first unmarked ones
 };
 
+bool backup_locks_is_marked(const struct backup_row *row);
 // Returns whether to leave the key alone, and counts it if so. A row without a key is absent.
 bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,
                        const struct backup_row *present);

@@ -17,6 +17,7 @@ void backup_plan_encode(const struct backup_plan *self, struct buf *out) {
     codec_put_varint(&w, self->rows);
     codec_put_varint(&w, self->rows_expired);
     codec_put_varint(&w, self->bytes);
+    codec_put_u32(&w, self->source);
     ASSERT(w.status == STATUS_OK);
 }
 
@@ -34,6 +35,7 @@ enum status backup_plan_decode(struct slice note, struct backup_plan *out, struc
     plan.rows = codec_get_varint(&r);
     plan.rows_expired = codec_get_varint(&r);
     plan.bytes = codec_get_varint(&r);
+    plan.source = codec_get_u32(&r);
     if (codec_finish(&r) != STATUS_OK || plan.flags > BACKUP_PLAN_FLAGS) {
         return err_set(err, STATUS_NOT_SUPPORTED,
                        "the restore was started by another program, or by a newer release");

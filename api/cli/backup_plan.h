@@ -16,12 +16,14 @@ enum backup_plan_flag {
     BACKUP_PLAN_FOREIGN = 4,    // the source is another keyspace than the target
     BACKUP_PLAN_ABANDONED = 8,  // aborted while the staging keyspace was being filled
     BACKUP_PLAN_IGNORE_POLICY = 16,
-    BACKUP_PLAN_FLAGS = 31,
+    BACKUP_PLAN_ALL = 32,
+    BACKUP_PLAN_LATEST = 64,
+    BACKUP_PLAN_FLAGS = 127,
 };
 
 struct backup_plan {
     uint64_t timestamp;
-    uint32_t target;
+    uint32_t target;  // the staging keyspace itself, if that is to be renamed
     uint32_t pinned;  // the source keyspace of --from live; 0 = none
     uint8_t flags;
     uint8_t replicas;  // 0 = unchanged
@@ -31,6 +33,7 @@ struct backup_plan {
     uint64_t rows;
     uint64_t rows_expired;
     uint64_t bytes;
+    uint32_t source;  // see backup_staging_source
 };
 
 void backup_plan_encode(const struct backup_plan *self, struct buf *out);

@@ -52,6 +52,10 @@ static bool plans(const struct run *self, enum backup_plan_flag flag) {
     return (self->restore.plan.flags & flag) != 0;
 }
 
+static bool touches_target(const struct run *self) {
+    return !plans(self, BACKUP_PLAN_ABANDONED) && self->restore.plan.target != self->restore.id;
+}
+
 static bool has_staging(const struct run *self) {
     return self->restore.name[0] != '\0';
 }
@@ -128,8 +132,12 @@ static enum status catch_up(struct run *self) {
 }
 
 static enum status list_keys(struct run *self) {
-    struct backup_diff diff = {self->cli, &self->target.session, &self->snapshot,
-                               &self->staging.session, .keys = &(struct backup_keys){0}};
+    struct backup_diff diff = {self->cli,
+                               &self->target.session,
+                               &self->snapshot,
+                               &self->staging.session,
+                               .keys = &(struct backup_keys){0},
+                               .drops_locks = true};
     self->keys.size_left = KEYS_SIZE_MAX;
     enum status st = backup_pin(&self->target.session, &self->snapshot, &self->err);
     if (st == STATUS_OK) { st = backup_diff_list(&diff, &self->keys, &self->err); }
@@ -160,6 +168,7 @@ static enum status fence_target(struct run *self) {
 static enum status write_previous_rows(struct run *self, const struct side *to, uint64_t rate) {
     struct backup_diff diff = {self->cli,    &self->target.session, &self->snapshot,
                                &to->session, &self->keys,           .rate = rate};
+    diff.drops_locks = to == &self->staging;
     return backup_diff_write(&diff, &self->err);
 }
 
@@ -291,7 +300,7 @@ static enum status clean_up(struct run *self) {
     release_pin(self, self->restore.plan.pinned, self->restore.plan.timestamp);
     release_pin(self, self->restore.plan.target, self->snapshot.pin);
     if (!has_staging(self)) { return STATUS_OK; }
-    const bool is_copy = self->staging.fence.decision == DECISION(FINISH);
+    const bool is_copy = touches_target(self) && self->staging.fence.decision == DECISION(FINISH);
     if (is_copy && !MUTANT(COPY_WITHOUT_FLOOR)) {
         st = retain_floor(&self->staging.session, &self->err);
     }
@@ -307,7 +316,7 @@ static enum status run_phases(struct run *self) {
     if (has_staging(self) && self->staging.session.cluster_version >= CLUSTER_VERSION_FENCE) {
         st = send_action(self, &self->staging, ACTION(FENCE));
     }
-    if (st == STATUS_OK && !plans(self, BACKUP_PLAN_ABANDONED)) {
+    if (st == STATUS_OK && touches_target(self)) {
         st = send_action(self, &self->target, ACTION(LOOK));
         if (st == STATUS_OK && !is_superseded(self)) { st = overwrite(self); }
     }

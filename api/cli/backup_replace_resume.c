@@ -37,6 +37,10 @@ static enum status check(const struct backup_restore *order, uint64_t timestamp,
         return err_set(err, STATUS_ALREADY_EXISTS, "the restore of %.63s to %s is unfinished",
                        order->into, text_format_timestamp(plan->timestamp, text));
     }
+    if (order->of != NULL && backup_staging_source(order->of) != plan->source) {
+        return err_set(err, STATUS_ALREADY_EXISTS,
+                       "a restore of %.63s from another source is unfinished", order->into);
+    }
     if ((order->include_locks && (plan->flags & BACKUP_PLAN_INCLUDE_LOCKS) == 0) ||
         (order->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
         (order->replicas != 0 && order->replicas != plan->replicas)) {

@@ -91,7 +91,7 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     cli_json_u64(object, "rows_ended", plan->rows_expired);
     cli_json_u64(object, "bytes", plan->bytes);
     cli_json_bool(object, "in_place", report->in_place);
-    if (order->replace) { backup_locks_json(&report->locks, object); }
+    backup_locks_json(&report->locks, object);
     if (report->in_place) {
         cli_json_u64(object, "rows_changed", report->rows_changed);
         cli_json_u64(object, "dead_letters", report->dead_letters);

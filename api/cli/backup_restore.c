@@ -14,6 +14,7 @@
 #include "api/cli/backup_records.h"
 #include "api/cli/backup_replace.h"
 #include "api/cli/backup_report.h"
+#include "api/cli/backup_resume.h"
 #include "api/cli/bulk.h"
 #include "api/cli/operation.h"
 #include "api/cli/progress.h"
@@ -161,11 +162,10 @@ static enum status open_keyspace(struct restoring *self) {
 static enum status step(struct restoring *self) {
     if (self->row.key.size > 0) { backup_row_digest(&self->written, &self->row); }
     self->ending += self->row.expires_at != 0;
-    const bool swaps = self->target.keyspace != 0 && !self->in_place;
     enum status st = STATUS_OK;
     do {
         st = self->order->rows->next(self->order->rows, &self->row, &self->err);
-    } while (st == STATUS_OK && swaps &&
+    } while (st == STATUS_OK && !self->in_place &&
              backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}));
     return st;
 }
@@ -331,20 +331,22 @@ static enum status give_settings_and_name(struct restoring *self) {
 static struct backup_plan plan_of(const struct restoring *self) {
     const struct backup_restore *order = self->order;
     const struct backup_manifest *of = order->of;
-    return (struct backup_plan){.timestamp = of->timestamp,
-                                .target = self->target.keyspace,
-                                .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
-                                .flags =
-                                    (uint8_t)(order->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
-                                              order->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
-                                              self->foreign * BACKUP_PLAN_FOREIGN +
-                                              order->ignore_policy * BACKUP_PLAN_IGNORE_POLICY),
-                                .replicas = (uint8_t)order->replicas,
-                                .retention_ms = of->retention_ms,
-                                .ttl_ms = of->ttl_ms,
-                                .rows = self->written.rows,
-                                .rows_expired = self->ended,
-                                .bytes = self->written.bytes};
+    return (struct backup_plan){
+        .timestamp = of->timestamp,
+        .target = self->target.keyspace,
+        .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
+        .flags = (uint8_t)(order->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
+                           order->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                           self->foreign * BACKUP_PLAN_FOREIGN +
+                           order->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
+                           order->all * BACKUP_PLAN_ALL + order->latest * BACKUP_PLAN_LATEST),
+        .replicas = (uint8_t)order->replicas,
+        .retention_ms = of->retention_ms,
+        .ttl_ms = of->ttl_ms,
+        .rows = self->written.rows,
+        .rows_expired = self->ended,
+        .bytes = self->written.bytes,
+        .source = backup_staging_source(of)};
 }
 
 static enum cli_exit restore(struct restoring *self) {
@@ -352,8 +354,16 @@ static enum cli_exit restore(struct restoring *self) {
     struct pipeline *pipeline = NULL;
     enum status st = check_name(self);
     if (st == STATUS_OK) { st = find_target(self); }
+    if (st == STATUS_OK && self->order->resume) {
+        st = backup_resume_check(self->cli, &self->target, self->order, &self->err);
+    }
     if (st == STATUS_OK) { st = open_keyspace(self); }
     if (self->session.keyspace == 0) { return cli_fail_err(self->cli, &self->err, NULL); }
+    if (st == STATUS_OK && self->order->replace && !self->in_place) {
+        st = backup_resume_record(&self->session, plan_of(self), &self->err);
+    }
+    // A new keyspace loses no row on a guess.
+    self->report.locks.include_unmarked = self->order->include_locks || self->target.keyspace == 0;
     if (st == STATUS_OK) { st = pass_what_is_there(self); }
     if (st == STATUS_OK) {
         st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
@@ -372,9 +382,7 @@ static enum cli_exit restore(struct restoring *self) {
 
 enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order) {
     struct restoring self = {
-        .cli = cli,
-        .order = order,
-        .report.locks = {order->of->timestamp, .include_unmarked = order->include_locks}};
+        .cli = cli, .order = order, .report.locks.timestamp = order->of->timestamp};
     enum cli_exit exit = CLI_OK;
     if (backup_replace_take_over(cli, order, order->of->timestamp, &exit)) { return exit; }
     exit = session_open(cli, &(struct session_options){0}, &self.session);

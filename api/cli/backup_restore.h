@@ -22,6 +22,10 @@ struct backup_restore {
     bool swap;  // replaces by renaming instead of in place
     bool include_locks;
     bool keep_effects;
+    bool allow_empty;
+    bool all;       // it is part of --all
+    bool latest;    // --until latest
+    bool relative;  // the same command names another time in each run
 };
 // Reports the result or the failure.
 enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order);

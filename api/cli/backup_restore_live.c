@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // `backup restore --from live`. The pin's id is its timestamp, so that a later run finds it.
 #include "api/cli/backup_staging.h"
+#include "api/cli/progress.h"
 #include "api/cli/retain.h"
 #include "api/cli/text.h"
+#include "api/client/lightcone_stream.h"
+
+#include <string.h>
+
+enum { HISTORY_WAIT_MS = 30000 };
 
 static enum status is_empty(const struct session *session, struct backup_manifest *snapshot,
                             bool *out, struct err *err) {
@@ -14,20 +20,40 @@ static enum status is_empty(const struct session *session, struct backup_manifes
     return st;
 }
 
+static void note_gc(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    uint64_t *highest = ctx;
+    if (shard->gc > *highest) { *highest = shard->gc; }
+}
+
+// Returns whether the retained history shows a change up to `at`; false if it cannot be read.
+static bool was_written(const struct session *source, uint64_t at) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    struct lc_watch_options options = {.keyspace = source->keyspace, .after = 1};
+    struct lc_changes changes = {0};
+    struct err err;
+    request.keyspace_id = source->keyspace;
+    enum status st = retain_walk(source->client, request, note_gc, &options.after, &err);
+    struct lc_watch *watch = lc_watch_open(source->client, &options);
+    const uint64_t end_ns = progress_now_ns() + HISTORY_WAIT_MS * UINT64_C(1000000);
+    while (st == STATUS_OK && changes.count == 0 && changes.resolved < at &&
+           progress_now_ns() < end_ns) {
+        st = lc_watch_next(watch, HISTORY_WAIT_MS, &changes, &err);
+    }
+    const bool found = st == STATUS_OK && changes.count > 0 && changes.items[0].row.version <= at;
+    lc_watch_close(watch);
+    return found;
+}
+
 // A time before the creation of a keyspace reads as empty.
-static enum status refuse_to_empty(const struct session *source, struct backup_manifest *moment,
-                                   const char *into, struct err *err) {
-    struct session target = *source;
+static enum status check_existed(const struct session *source, struct backup_manifest *moment,
+                                 struct err *err) {
     char text[TEXT_SIZE];
     bool empty = false;
-    enum status st = is_empty(source, moment, &empty, err);
-    if (st != STATUS_OK || !empty) { return st; }
-    st = backup_keyspace_id(source, into, &target.keyspace, err);
-    if (st == STATUS_OK && target.keyspace != 0) { st = is_empty(&target, NULL, &empty, err); }
-    if (st != STATUS_OK || empty) { return st; }
+    const enum status st = is_empty(source, moment, &empty, err);
+    if (st != STATUS_OK || !empty || was_written(source, moment->timestamp)) { return st; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "keyspace %s had no rows at %s, or did not exist: "
-                   "choose a later time, or use `kv delete` to empty it",
+                   "keyspace %s had no rows at %s, and may not have existed: "
+                   "choose a later time, or give --allow-empty",
                    moment->keyspace, text_format_timestamp(moment->timestamp, text));
 }
 
@@ -44,9 +70,12 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     struct err err = {0};
     enum status st = backup_describe(source, &moment, &err);
     if (st == STATUS_OK) { st = backup_pin(source, &moment, &err); }
-    if (st == STATUS_OK && order.replace) {
-        st = refuse_to_empty(source, &moment, order.into, &err);
+    // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
+    const char *time = args_text(&cli->args, "at");
+    if (st == STATUS_OK && !order.allow_empty && time != NULL && strcmp(time, "now") == 0) {
+        st = is_empty(source, NULL, &order.allow_empty, &err);
     }
+    if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
     order.of = &moment;
     order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
     const enum cli_exit exit =
@@ -75,6 +104,7 @@ enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *
                      "reading its source, repeat its command with --resume",
                      order->into);
     }
+    found.order.allow_empty |= found.staging != 0;  // the first run has checked
     exit = st == STATUS_OK ? restore(cli, &session, found.order, found.timestamp)
                            : cli_fail_err(cli, &err, NULL);
     session_close(&session);

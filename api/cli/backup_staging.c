@@ -57,6 +57,24 @@ static bool is_named_for(const char *name, const char *target) {
            strspn(name + size, "0123456789abcdef") == HASH_DIGITS;
 }
 
+uint32_t backup_staging_source(const struct backup_manifest *of) {
+    return (uint32_t)hash64(slice_from_string(of->cluster_id), of->keyspace_id);
+}
+
+json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
+    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
+    if (list == NULL) { return NULL; }
+    json_t *found = json_object();
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (is_named_for(it->name, target)) {
+            (void)json_object_set_new(found, it->name, json_integer(it->id));
+        }
+    }
+    backup_call_free(list);
+    return found;
+}
+
 // Sets *out if the keyspace is fenced by a restore, or is a sealed staging keyspace.
 static enum status look(const struct session *session, uint32_t keyspace,
                         struct backup_staging *out, struct err *err) {
@@ -68,8 +86,8 @@ static enum status look(const struct session *session, uint32_t keyspace,
     if (st != STATUS_OK) { return st; }
     if (keyspace == session->keyspace ? fence->fenced : fence->restore == keyspace) {
         out->id = fence->restore;
-        out->sealed = true;
         st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &out->plan, err);
+        out->sealed = out->plan.target != out->id;
     }
     backup_call_free(fence);
     return st;

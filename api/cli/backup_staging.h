@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_staging.h - the keyspace that a restore fills: its name, its policy, and how a later run
 // finds it.
-// Invariants: the name follows from the order. A staging keyspace is sealed by its first fence.
+// Invariants: the name follows from the order. A fence with a plan for another keyspace seals it.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
 // See:        docs/protocols/replace.md; tests/e2e/replace_test.py
@@ -22,6 +22,10 @@ NODISCARD enum status backup_keyspace_id(const struct session *session, const ch
                                          uint32_t *out, struct err *err);
 
 void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]);
+// Returns a hash of the source's cluster and keyspace.
+uint32_t backup_staging_source(const struct backup_manifest *of);
+// Returns the ids of a target's staging keyspaces by name, or NULL and the error.
+json_t *backup_staging_list(const struct session *session, const char *target, struct err *err);
 // Finds the unfinished restore of a keyspace: the one that fences it, else a sealed one, else any.
 // The session's keyspace is the target, or 0 if none has the name.
 NODISCARD enum status backup_staging_find(const struct session *target, const char *name,

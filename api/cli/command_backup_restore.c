@@ -6,24 +6,37 @@
 #include "api/cli/backup_records.h"
 #include "api/cli/backup_replace.h"
 #include "api/cli/backup_replay.h"
+#include "api/cli/backup_resume.h"
 #include "api/cli/commands.h"
 #include "api/cli/read_options.h"
 
 #include <string.h>
 
+// Returns whether the option names another time in each run.
+static bool is_relative(const struct args *args, const char *name) {
+    const char *text = args_text(args, name);
+    return text != NULL &&
+           (text[0] == '-' || strcmp(text, "now") == 0 || strcmp(text, "latest") == 0);
+}
+
 // Returns the order without its source.
 static struct backup_restore order_of(const struct args *args) {
-    return (struct backup_restore){.ignore_policy = args_flag(args, "ignore-policy"),
-                                   .into = args_text(args, "into"),
-                                   .replicas = (uint32_t)args_number(args, "replicas"),
-                                   .rate = args_number(args, "rate"),
-                                   .resume = args_flag(args, "resume"),
-                                   .replace =
-                                       args_flag(args, "replace") || args->operand_count == 0,
-                                   .abort = args_flag(args, "abort"),
-                                   .swap = args_flag(args, "swap"),
-                                   .include_locks = args_flag(args, "include-locks"),
-                                   .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
+    const char *until = args_text(args, "until");
+    return (struct backup_restore){
+        .ignore_policy = args_flag(args, "ignore-policy"),
+        .into = args_text(args, "into"),
+        .replicas = (uint32_t)args_number(args, "replicas"),
+        .rate = args_number(args, "rate"),
+        .resume = args_flag(args, "resume"),
+        .replace = args_flag(args, "replace") || args->operand_count == 0,
+        .abort = args_flag(args, "abort"),
+        .swap = args_flag(args, "swap"),
+        .include_locks = args_flag(args, "include-locks"),
+        .allow_empty = args_flag(args, "allow-empty"),
+        .all = args_flag(args, "all"),
+        .latest = until != NULL && strcmp(until, "latest") == 0,
+        .relative = is_relative(args, "at") || is_relative(args, "until"),
+        .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
 }
 
 static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
@@ -36,6 +49,16 @@ static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
     return backup_restore(cli, &order);
 }
 
+// With --resume, a relative time means that of the first run.
+static enum cli_exit adopt_time(struct cli *cli, const struct backup_shelf *shelf,
+                                const struct backup_manifest *backup, uint64_t *at) {
+    struct backup_restore order = order_of(&cli->args);
+    if (!order.resume || !order.relative) { return CLI_OK; }
+    order.of = backup;
+    if (order.all) { order.into = backup->keyspace; }
+    return backup_resume_find_time(cli, shelf, order, args_has(&cli->args, "until"), at);
+}
+
 static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *shelf,
                                  const struct backup_manifest *backup, uint64_t until) {
     struct backup_replay replay;
@@ -45,9 +68,15 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
                       "backup %s has no messages and outcomes for the log to continue", backup->id);
         return cli_fail_err(cli, &err, "give --rows-only, or choose an earlier one with --backup");
     }
-    const enum cli_exit exit = backup_replay_open(shelf, backup, until, &replay, &err) == STATUS_OK
-                                   ? restore(cli, &replay.state, replay.rows, replay.records)
-                                   : cli_fail_err(cli, &err, "lightcone backup list DIR");
+    enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, shelf, backup, &until) : CLI_OK;
+    if (exit != CLI_OK) { return exit; }
+    exit = backup_replay_open(shelf, backup, until, &replay, &err) == STATUS_OK
+               ? restore(cli, &replay.state, replay.rows, replay.records)
+               : cli_fail_err(cli, &err, "lightcone backup list DIR");
+    if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
+        cli_warn(cli, "warning: no log continues backup %s, so later commits are not restored",
+                 backup->id);
+    }
     backup_replay_close(&replay);
     return exit;
 }
@@ -128,8 +157,12 @@ static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shel
     struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
     struct err err = {0};
-    const enum cli_exit exit =
+    enum cli_exit exit =
         backup_origin_required(cli, shelf, args_text(&cli->args, "keyspace"), wanted.origin);
+    if (exit == CLI_OK && args_has(&cli->args, "at") &&
+        choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
+        exit = adopt_time(cli, shelf, backup, &wanted.at);
+    }
     if (exit != CLI_OK) { return exit; }
     return choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL
                ? restore_backup(cli, shelf, backup, at)
@@ -147,13 +180,6 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
     return exit;
 }
 
-// Returns whether the option names another time in each run.
-static bool is_relative(const struct args *args, const char *name) {
-    const char *text = args_text(args, name);
-    return text != NULL &&
-           (text[0] == '-' || strcmp(text, "now") == 0 || strcmp(text, "latest") == 0);
-}
-
 static const char *misuse_of(const struct args *args) {
     const struct backup_restore order = order_of(args);
     if (order.abort && (order.resume || args_flag(args, "all"))) {
@@ -167,6 +193,12 @@ static const char *misuse_of(const struct args *args) {
                                     strcmp(args_text(args, "from"), "live") == 0)) {
         return "--until needs DIR, and excludes --at and --from live";
     }
+    if (order.all && order.resume && order.relative && !order.latest) {
+        return "--all --resume needs the time that the first run printed: a relative one has moved";
+    }
+    if (order.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
+        return "--allow-empty needs --from live";
+    }
     if (!order.replace && (order.swap || order.include_locks || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects need --replace";
     }
@@ -178,8 +210,7 @@ static enum cli_exit from_source(struct cli *cli, uint64_t at) {
     const struct backup_restore order = order_of(&cli->args);
     const char *source = args_operand(&cli->args, 0);
     const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
-    const bool any_time =
-        source == NULL || is_relative(&cli->args, "at") || is_relative(&cli->args, "until");
+    const bool any_time = source == NULL || order.relative;
     enum cli_exit exit = CLI_OK;
     if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
         return cli_usage(cli, "--from live excludes --backup and --keyspace");
@@ -260,6 +291,9 @@ static const struct args_option options[] = {
      .help = "with --replace: dead-letter or keep pending messages of undone commits",
      .fallback = "dead",
      .choices = "dead|keep"},
+    {.name = "allow-empty",
+     .kind = ARGS_FLAG,
+     .help = "with --from live: accept a time before the first known write"},
     {.name = "abort", .kind = ARGS_FLAG, .help = "roll back an interrupted restore"},
     {.name = "resume", .kind = ARGS_FLAG, .help = "continue an interrupted restore"},
     {.name = "replicas",

@@ -66,8 +66,11 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
     struct err err = {0};
     enum cli_exit exit = CLI_OK;
     enum status st = lc_scan_open(session->client, &options, &scan, &err);
-    while (st == STATUS_OK && exit == CLI_OK) {
+    // Without --timeout, a scan that has begun outlasts an outage instead of starting over.
+    const uint32_t later_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms : 0;
+    for (uint32_t ms = cli->timeout_ms; st == STATUS_OK && exit == CLI_OK; ms = later_ms) {
         const struct lc_row *row = NULL;
+        lc_scan_set_page_timeout(scan, ms);
         st = lc_scan_next(scan, &row, &err);
         if (st != STATUS_OK || row == NULL) { break; }
         walk->certificate = *lc_scan_certificate(scan);
@@ -75,5 +78,8 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
     }
     lc_scan_close(scan);
     if (st == STATUS_OK) { return exit; }
+    if (st == STATUS_DEADLINE_EXCEEDED) {
+        return cli_fail_err(cli, &err, "lightcone cluster status");
+    }
     return cli_fail_err(cli, &err, status_is_retryable(st) ? "try again" : NULL);
 }

@@ -24,9 +24,12 @@ struct lc_scan {
     struct buf start;
     struct buf end;
     uint64_t deadline_ns;
+    uint32_t page_timeout_ms;
+    uint64_t page_deadline_ns;  // 0 = no page is awaited
     uint64_t left;
-    uint32_t failures;  // streams that broke since the last row
-    bool seen;          // a row was handed out
+    uint32_t failures;   // streams that broke since the last row
+    struct err refusal;  // why the last stream broke, until a page comes
+    bool seen;           // a row was handed out
     struct lc_row row;
     struct lc_certificate certificate;
 
@@ -78,7 +81,13 @@ static void lc_scan_batch(struct lc_scan *self, const grpc_op *ops, size_t count
 
 static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
     const struct lc_awaited awaited = {self->node, self->call, self->cq, lc__now_ns()};
-    grpc_event event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
+    grpc_event event = lc__failover_pluck(
+        &awaited, &self->tags[tag], tag == LC_SCAN_READ ? self->page_deadline_ns : UINT64_MAX);
+    if (event.type == GRPC_QUEUE_TIMEOUT) {
+        (void)grpc_call_cancel_with_status(self->call, GRPC_STATUS_DEADLINE_EXCEEDED,
+                                           "the scan got no page in time", NULL);
+        event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
+    }
     ASSERT(event.type == GRPC_OP_COMPLETE);
 }
 
@@ -192,11 +201,18 @@ static bool lc_scan_read(struct lc_scan *self) {
     self->in = NULL;
     op.op = GRPC_OP_RECV_MESSAGE;
     op.data.recv_message.recv_message = &self->in;
+    if (self->page_deadline_ns == 0) {
+        self->page_deadline_ns = self->page_timeout_ms == 0
+                                     ? UINT64_MAX
+                                     : lc__now_ns() + self->page_timeout_ms * UINT64_C(1000000);
+    }
     lc_scan_batch(self, &op, 1, LC_SCAN_READ);
     lc_scan_wait(self, LC_SCAN_READ);
     if (self->in == NULL) { return false; }
     self->page = lc__flat(self->in);
     self->has_page = true;
+    self->page_deadline_ns = 0;
+    self->refusal.status = STATUS_OK;
     grpc_byte_buffer_destroy(self->in);
     self->in = NULL;
     return true;
@@ -253,9 +269,14 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     }
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
+    if (lc__now_ns() >= self->page_deadline_ns && self->refusal.status != STATUS_OK) {
+        return err_set(err, self->refusal.status, "%s", self->refusal.message);
+    }
+    if (err != NULL) { self->refusal = *err; }
     if (!status_is_retryable(st) || self->failures++ >= LC_SCAN_RETRIES_MAX) { return st; }
     uint64_t pause_ns = LC_SCAN_RETRY_NS << self->failures;
-    if (lc__now_ns() + pause_ns >= self->deadline_ns) { return st; }
+    const uint64_t retry_ns = lc__now_ns() + pause_ns;
+    if (retry_ns >= self->deadline_ns || retry_ns >= self->page_deadline_ns) { return st; }
     (void)pthread_mutex_lock(&self->client->mu);
     self->client->map_wanted = true;
     (void)pthread_mutex_unlock(&self->client->mu);
@@ -327,6 +348,10 @@ enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, st
         }
     }
     return st;
+}
+
+void lc_scan_set_page_timeout(struct lc_scan *self, uint32_t timeout_ms) {
+    self->page_timeout_ms = timeout_ms;
 }
 
 const struct lc_certificate *lc_scan_certificate(const struct lc_scan *self) {

@@ -310,7 +310,7 @@ class Backups(Feature):
             self.backup = command(self.load, "backup", "create", KEYSPACE, "--to", directory, *chance.choice(((), ("--since", "last"))))["backup"]
         command(self.load, "backup", "restore", directory, "--backup", self.backup["id"], "--into", name)
         view, read_at = scan(node, name, b"")
-        self.load.history.append(Restore(self.start, int(self.backup["timestamp"]), read_at, view.rows))
+        self.load.history.append(Restore(self.start, int(self.backup["timestamp"]), read_at, view.rows, LOCK))
         self.load.count("restores")
         self.backup, self.pause = None, min(25, 3 * self.load.counts["restores"])  # A restore costs more with every split.
 
@@ -344,7 +344,11 @@ class PointsInTime(Feature):
         self.until = self.until or chance.choice([at for at in self.load.recorder.timestamps if at in saved][-100:] or [0])
         if not self.until:
             return
-        command(self.load, "backup", "restore", *self.store, "--until", self.until, "--into", self.TARGET, "--replace", "--resume")
+        try:
+            command(self.load, "backup", "restore", *self.store, "--until", self.until, "--into", self.TARGET, "--replace", "--resume")
+        except CommandFailed as error:
+            if "already finished" not in str(error):
+                raise
         view, read_at = scan(chance.choice(self.load.cluster.nodes), self.TARGET, b"")
         self.load.history.append(Restore(0, self.until, read_at, view.rows, LOCK))
         self.load.count("points in time")

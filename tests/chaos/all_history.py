@@ -128,7 +128,7 @@ class Restore(NamedTuple):
     timestamp: int  # of the backup
     read_at: int  # the snapshot of `rows`
     rows: dict[bytes, Row]
-    spared: bytes = b""  # the lock, which an in-place restore leaves alone
+    spared: bytes = b""  # the lock, which no restore brings back
 
 
 class Note(NamedTuple):

@@ -255,6 +255,26 @@ class SurvivalTest(ReplaceCase):
         self.undo(good, "--swap")
         self.assertEqual(list(self.rows()), [b"data"])
 
+    def test_no_copy_revives_a_lock(self):
+        self.start("lock KS early --ttl 1h").stdout.readline()
+        good = self.txn(f"put token {'f' * 32} ttl 1h")
+        self.command("backup create KS --to DIR")
+        self.start("lock KS late --ttl 1h").stdout.readline()
+        result = self.ask("backup restore DIR --into KS-new")
+        self.undo(good)
+        self.command("keyspace restore KS --name KS-old")
+        self.assertEqual([list(self.rows(it)) for it in ("", "-new", "-old")], [[b"early", b"late", b"token"], [b"token"], [b"token"]])
+        self.assertEqual(result["locks"], 1)
+
+    def test_an_empty_past_is_restored_only_if_the_keyspace_existed(self):
+        self.undo("now")
+        _, emptied, _ = (self.txn(statement) for statement in ("put z 1", "delete z", "put a 2"))
+        line = "backup restore KS --from live --at -1h --into KS-new"
+        self.refused(line, "--allow-empty")
+        self.command(line + " --allow-empty")
+        self.undo(emptied)
+        self.assertEqual((self.rows(), self.rows("-new")), ({}, {}))
+
     def test_a_swap_keeps_topics_and_policy_and_has_no_history(self):
         self.command("keyspace alter KS --regions region1")
         self.command("outbox topics create KS mail")
@@ -384,6 +404,92 @@ class InterruptionTest(ReplaceCase):
             runs = [self.start("backup restore --into KS --resume") for _ in range(2)]
             self.assertIn(0, [run.wait(180) for run in runs], [run.stderr.read() for run in runs])
         self.check_end(True, ROWS)
+
+
+class ResumeTest(ReplaceCase):
+    def test_a_finished_restore_is_not_repeated(self):
+        self.txn("put a0 good", "put z-last good")
+        self.command("backup create KS --to DIR")
+        for line in self.spoil(), "backup restore DIR --into KS --replace", "backup restore DIR --into KS --replace --swap":
+            self.command(line if "--swap" in line else line + " --resume")
+            self.txn("put a0 later")
+            self.refused(line + " --resume", "already finished")
+            self.assertEqual((self.values(), self.staging(), self.ask("pin list KS")["pins"]), ({b"good": 1, b"later": 1}, [], []))
+
+    def test_a_swap_is_resumed_and_aborted(self):
+        line = self.spoil() + " --swap"
+        self.kill_at(line, "fill")
+        self.command("backup restore --into KS --abort")
+        self.check_end(False)
+        self.refused("keyspace restore KS --name KS-old", self.name)
+        self.kill_at(line, "fill")
+        self.command("backup restore --into KS --resume")
+        self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
+
+    def test_a_relative_time_keeps_its_backup(self):
+        self.txn("put a0 good", "put z-last good")
+        self.command("backup create KS --to DIR")
+        self.spoil()
+        line = "backup restore DIR --at now --into KS --replace"
+        self.kill_at(line, "fill")
+        self.command("backup create KS --to DIR")
+        self.refused(line + " --resume --effects keep", self.staging()[0])
+        self.command(line + " --resume")
+        self.check_end(True)
+        self.refused(line + " --resume", "already finished")
+
+    def test_latest_keeps_its_time_while_the_log_grows(self):
+        def save(value):
+            at = self.txn(f"put a0 {value}", f"put z-last {value}")
+            while int(json.loads(follower.stdout.readline())["saved_until"]) < at:
+                pass
+        follower = self.start("--format json backup follow KS --to DIR --interval 1s")
+        follower.stdout.readline()
+        save("good")
+        line = "backup restore DIR --until latest --into KS --replace"
+        self.kill_at(line, "fill")
+        save("spoilt")
+        self.command(line + " --resume")
+        self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
+
+    def test_latest_warns_without_a_log(self):
+        self.command("backup create KS --to DIR")
+        self.assertIn("no log continues", self.command("backup restore DIR --until latest --into KS-new").stderr)
+
+    def test_a_scan_at_a_fence_times_out(self):
+        self.kill_at(self.spoil(), "decide")
+        for verb in "scan", "export", "checksum":
+            self.refused(f"--format json kv {verb} KS --timeout 1000", "DEADLINE_EXCEEDED")
+        self.command("backup restore --into KS --abort")
+
+
+class ResumeAllTest(ReplaceCase):
+    def test_finished_keyspaces_keep_later_writes(self):
+        def write(value):
+            for name in others:
+                put(self.node, name, b"a", value)
+        self.command("keyspace delete KS")
+        others = "kept", "deleted", "last"
+        self.cluster.create("kept", 1, 1).create("deleted", 1, 1)
+        self.setUp()
+        self.cluster.create("last", 1, 1)
+        write(b"saved")
+        self.txn("put a0 good", "put z-last good")
+        self.command("backup create --all --to DIR")
+        self.command("keyspace delete deleted")
+        line = "backup restore DIR --all --replace"
+        for options, step in ("", "fill"), ("", "copy"), (" --swap", "fill"):
+            self.spoil()
+            self.kill_at(line + options, step)
+            write(b"later")
+            self.assertEqual(self.ask(f"{line}{options} --resume")["keyspaces_skipped"], ["kept", "deleted"])
+            self.assertEqual([get(self.node, name, b"a") for name in others], [b"later", b"later", b"saved"])
+            self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
+            self.assertEqual(self.ask(f"{line}{options} --resume")["keyspaces"], [])
+        self.kill_at(line, "fill")
+        self.command("backup create --all --to DIR")
+        self.refused(line + " --resume", "not to the newest backup")
+        self.refused(line + " --resume --at -1s", "a relative one has moved")
 
 
 class NodeFaultTest(ReplaceCase):

@@ -515,6 +515,17 @@ class UpgradeTest(RollingCase):
                 self.assertEqual(get(node, "some", b"a"), b"good")
                 cli(*"outbox show some mail".split(), address=node.rpc)
 
+    def test_a_restore_waits_for_its_regions_below_version_11(self):
+        with begin([FORMER[10].daemon()] * 3) as cluster:
+            node = cluster.found().create("some", 3, replicas=1).nodes[0]
+            for voters in 1, 3:
+                cli(*f"keyspace alter some --regions region2 --voters {voters}".split(), address=node.rpc)
+                good, _ = (put(node, "some", b"a", value).timestamp for value in (b"good", b"bad"))
+                cli(*f"backup restore some --from live --at {good} --into some --replace".split(), address=node.rpc)
+                nodes = cluster.node_ids()
+                self.assertEqual({nodes[it.node].number for shard in Cluster.shards("some", node) for it in shard.replicas}, {2})
+                self.assertEqual(get(node, "some", b"a"), b"good")
+
     def test_a_creation_with_a_policy_waits_for_the_upgrade(self):
         create = "keyspace create resident --regions region2 --voters 1".split()
         with begin([NEW, NEW, FORMER[10].daemon()]) as cluster:
