@@ -12,7 +12,6 @@
 
 struct finished {
     uint32_t restore;  // 0 = none is known
-    uint64_t reopened;
     struct backup_plan plan;
 };
 
@@ -57,30 +56,13 @@ static enum status find_finished(const struct session *target, bool swap, struct
     if (!fence->fenced && fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH &&
         backup_plan_decode(note, &plan, &(struct err){0}) == STATUS_OK &&
         plan.target == target->keyspace) {
-        *out = (struct finished){fence->restore, fence->reopened, plan};
+        *out = (struct finished){fence->restore, plan};
     }
     backup_call_free(fence);
     return STATUS_OK;
 }
 
 // --- One keyspace
-
-// A relative time has moved since the first run. It means the same restore while it lies before it.
-static enum status refuse_finished(const struct session *target, const struct backup_restore *order,
-                                   struct err *err) {
-    struct finished last = {0};
-    char text[TEXT_SIZE];
-    const uint64_t at = order->of->timestamp;
-    const enum status st = find_finished(target, order->swap, &last, err);
-    if (last.restore == 0 || last.plan.source != backup_staging_source(order->of) ||
-        (at != last.plan.timestamp && !(order->relative && at < last.reopened))) {
-        return st;
-    }
-    return err_set(err, STATUS_ALREADY_EXISTS,
-                   "the restore of %.63s to %s has already finished: "
-                   "omit --resume to overwrite what was written since",
-                   order->into, text_format_timestamp(last.plan.timestamp, text));
-}
 
 static bool has_begun(const json_t *unfinished, struct backup_restore order, uint64_t at) {
     struct backup_manifest source = *order.of;
@@ -97,13 +79,13 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
     if (unfinished == NULL) { return err->status; }
     const bool starts = !has_begun(unfinished, *order, order->of->timestamp);
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
-    enum status st = starts && !order->all ? refuse_finished(target, order, err) : STATUS_OK;
-    if (st == STATUS_OK && other != NULL && order->relative) {
+    enum status st = STATUS_OK;
+    if (other != NULL && order->relative) {
         st = err_set(err, STATUS_ALREADY_EXISTS,
                      "the unfinished restore has another time, source or options: "
                      "give the original ones, or delete keyspace %.63s to start again",
                      other);
-    } else if (st == STATUS_OK && other != NULL) {
+    } else if (other != NULL) {
         cli_warn(cli, "warning: starting a new restore; keyspace %s remains from a different one",
                  other);
     }

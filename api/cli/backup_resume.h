@@ -12,7 +12,7 @@
 NODISCARD enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
                                            struct err *err);
 
-// Checks an order with --resume. ALREADY_EXISTS: it has finished, or has begun at another time.
+// Checks an order with --resume. ALREADY_EXISTS: it has begun at another time.
 // The session's keyspace is the target, or 0.
 NODISCARD enum status backup_resume_check(struct cli *cli, const struct session *target,
                                           const struct backup_restore *order, struct err *err);

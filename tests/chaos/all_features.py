@@ -344,11 +344,7 @@ class PointsInTime(Feature):
         self.until = self.until or chance.choice([at for at in self.load.recorder.timestamps if at in saved][-100:] or [0])
         if not self.until:
             return
-        try:
-            command(self.load, "backup", "restore", *self.store, "--until", self.until, "--into", self.TARGET, "--replace", "--resume")
-        except CommandFailed as error:
-            if "already finished" not in str(error):
-                raise
+        command(self.load, "backup", "restore", *self.store, "--until", self.until, "--into", self.TARGET, "--replace", "--resume")
         view, read_at = scan(chance.choice(self.load.cluster.nodes), self.TARGET, b"")
         self.load.history.append(Restore(0, self.until, read_at, view.rows, LOCK))
         self.load.count("points in time")

@@ -407,14 +407,15 @@ class InterruptionTest(ReplaceCase):
 
 
 class ResumeTest(ReplaceCase):
-    def test_a_finished_restore_is_not_repeated(self):
+    def test_with_nothing_to_continue_resume_restores_again(self):
+        """Scripts for the releases rely on that to reset a keyspace."""
         self.txn("put a0 good", "put z-last good")
         self.command("backup create KS --to DIR")
         for line in self.spoil(), "backup restore DIR --into KS --replace", "backup restore DIR --into KS --replace --swap":
-            self.command(line if "--swap" in line else line + " --resume")
+            self.command(line + " --resume")
             self.txn("put a0 later")
-            self.refused(line + " --resume", "already finished")
-            self.assertEqual((self.values(), self.staging(), self.ask("pin list KS")["pins"]), ({b"good": 1, b"later": 1}, [], []))
+            self.command(line + " --resume")
+            self.assertEqual((self.values(), self.staging(), self.ask("pin list KS")["pins"]), ({b"good": 2}, [], []))
 
     def test_a_swap_is_resumed_and_aborted(self):
         line = self.spoil() + " --swap"
@@ -436,7 +437,6 @@ class ResumeTest(ReplaceCase):
         self.refused(line + " --resume --effects keep", self.staging()[0])
         self.command(line + " --resume")
         self.check_end(True)
-        self.refused(line + " --resume", "already finished")
 
     def test_latest_keeps_its_time_while_the_log_grows(self):
         def save(value):
