@@ -6,6 +6,7 @@
 #include "txn/command/command_claim.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
+#include "txn/command/command_retain.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 
@@ -331,8 +332,49 @@ static void seed_merge(const struct fuzz_seeds *seeds) {
     }
 }
 
+// --- Orders for fences, and what a shard stores of its fence, pins and journal ---
+
+static void run_fence(struct slice in) {
+    struct command_fence_order order;
+    struct command_space space = {0};
+    struct buf buf;
+    struct codec_writer w = writer(&buf);
+    if (command_fence_order_decode(in, &order) == STATUS_OK) {
+        command_fence_order_encode(&w, &order);
+        ASSERT(buf.size <= COMMAND_FENCE_ORDER_SIZE_MAX);
+        ASSERT(command_fence_order_decode(buf_slice(&buf), &order) == STATUS_OK);
+    }
+    buf_reset(&buf);
+    if (command_space_decode(in, &space) == STATUS_OK) {
+        (void)command_fence_gap_end(&space.held.fence, space.held.gc);
+        command_space_encode(&w, &space);
+        command_held_deinit(&space.held);
+        ASSERT(command_space_decode(buf_slice(&buf), &space) == STATUS_OK);
+    }
+    command_held_deinit(&space.held);
+    buf_deinit(&buf);
+}
+
+static void seed_fence(const struct fuzz_seeds *seeds) {
+    struct buf buf;
+    struct codec_writer w = writer(&buf);
+    struct command_pin pin = {1, {5}, {9}, "backup", true};
+    const struct command_fence fence = {
+        {2, 1}, true, .note = {4, "note"}, .gap_count = 1, .gaps = {{{6}, {7}}}};
+    command_fence_order_encode(
+        &w, &(struct command_fence_order){.restore = fence.restore, .note = fence.note});
+    fuzz_seed_buf(seeds, &buf);
+    command_space_encode(&w, &(struct command_space){.held = {{5}, fence, 1, &pin, {{5}, {6}}}});
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&buf);
+}
+
 const struct fuzz_target fuzz_command_targets[] = {
-    {"commit", run_commit, seed_commit, false}, {"txn", run_txn, seed_txn, false},
-    {"read", run_read, seed_read, false},       {"envelope", run_envelope, seed_envelope, false},
-    {"merge", run_merge, seed_merge, false},    {NULL, NULL, NULL, false},
+    {"commit", run_commit, seed_commit, false},
+    {"txn", run_txn, seed_txn, false},
+    {"read", run_read, seed_read, false},
+    {"envelope", run_envelope, seed_envelope, false},
+    {"merge", run_merge, seed_merge, false},
+    {"fence", run_fence, seed_fence, false},
+    {NULL, NULL, NULL, false},
 };

@@ -145,6 +145,25 @@ static void put_prepare(struct fixture *fixture, struct buf *out, uint64_t id) {
     buf_deinit(&prepare);
 }
 
+// Every kind of order, each followed by a commit of the restore.
+static void put_restore(struct fixture *fixture, struct buf *out) {
+    const struct command_mutation put = {COMMAND_PUT, .key = SLICE_LITERAL("\0\0\0\1a")};
+    struct command_fence_order order = {
+        .restore = {2, 1}, .at = fixture->clock, .decision = COMMAND_FENCE_FINISH, .version = 1};
+    struct codec_writer w;
+    codec_writer_init(&w, &fixture->payload);
+    for (; order.action < COMMAND_FENCE_ACTION_COUNT; order.action++) {
+        buf_reset(&fixture->payload);
+        command_fence_order_encode(&w, &order);
+        put_piece(out, buf_slice(&fixture->payload));
+        buf_reset(&fixture->payload);
+        command_commit_encode(&w, &(struct command_commit){fixture_id(order.action + 1U),
+                                                           .mutation_count = 1, .mutations = &put,
+                                                           .restore = order.restore});
+        put_piece(out, buf_slice(&fixture->payload));
+    }
+}
+
 static void seed_apply(const struct fuzz_seeds *seeds) {
     struct fixture fixture;
     struct buf buf;
@@ -168,6 +187,8 @@ static void seed_apply(const struct fuzz_seeds *seeds) {
                     kind, .effect = {SLICE_LITERAL("\0\0\0\1a"), 1, {{fixture.clock.v + 1}, 0}}});
         put_piece(&buf, buf_slice(&fixture.payload));
     }
+    fuzz_seed_buf(seeds, &buf);
+    put_restore(&fixture, &buf);
     fuzz_seed_buf(seeds, &buf);
     put_prepare(&fixture, &buf, 4);
     fuzz_seed_buf(seeds, &buf);
