@@ -166,7 +166,7 @@ bool node__is_removed(void *ctx, struct node_id node) {
 }
 
 void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal refusal) {
-    // A refusal does not name its sender. In a rebuilt cluster, a seed may be a former peer.
+    // Every node of a rebuilt cluster names itself, so a refusal without a name is a former peer's.
     const struct node *self = ctx;
     const bool distrusted =
         peer.v == 0 ? self->cluster.rebuild.token != 0 : node__is_removed(ctx, peer);

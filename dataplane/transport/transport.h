@@ -56,7 +56,7 @@ struct transport_handlers {
     void (*on_peer)(void *ctx, struct node_id peer, bool is_up);
     // transport_address_at tells something new: a peer announced another address. May be NULL.
     void (*on_address)(void *ctx);
-    // Another node refuses this one. `peer` is the node that was dialled, or 0. May be NULL.
+    // Another node refuses this one. `peer` is its id, or 0 for an older release. May be NULL.
     void (*on_refused)(void *ctx, struct node_id peer, enum transport_refusal refusal);
     // Whether to refuse a node as removed, even one that was never a peer. May be NULL.
     bool (*is_removed)(void *ctx, struct node_id node);

@@ -217,7 +217,8 @@ enum status transport_hello_get(struct slice body, struct transport_hello *out) 
     return STATUS_OK;
 }
 
-enum status transport_refusal_put(struct buf *out, enum transport_refusal refusal) {
+enum status transport_refusal_put(struct buf *out, enum transport_refusal refusal,
+                                  struct node_id sender) {
     ASSERT(refusal > TRANSPORT_REFUSAL_NONE && refusal < TRANSPORT_REFUSAL_COUNT);
     struct buf body;
     buf_init(&body, TRANSPORT_HELLO_PAYLOAD_SIZE_MAX);
@@ -225,6 +226,7 @@ enum status transport_refusal_put(struct buf *out, enum transport_refusal refusa
     codec_writer_init(&writer, &body);
     codec_put_u8(&writer, (uint8_t)refusal);
     codec_put_slice(&writer, slice_from_string(transport_refusal_text(refusal)));
+    if (sender.v != 0) { codec_put_u32(&writer, sender.v); }
     enum status st = writer.status;
     if (st == STATUS_OK) { st = control_put(out, TRANSPORT_ITEM_REFUSAL, &body); }
     buf_deinit(&body);
@@ -232,16 +234,18 @@ enum status transport_refusal_put(struct buf *out, enum transport_refusal refusa
 }
 
 enum status transport_refusal_get(struct slice body, enum transport_refusal *out,
-                                  struct slice *out_text) {
+                                  struct slice *out_text, struct node_id *out_sender) {
     struct codec_reader reader;
     codec_reader_init(&reader, body);
     uint8_t refusal = codec_get_u8(&reader);
     struct slice text = codec_get_slice(&reader, TRANSPORT_REFUSAL_TEXT_SIZE_MAX);
+    const struct node_id sender = {codec_remaining(&reader) > 0 ? codec_get_u32(&reader) : 0};
     enum status st = codec_finish(&reader);
     if (st != STATUS_OK || refusal == TRANSPORT_REFUSAL_NONE) { return STATUS_CORRUPT; }
     *out = refusal < TRANSPORT_REFUSAL_COUNT ? (enum transport_refusal)refusal
                                              : TRANSPORT_REFUSAL_COUNT;
     *out_text = text;
+    *out_sender = sender;
     return STATUS_OK;
 }
 

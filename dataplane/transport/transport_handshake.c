@@ -11,6 +11,7 @@
 // Without TLS a hello proves nothing to an attacker on the network;
 // it guards against mistakes: wrong cluster, cloned directories, processes that should be dead.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 
@@ -64,7 +65,9 @@ static void refuse(struct transport_connection *conn, enum transport_refusal ref
     }
     if (!is_self(conn, theirs)) { log_refusal(conn, "transport.refused", refusal, theirs); }
     struct transport_frame *frame = transport_frame_acquire(&self->pool);
-    enum status st = transport_refusal_put(&frame->buf, refusal);
+    const bool named = theirs != NULL && transport_hello_version(theirs) >= CLUSTER_VERSION_REBUILD;
+    enum status st =
+        transport_refusal_put(&frame->buf, refusal, named ? self->hello.node : (struct node_id){0});
     ASSERT(st == STATUS_OK);
     transport__connection_control(conn, frame);
     transport__connection_end(conn);
@@ -181,7 +184,8 @@ static void check_hello(struct transport_connection *conn, const struct transpor
 static void hear_refusal(struct transport_connection *conn, struct slice body) {
     enum transport_refusal refusal = TRANSPORT_REFUSAL_NONE;
     struct slice text = SLICE_EMPTY;
-    if (transport_refusal_get(body, &refusal, &text) != STATUS_OK) {
+    struct node_id sender = {0};
+    if (transport_refusal_get(body, &refusal, &text, &sender) != STATUS_OK) {
         transport__connection_corrupt(conn, "malformed refusal");
         return;
     }
@@ -194,9 +198,8 @@ static void hear_refusal(struct transport_connection *conn, struct slice body) {
                  LOG_STR("reason", transport_refusal_name(refusal)), LOG_SLICE("text", text));
     }
     const struct transport_handlers *handlers = &conn->transport->config.handlers;
-    const struct node_id peer = {conn->peer != NULL ? conn->peer->node.v : 0};
     transport__connection_close(conn, transport_refusal_status(refusal), NULL);
-    if (handlers->on_refused != NULL) { handlers->on_refused(handlers->ctx, peer, refusal); }
+    if (handlers->on_refused != NULL) { handlers->on_refused(handlers->ctx, sender, refusal); }
 }
 
 void transport__handshake_frame(struct transport_connection *conn, struct slice payload) {

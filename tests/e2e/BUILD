@@ -72,6 +72,7 @@ SLOW = {
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
     "rebuild_test": [
         "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
+        "RebuildTest.test_a_former_peer_at_the_address_of_a_new_node",
         "RebuildTest.test_users_a_kill_after_the_commit_point_and_a_second_recovery",
     ],
     "regions_test": [

@@ -153,20 +153,31 @@ class RebuildTest(unittest.TestCase):
 
     def test_a_former_peer_cannot_stop_the_survivor(self):
         """Nodes 1 and 2 have each given the other up. Node 1 asks its seeds because a new peer is down."""
+        self.check_former_peer(at_new_address=False)
+
+    def test_a_former_peer_at_the_address_of_a_new_node(self):
+        self.check_former_peer(at_new_address=True)
+
+    def check_former_peer(self, at_new_address):
         self.begin(Cluster(3))
         first, second, _ = self.cluster.nodes
         self.lose_others()
         self.recover()
         self.replicate()
-        first.kill()
+        first.stop()  # stores the addresses of the new nodes
         self.survivor = second
+        self.cluster.nodes[-1].kill()
+        if at_new_address:
+            move(second, self.cluster.nodes[-1].peer)
+        else:
+            move(first, first.peer, join=[second.peer])
+        self.cluster.nodes[-2].kill()
         second.start()
         self.recover("1,3")
-        self.cluster.nodes[-1].kill()
-        move(first, first.peer, join=[second.peer])
         first.log.unlink()
         first.start()
-        wait(lambda: not first.alive or lines(first, "transport.refused_by_peer"), 30, "a refusal")
+        wait(lambda: not first.alive or any("REMOVED" in str(it) for it in lines(second, "transport.refused")), 30, "a refusal")
+        self.cluster.nodes[-2].start()
         wait(lambda: not first.alive or lines(first, "node.ready"), 30, "the start")
         self.assertEqual(first.process.poll(), None)
         self.survivor = first

@@ -100,7 +100,7 @@ static void run_hello(struct slice in) {
     struct transport_hello again;
     enum transport_refusal refusal;
     struct slice text;
-    (void)!transport_refusal_get(in, &refusal, &text);
+    (void)!transport_refusal_get(in, &refusal, &text, &(struct node_id){0});
     if (transport_hello_get(in, &hello) != STATUS_OK) { return; }
     struct buf buf;
     buf_init(&buf, BUF_MAX);
@@ -124,7 +124,7 @@ static void seed_hello(const struct fuzz_seeds *seeds) {
     struct buf buf;
     buf_init(&buf, BUF_MAX);
     for (int refused = 0; refused < 2; refused++) {
-        ASSERT((refused ? transport_refusal_put(&buf, TRANSPORT_REFUSAL_SELF)
+        ASSERT((refused ? transport_refusal_put(&buf, TRANSPORT_REFUSAL_SELF, (struct node_id){2})
                         : transport_hello_put(&buf, &hello)) == STATUS_OK);
         struct codec_reader r;
         codec_reader_init(&r, buf_slice(&buf));
@@ -157,16 +157,21 @@ static void run_join(struct slice in) {
 static void seed_join(const struct fuzz_seeds *seeds) {
     const struct catalog_node asker = {
         .incarnation = 7, .peer_address = "a:1", .rpc_address = "a:2", .region = "r", .zone = "z"};
-    const struct join_cluster cluster = {
-        .cluster = {{9}},
-        .self = {2},
-        .member_count = 3,
-        .members = {{{1}, 5, "a:1"}, {{2}, 6, "b:1"}, {{3}, 7, "c:1"}}};
+    struct join_cluster cluster = {.cluster = {{9}},
+                                   .self = {2},
+                                   .member_count = 3,
+                                   .members = {{{1}, 5, "a:1"}, {{2}, 6, "b:1"}, {{3}, 7, "c:1"}}};
     struct buf buf;
     struct codec_writer w = writer(&buf);
     join_request_encode(&w, &asker);
     fuzz_seed_buf(seeds, &buf);
     join_welcome_encode(&w, &cluster);
+    fuzz_seed_buf(seeds, &buf);
+    cluster.version = cluster.founded_version = CLUSTER_VERSION_REBUILD;
+    cluster.rebuild = (struct catalog_rebuild){
+        1, CATALOG_REBUILD_NODE_LEAP, {{1}, 1, .epoch = SHARD_RECOVERY_LEAP, .reason = "fire"}};
+    join_welcome_encode(&w, &cluster);
+    ASSERT(join_welcome_decode(buf_slice(&buf), &cluster) == STATUS_OK);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
 }

@@ -208,7 +208,8 @@ static void test_transport_unknown_version_is_told(void **state) {
     enum transport_refusal refusal = TRANSPORT_REFUSAL_NONE;
     struct slice text;
     assert_int_equal(item.type, TRANSPORT_ITEM_REFUSAL);
-    assert_int_equal(transport_refusal_get(item.body, &refusal, &text), STATUS_OK);
+    assert_int_equal(transport_refusal_get(item.body, &refusal, &text, &(struct node_id){0}),
+                     STATUS_OK);
     assert_int_equal(refusal, TRANSPORT_REFUSAL_VERSION);
     assert_int_equal(mesh_stats(&f.mesh, 0).refusals[TRANSPORT_REFUSAL_VERSION], 1);
     fixture_deinit(&f);

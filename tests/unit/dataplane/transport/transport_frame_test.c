@@ -98,18 +98,21 @@ static void test_transport_refusal_reads_back(void **state) {
         buf_init(&buf, 4096);
         enum transport_refusal out = TRANSPORT_REFUSAL_NONE;
         struct slice text;
-        assert_int_equal(transport_refusal_put(&buf, (enum transport_refusal)i), STATUS_OK);
+        const struct node_id own = {(uint32_t)i - 1};
+        struct node_id sender;
+        assert_int_equal(transport_refusal_put(&buf, (enum transport_refusal)i, own), STATUS_OK);
         struct slice body = body_of(&buf, TRANSPORT_ITEM_REFUSAL);
-        assert_int_equal(transport_refusal_get(body, &out, &text), STATUS_OK);
+        assert_int_equal(transport_refusal_get(body, &out, &text, &sender), STATUS_OK);
         assert_int_equal(out, i);
+        assert_int_equal(sender.v, own.v);
         assert_true(slice_equal(
             text, slice_from_string(transport_refusal_text((enum transport_refusal)i))));
         assert_int_not_equal(transport_refusal_status((enum transport_refusal)i), STATUS_OK);
         buf.data[buf.size - body.size] = 250;
-        assert_int_equal(transport_refusal_get(body, &out, &text), STATUS_OK);
+        assert_int_equal(transport_refusal_get(body, &out, &text, &sender), STATUS_OK);
         assert_int_equal(out, TRANSPORT_REFUSAL_COUNT);
         buf.data[buf.size - body.size] = 0;
-        assert_int_equal(transport_refusal_get(body, &out, &text), STATUS_CORRUPT);
+        assert_int_equal(transport_refusal_get(body, &out, &text, &sender), STATUS_CORRUPT);
         buf_deinit(&buf);
     }
 }
@@ -169,9 +172,11 @@ static void test_transport_decoders_survive_noise(void **state) {
         enum transport_refusal refusal;
         struct slice text;
         assert_int_not_equal(transport_hello_get(input, &hello), STATUS_OK);
-        // A refusal is a reason other than 0, a length, and exactly that much text.
-        const bool valid = input.size >= 2 && noise[0] != 0 && noise[1] == input.size - 2;
-        assert_int_equal(transport_refusal_get(input, &refusal, &text),
+        // A refusal is a reason other than 0, a length, that much text, and perhaps a node id.
+        const bool valid =
+            input.size >= 2 && noise[0] != 0 &&
+            (noise[1] == input.size - 2 || noise[1] + sizeof(uint32_t) == input.size - 2);
+        assert_int_equal(transport_refusal_get(input, &refusal, &text, &(struct node_id){0}),
                          valid ? STATUS_OK : STATUS_CORRUPT);
         payloads += transport_payload_check(input) != STATUS_CORRUPT;
     }
