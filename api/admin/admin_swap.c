@@ -34,6 +34,11 @@ static const struct catalog_keyspace *keyspace_of(struct admin_call *call, uint3
     return catalog_keyspace_shown(node_core_catalog(admin__core(call)), id);
 }
 
+static bool has_fences(const struct swap *self) {
+    return catalog_cluster_version(node_core_catalog(admin__core(self->call))) >=
+           CLUSTER_VERSION_FENCE;
+}
+
 static struct codec_writer new_command(struct admin_call *call) {
     struct codec_writer w;
     buf_reset(&call->payload);
@@ -102,6 +107,24 @@ static void on_renamed(struct router_call *router, const struct router_result *r
     admin__go_on(self->call, undo);
 }
 
+static void rename_keyspace(struct admin_call *call, const struct fence_result *result) {
+    struct swap *self = call->progress;
+    (void)result;  // a shard that was skipped refuses watches from the beginning
+    propose(self, &self->command, admin__deadline_ns(call), on_renamed);
+}
+
+// Tells the shards that their floor is the keyspace's beginning, and not the end of its retention.
+static void mark_beginning(struct swap *self, struct hlc_ts floor) {
+    const struct fence_config job = {.keyspace = self->command.keyspace,
+                                     .goal = FENCE_BROADCAST,
+                                     .order = {COMMAND_FENCE_CREATED, .at = floor}};
+    if (has_fences(self)) {
+        admin__fence_run(self->call, job, rename_keyspace);
+    } else {
+        rename_keyspace(self->call, NULL);
+    }
+}
+
 static void on_floored(struct admin_call *call, const struct fence_result *result) {
     struct swap *self = call->progress;
     if (result->err.status == STATUS_NOT_SUPPORTED) {
@@ -112,7 +135,7 @@ static void on_floored(struct admin_call *call, const struct fence_result *resul
         undo(call);
         return;
     }
-    propose(self, &self->command, admin__deadline_ns(call), on_renamed);
+    mark_beginning(self, result->floor);
 }
 
 static void set_floor(struct swap *self) {
@@ -134,8 +157,7 @@ static void on_sealed(struct admin_call *call, const struct fence_result *result
 }
 
 static void seal(struct swap *self, const struct catalog_keyspace *old) {
-    if (catalog_cluster_version(node_core_catalog(admin__core(self->call))) <
-        CLUSTER_VERSION_FENCE) {
+    if (!has_fences(self)) {
         warn(self, "below cluster version 11, open transactions can still "
                    "commit into the replaced keyspace");
         set_floor(self);

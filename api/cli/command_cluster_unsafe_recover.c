@@ -58,6 +58,20 @@ static void print_lost(FILE *out, const Lightcone__V1__ClusterUnsafeRecoverRespo
                 out);
 }
 
+static void print_restores(FILE *out, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
+    bool any = false;
+    for (size_t i = 0; i < answer->n_keyspaces; i++) {
+        const char *name = answer->keyspaces[i]->name;
+        if (!slice_has_prefix(slice_from_string(name), SLICE_LITERAL("restoring-"))) { continue; }
+        any = true;
+        (void)fprintf(out, "Unfinished restore: %s\n", name);
+    }
+    if (!any) { return; }
+    (void)fputs("The target of such a restore may be fenced or partly restored. After the\n"
+                "recovery, run `backup restore --into KEYSPACE --abort`, and restore again.\n",
+                out);
+}
+
 static const char *time_text(uint64_t timestamp, char out[TEXT_SIZE]) {
     return timestamp != 0 ? text_format_timestamp(timestamp, out) : "unknown";
 }
@@ -87,6 +101,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
     (void)fprintf(cli->out, "Node %" PRIu32 " would become the whole cluster.\n\n", plan->survivor);
     print_keyspaces(cli, plan);
     print_lost(cli->out, plan);
+    print_restores(cli->out, plan);
     (void)fprintf(
         cli->out,
         "\n- Later commits may be lost, even acknowledged ones. A later transaction over\n"
@@ -123,6 +138,7 @@ static void print(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResp
                       "Take a backup, then join new nodes with empty data directories.\n",
                       answer->survivor);
         print_lost(cli->out, answer);
+        print_restores(cli->out, answer);
     }
 }
 

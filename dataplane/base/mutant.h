@@ -236,6 +236,9 @@
     X(DELETED_UNSEALED, 61, "a deleted keyspace takes commits")                                \
     X(SENDS_WHILE_FENCED, 61, "a fenced shard dispatches effects")                             \
     X(NO_FLOOR, 61, "a restored keyspace is empty at earlier times")                           \
+    X(WATCH_STOPS_AT_FLOOR, 61, "a restored keyspace cannot be watched from its beginning")    \
+    X(TORN_RESTORE_ENDS, 61, "a restore ends on shards that have lost part of it")             \
+    X(RECOVERED_STAGING_USED, 61, "a restore finishes from a staging keyspace that lost rows") \
     X(READS_BEFORE_CREATION, 61, "a reused name is empty at earlier times")                    \
     X(ABOVE_CLOSED, 26, "the frontier may pass what is still to commit")                       \
     X(PINS_AT_LEADER, 26, "only the leader bounds the frontier by pins")                       \

@@ -151,6 +151,34 @@ class FenceCase(unittest.TestCase):
         self.addCleanup(watch.cancel)
         self.assertEqual(next(change.value for page in watch for change in page.changes), b"new")
 
+    def test_a_watch_from_the_beginning_and_other_reads_work_above_a_floor(self):
+        rows = {b"%c%d" % (number % 256, number): bytes(1000) for number in range(3000)}
+        self.data.Commit(pb.CommitRequest(keyspace=self.other, mutations=puts(b"overwritten")), timeout=20)
+        self.data.Commit(pb.CommitRequest(keyspace=self.other, mutations=puts(bytes(1000), rows)), timeout=20)
+        self.command("txn", "run", self.other, "-", stdin="delete a\n")
+        put(self.node, self.other, KEYS[1], b"kept")
+        self.swap()
+        self.assert_no_history(self.name)
+        self.check_readers({**rows, KEYS[1]: b"kept"})
+        self.command("keyspace", "delete", self.name)
+        self.cluster.create(self.name, 2)
+        self.check_readers({})
+
+    def check_readers(self, rows):
+        for node, keys in itertools.product(self.cluster.nodes, (KEYS, KEYS[1:])):
+            for more in {"consistency": pb.CONSISTENCY_ANY}, {"consistency": pb.CONSISTENCY_BOUNDED, "max_staleness_us": 60_000_000}:
+                answer = node.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=keys, **more), timeout=10)
+                self.assertEqual(answer.rows[-1].value, rows.get(KEYS[1], b""))
+        history = self.admin.KeyHistory(pb.KeyHistoryRequest(keyspace=self.name, key=KEYS[1]), timeout=10)
+        self.assertEqual([it.value for it in history.versions], [rows[KEYS[1]]] if rows else [])
+        watch = self.data.Watch(pb.WatchRequest(keyspace=self.name, after=1), timeout=30)
+        self.addCleanup(watch.cancel)
+        put(self.node, self.name, b"end", b"")
+        changes = itertools.takewhile(lambda it: it.key != b"end", (change for page in watch for change in page.changes))
+        seen = []
+        self.assert_fails("OK", lambda: seen.extend((it.key, it.value) for it in changes))
+        self.assertTrue(sorted(seen) == sorted(rows.items()), f"{len(seen)} changes for {len(rows)} rows")
+
     def test_a_swap_seals_the_old_keyspace_and_copies_topics(self):
         for topic in ("mail", "jobs"):
             self.command("outbox", "topics", "create", self.name, topic)

@@ -536,6 +536,45 @@ class NodeFaultTest(ReplaceCase):
             self.check_end(True)
 
 
+class QuorumLossTest(ReplaceCase):
+    size = 3
+
+    def test_restores_that_an_unsafe_recovery_interrupts(self):
+        def is_replicated(shard):
+            return len({it.last for it in self.node.admin.ShardShow(pb.ShardShowRequest(shard=shard.id), timeout=10).replicas}) == 1
+        restores = {}
+        for step in "decide", "reopen", "copy":
+            self.setUp()
+            line = self.spoil()
+            self.kill_at(line, step)
+            restores[step] = self.name, self.keyspace_id, line
+        wait(lambda: all(map(is_replicated, self.node.admin.MapGet(pb.MapGetRequest(), timeout=10).shards)), 30, "equal logs")
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+        recover = "cluster unsafe-recover --gone 2,3"
+        wait(lambda: self.command(recover, check=False).returncode == 0, 30, "a plan")
+        plan = self.command(recover).stdout
+        self.command(f"{recover} --confirm {self.ask(recover)['token']} --force --reason fire")
+
+        self.name, self.keyspace_id, _ = restores["decide"]
+        self.refused("backup restore --into KS --resume", "may have lost rows")
+        self.assertIn(f"Unfinished restore: {self.staging()[0]}", plan)
+        self.command("backup restore --into KS --abort")
+        self.check_end(False)
+        self.command(self.spoil() + " --replicas 1")
+        self.check_end(True)
+
+        self.name, self.keyspace_id, line = restores["reopen"]
+        for option in "--resume", "--abort":
+            self.refused(f"backup restore --into KS {option}", "--replace --swap")
+        self.command(line + " --swap --replicas 1")
+        self.assertEqual(self.values(), {b"good": 2})
+
+        self.name, self.keyspace_id, _ = restores["copy"]
+        self.command("backup restore --into KS --resume")
+        self.check_end(True)
+
+
 class UsersTest(unittest.TestCase):
     def test_an_admin_restores_over_tls_and_grants_survive(self):
         cluster = self.enterContext(SecureCluster(1)).found().create("shop", 2, 1)

@@ -3,6 +3,7 @@
 // concurrent clients, splits, crashes and partitions.
 #include "txn/fence/fence.h"
 
+#include "api/node/node_rebuild.h"
 #include "api/node/node_split.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -435,6 +436,87 @@ static void test_a_shard_reopens_above_the_restore(void **state) {
     assert_true(hlc_before(ahead, put(CLIENT, LOW, 3).timestamp));
 }
 
+// --- Unsafe recovery
+
+// From now on, node 1 misses the entries of the key's shard, and only those.
+static void fall_behind(struct slice key) {
+    const uint64_t behind = shard_map_find(catalog_shard_map(node_core_catalog(core())), key)->id.v;
+    for (uint64_t shard = CATALOG_FIRST_DATA_SHARD; shard < CATALOG_FIRST_DATA_SHARD + 2; shard++) {
+        const struct node_id leader = {shard == behind ? 3 : 2};
+        for (uint32_t node = 1; node <= NODES; node++) {
+            struct replica *replica = fleet_replica(fleet, node, shard);
+            if (node == leader.v || !replica_is_leader(replica)) { continue; }
+            assert_int_equal(replica_transfer(replica, leader), STATUS_OK);
+        }
+    }
+    fleet_run(fleet, 1000);
+    fleet->nodes[1].deaf_to = 3;
+    gateway = 2;
+}
+
+static void rebuild(void) {
+    const struct catalog_gone gone = {.count = 2, .nodes = {{2}, {3}}};
+    struct node_rebuild_plan plan;
+    fleet_run(fleet, 100);
+    fleet_stop(fleet, 2);
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    gateway = 1;
+    assert_int_equal(node_core_plan_rebuild(core(), &gone, &plan, &(struct err){0}), STATUS_OK);
+    plan.order.recovery.since = hlc_from_wall(fleet_true_time_us(fleet));
+    node_core_rebuild_begin(core());
+    node_core_rebuild_stored(core(), &plan.order);
+    node_rebuild_plan_deinit(&plan);
+    fleet_run(fleet, SETTLE_MS);
+}
+
+// Writes the restore's rows, of which the survivor gets some.
+static void expect_torn(struct command_restore run, enum fence_goal last_step) {
+    assert_int_equal(put(run, LOW, 2).status, STATUS_OK);
+    assert_int_equal(put(run, MIDDLE, 2).status, STATUS_OK);
+    assert_int_equal(put(run, HIGH, 2).status, STATUS_OK);
+    assert_int_equal(run_job(last_step, run, COMMAND_FENCE_FINISH), STATUS_OK);
+    rebuild();
+    assert_int_equal(read_all((struct command_snapshot){.ignores_fence = true}).value, UINT64_MAX);
+    assert_int_equal(try_raise(RESTORE), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(run_job(FENCE_LIFT, run, COMMAND_FENCE_ABORT), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(read_all((struct command_snapshot){0}).status, STATUS_UNAVAILABLE);
+}
+
+static void test_a_survivor_lacks_the_writes(void **state) {
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)setup(state);
+        const struct command_restore run = new_run();
+        fall_behind(i == 2 ? LOW : HIGH);
+        expect_torn(run, i == 0 ? FENCE_DECIDE : FENCE_LIFT);
+        (void)teardown(state);
+    }
+}
+
+static void test_a_survivor_lacks_the_fence(void **state) {
+    for (uint32_t i = 0; i < 2; i++) {
+        (void)setup(state);
+        fall_behind(i == 0 ? LOW : HIGH);
+        expect_torn(new_run(), FENCE_LOOK);
+        (void)teardown(state);
+    }
+}
+
+static void test_a_recovered_staging_keyspace_only_aborts(void **state) {
+    (void)state;
+    assert_int_equal(fleet_keyspace(fleet, "staging", 1), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(try_raise(2), STATUS_OK);
+    rebuild();
+    assert_int_equal(try_raise(2), STATUS_OK);
+    assert_int_equal(run_job(FENCE_DECIDE, fence.restore, COMMAND_FENCE_FINISH),
+                     STATUS_FAILED_PRECONDITION);
+    assert_int_equal(run_job(FENCE_DECIDE, fence.restore, COMMAND_FENCE_ABORT), STATUS_OK);
+    lift(fence.restore);
+    assert_int_equal(read_all((struct command_snapshot){0}).value, 1);
+    lift(new_run());
+}
+
 // --- Floor and seal
 
 static void test_the_floor_ends_history(void **state) {
@@ -610,6 +692,9 @@ int main(void) {
         FENCE_TEST(test_a_finished_restore_has_no_effect),
         FENCE_TEST(test_no_snapshot_lies_within_a_restore),
         FENCE_TEST(test_a_shard_reopens_above_the_restore),
+        cmocka_unit_test(test_a_survivor_lacks_the_writes),
+        cmocka_unit_test(test_a_survivor_lacks_the_fence),
+        FENCE_TEST(test_a_recovered_staging_keyspace_only_aborts),
         FENCE_TEST(test_the_floor_ends_history),
         FENCE_TEST(test_a_cancelled_swap_cannot_apply),
         FENCE_TEST(test_a_deleted_keyspace_is_sealed),

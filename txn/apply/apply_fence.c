@@ -106,7 +106,7 @@ enum status apply__fence_order(struct apply_shard *shard, const struct log_entry
         set_seal(fence, order.action == COMMAND_FENCE_SEAL, order.version);
         break;
     case COMMAND_FENCE_CREATED:
-        fence->created = order.at;
+        fence->created = hlc_larger(fence->created, order.at);
         break;
     case COMMAND_FENCE_ACTION_COUNT:
         break;

@@ -35,7 +35,8 @@ struct changes_reader {
         request;  // of `asked`; its place moves over what other ranges have changed
     uint64_t asked_ns;
     bool waits;
-    bool broken;  // its walk has failed
+    bool broken;          // its walk has failed
+    struct hlc_ts floor;  // of a restored keyspace, if it watches that from the beginning
     struct changes_walk *walk;
     struct changes_reader *prev, *next;  // in line for the walk; prev NULL = not in line
     UT_hash_handle hh;

@@ -117,16 +117,17 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
+// Below a floor, only the rows that exist at the floor are changes. Compactions drop the rest.
 static enum status add_change(const struct changes_reader *reader, struct command_place place,
                               struct codec_writer *w) {
     struct command_row row;
-    enum status st = read_row(reader, place.key, place.ts, &row);
+    enum status st = read_row(reader, place.key, hlc_larger(place.ts, reader->floor), &row);
     // A merge that found no room has a note and no version.
     if (st != STATUS_OK || !hlc_equal(row.version, place.ts)) { return st; }
     codec_put_slice(w, place.key);
     command_read_row_encode(w, &row);
     row = (struct command_row){0};
-    if (reader->request.old_values) {
+    if (reader->request.old_values && hlc_before(reader->floor, place.ts)) {
         st = read_row(reader, place.key, (struct hlc_ts){place.ts.v - 1}, &row);
     }
     command_read_row_encode(w, &row);
@@ -164,10 +165,16 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
     return STATUS_OK;
 }
 
-static bool is_too_old(const struct changes_reader *reader) {
+// LIMIT: a watch that loses its reader below the floor, as at a split, ends as too old.
+static bool is_too_old(struct changes_reader *reader) {
     const struct command_place after = reader->request.after;
     const struct command_fence *fence =
         apply_fence(reader->shard->changes->config.apply, reader->shard->id);
+    if (fence->created.v != 0 && hlc_equal(fence->created, gc_of(reader)) &&
+        !MUTANT(WATCH_STOPS_AT_FLOOR)) {
+        if (after.ts.v == 1) { reader->floor = fence->created; }
+        if (hlc_equal(reader->floor, fence->created)) { return false; }
+    }
     return command_place_compare(after, (struct command_place){.ts = gc_of(reader)}) < 0 ||
            (after.key.size == 0 && command_fence_predates_creation(fence, after.ts));
 }

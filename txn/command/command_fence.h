@@ -68,7 +68,7 @@ struct command_fence {
 
     bool sealed;  // the keyspace is deleted, or about to be replaced
     uint64_t seal_version;
-    struct hlc_ts created;  // set only if an earlier keyspace had the name
+    struct hlc_ts created;  // only for a reused name; or the floor of a restored keyspace
 
     uint32_t gap_count;
     struct command_gap gaps[COMMAND_GAPS_MAX];  // oldest first

@@ -3,7 +3,11 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "fence",
-    srcs = ["fence.c"],
+    srcs = [
+        "fence.c",
+        "fence_survey.c",
+        "fence_survey.h",
+    ],
     hdrs = ["fence.h"],
     visibility = ["//visibility:public"],
     deps = [

@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "txn/fence/fence_survey.h"
 
 #include <inttypes.h>
 
@@ -54,7 +55,7 @@ struct fence_job {
     enum round round;
     struct buf payload;
     struct hlc_ts latest;  // of all entries so far
-    struct hlc_ts floor;
+    struct fence_survey survey;
     struct part *parts;
     uint32_t part_count;
     uint32_t calling;
@@ -92,8 +93,8 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
         return;
     case ROUND_CLOCKS:
     case ROUND_FLOOR:
-        command_retain_encode(w,
-                              &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = self->floor});
+        command_retain_encode(
+            w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = self->result.floor});
         return;
     case ROUND_RAISE_FIRST:
     case ROUND_RAISE_ALL:
@@ -131,7 +132,7 @@ static void begin_round(struct fence_job *self, enum round round) {
         const uint64_t count = self->result.first.restore.run >> RUN_RANDOM_BITS;
         restore->run = (count + 1) << RUN_RANDOM_BITS | self->config.random;
     }
-    if (round == ROUND_FLOOR) { self->floor = self->latest; }
+    if (round == ROUND_FLOOR) { self->result.floor = self->latest; }
     self->round = round;
     self->result.raised = false;
     if (round != ROUND_DECIDE) { self->result.open = false; }
@@ -178,8 +179,9 @@ static void take_space(struct part *part, const struct command_space *space) {
     }
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
+    if (self->round == ROUND_LOOK) { fence_survey_add(&self->survey, &space->held.fence); }
     check_obstacles(self, &space->held);
-    if (hlc_before(space->held.gc, self->floor)) { return; }  // not closed yet: ask again
+    if (hlc_before(space->held.gc, self->result.floor)) { return; }  // not closed yet: ask again
     const bool done =
         is_for_first_shard(self->round) || reaches(space->end, bytes_slice(part->end));
     bytes_unref(part->next);
@@ -262,6 +264,10 @@ const struct fence_result *fence_step(struct fence_job *self) {
     ASSERT(self->calling == 0);
     while (self->result.err.status == STATUS_OK) {
         if (start_calls(self)) { return NULL; }
+        if (self->round == ROUND_LOOK &&
+            fence_survey_check(&self->survey, &self->config, &self->result) != STATUS_OK) {
+            break;
+        }
         if (self->round == ROUNDS[self->config.goal].last) { break; }
         begin_round(self, self->round + 1);
     }

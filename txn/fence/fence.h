@@ -40,6 +40,7 @@ struct fence_result {
     bool raised;                 // on any shard
     bool open;                   // any shard is not fenced
     uint32_t skipped;            // shards
+    struct hlc_ts floor;         // that FLOOR has set
 };
 
 struct fence_job;
