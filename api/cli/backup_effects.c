@@ -6,7 +6,26 @@
 #include "api/cli/backup_live.h"
 #include "api/cli/backup_records.h"
 
+#include <string.h>
+
+#define UNDONE "its commit was undone by a restore"
 enum { PAGE_EFFECTS = 512 };
+
+struct amending {
+    const struct session *session;
+    struct backup_effects *effects;
+    const Lightcone__V1__TopicListResponse *list;
+};
+
+static bool revives(const struct backup_effects *effects) {
+    return effects->amendment == LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK;
+}
+
+static bool is_chosen(const struct backup_effects *effects,
+                      const Lightcone__V1__WaitingEffect *it) {
+    if (it->timestamp <= effects->after || it->timestamp > effects->until) { return false; }
+    return !revives(effects) || (it->buried > effects->until && strcmp(it->reason, UNDONE) == 0);
+}
 
 static enum status amend_page(const struct session *session, struct backup_effects *effects,
                               char *topic, const Lightcone__V1__OutboxShowResponse *page,
@@ -16,11 +35,11 @@ static enum status amend_page(const struct session *session, struct backup_effec
     Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
     request.keyspace = (char *)effects->keyspace;
     request.amendment = effects->amendment;
-    request.reason = "its commit was undone by a restore";
+    request.reason = UNDONE;
     request.effects = list;
     for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
         const Lightcone__V1__WaitingEffect *it = page->effects[i];
-        if (it->timestamp <= effects->after || it->timestamp > effects->until) { continue; }
+        if (!is_chosen(effects, it)) { continue; }
         lightcone__v1__effect_ref__init(&refs[i]);
         refs[i].topic = topic;
         refs[i].key = it->effect->key;
@@ -39,12 +58,15 @@ static enum status amend_page(const struct session *session, struct backup_effec
 }
 
 static enum status amend_topic(const struct session *session, struct backup_effects *effects,
-                               char *topic, struct err *err) {
+                               char *topic, const struct fan_range *range, struct err *err) {
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
     Lightcone__V1__OutboxShowResponse *page = NULL;
     enum status st = STATUS_OK;
     request.keyspace_id = session->keyspace;
     request.topic = topic;
+    request.start = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
+    request.end = (ProtobufCBinaryData){range->end.size, (uint8_t *)range->end.data};
+    request.dead = revives(effects);
     request.limit = PAGE_EFFECTS;
     do {
         Lightcone__V1__OutboxShowResponse *before = page;
@@ -58,6 +80,15 @@ static enum status amend_topic(const struct session *session, struct backup_effe
     return st;
 }
 
+static enum status amend_range(void *ctx, const struct fan_range *range, struct err *err) {
+    const struct amending *self = ctx;
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < self->list->n_topics && st == STATUS_OK; i++) {
+        st = amend_topic(self->session, self->effects, self->list->topics[i]->name, range, err);
+    }
+    return st;
+}
+
 enum status backup_effects_amend(const struct session *session, struct backup_effects *effects,
                                  struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
@@ -67,9 +98,8 @@ enum status backup_effects_amend(const struct session *session, struct backup_ef
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     effects->topic_count = list->n_topics;
-    for (size_t i = 0; i < list->n_topics && effects->after < effects->until && st == STATUS_OK;
-         i++) {
-        st = amend_topic(session, effects, list->topics[i]->name, err);
+    if (list->n_topics > 0 && effects->after < effects->until) {
+        st = fan_out(session, amend_range, &(struct amending){session, effects, list}, err);
     }
     backup_call_free(list);
     return st;

@@ -8,14 +8,15 @@
 
 #include "api/cli/session.h"
 
-// The pending effects of all topics that were committed in (after, until].
+// The pending effects of all topics that were committed in (after, until]. With AMENDMENT_BACK,
+// those that a restore after `until` has made dead letters.
 struct backup_effects {
     const char *keyspace;
     uint64_t after;
     uint64_t until;
     Lightcone__V1__Amendment amendment;
-    size_t topic_count;  // read-only
-    uint64_t amended;    // read-only
+    size_t topic_count;        // read-only
+    _Atomic uint64_t amended;  // read-only
 };
 NODISCARD enum status backup_effects_amend(const struct session *session,
                                            struct backup_effects *effects, struct err *err);

@@ -70,13 +70,16 @@ static enum status add_changes(struct segment *self, struct lc_watch *watch, str
     return STATUS_OK;
 }
 
-static enum status add_records(struct segment *self, struct err *err) {
+static enum status add_records(void *ctx, const struct fan_range *range, struct err *err) {
+    struct segment *self = ctx;
     struct backup_source *records =
-        backup_records_live(self->follow->session, self->follow->saved, self->resolved);
+        backup_records_changed(self->follow->session, range, self->follow->saved, self->resolved);
     struct backup_row row;
     enum status st = STATUS_OK;
     while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
+        (void)pthread_mutex_lock(range->lock);
         backup_segment_add(&self->writer, BACKUP_ENTRY_RECORD, &row);
+        (void)pthread_mutex_unlock(range->lock);
     }
     records->close(records);
     return st;
@@ -134,7 +137,7 @@ static void report(const struct backup_follow *self) {
 static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     const uint64_t kept = MUTANT(PIN_BEFORE_SEGMENT) ? self->resolved : follow->saved;
-    enum status st = add_records(self, err);
+    enum status st = fan_out(follow->session, add_records, self, err);
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
     if (st == STATUS_OK) { st = set_pin(follow, kept, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }

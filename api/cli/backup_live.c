@@ -96,11 +96,11 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     request.keyspace_id = session->keyspace;
     request.pin = &pin;
     request.ttl_ms = PIN_TTL_MS;
-    if (backup->timestamp == 0) {
-        return retain_walk(session->client, request, retain_note_present, &backup->timestamp, err);
-    }
     pin.at = backup->timestamp;
-    return retain_walk(session->client, request, NULL, NULL, err);
+    const enum status st =
+        retain_walk(session->client, request, retain_note_present, &backup->pinned_at, err);
+    if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }
+    return st;
 }
 
 // --- Its rows

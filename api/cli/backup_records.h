@@ -10,15 +10,16 @@
 #pragma once
 
 #include "api/cli/backup_rows.h"
-#include "api/cli/session.h"
+#include "api/cli/fan_out.h"
 
 #define BACKUP_RECORDS_INEXACT \
     "it may lack transaction outcomes, and outbox messages that were consumed while it was taken"
 
-// Opens the state at `at` if `after` is 0, else every change in (after, at]. A pin with
-// `pin_effects` must have been held since that time, or reading gives SNAPSHOT_TOO_OLD.
-struct backup_source *backup_records_live(const struct session *session, uint64_t after,
-                                          uint64_t at);
+// Opens every change of a range in (after, at]. A pin with `pin_effects` must have been held since
+// that time, or reading gives SNAPSHOT_TOO_OLD.
+struct backup_source *backup_records_changed(const struct session *session,
+                                             const struct fan_range *range, uint64_t after,
+                                             uint64_t at);
 // Opens the state that a backup holds; it is empty for those of older releases.
 struct backup_source *backup_records_open(const struct backup_shelf *shelf,
                                           const struct backup_manifest *backup);

@@ -15,6 +15,7 @@ struct live {
     struct backup_source source;  // first
     const struct session *session;
     struct backup_manifest *backup;  // NULL = an inexact page is an error
+    const struct fan_range *range;   // of changes; NULL for a state
     uint64_t after;
     uint64_t at;
     uint32_t list;  // of Show; each topic has two, with the dead letters in the second
@@ -27,6 +28,13 @@ struct live {
 static void set_resume(struct live *self, ProtobufCBinaryData resume) {
     buf_reset(&self->resume);
     text_add(&self->resume, slice_make(resume.data, resume.len));
+}
+
+static bool has_left_range(const struct live *self) {
+    struct command_export_place next;
+    return self->range != NULL &&
+           command_export_place_decode(buf_slice(&self->resume), &next) == STATUS_OK &&
+           next.shard.size > 0 && !fan_range_continues(self->range, next.shard);
 }
 
 static enum status export_page(struct live *self, struct err *err) {
@@ -42,7 +50,7 @@ static enum status export_page(struct live *self, struct err *err) {
     const bool inexact = page->inexact;
     text_add(&self->page, slice_make(page->records.data, page->records.len));
     set_resume(self, page->resume);
-    self->last = page->resume.len == 0;
+    self->last = page->resume.len == 0 || has_left_range(self);
     backup_call_free(page);
     if (!inexact) { return STATUS_OK; }
     if (self->backup == NULL) {
@@ -156,6 +164,11 @@ static void rewind_live(struct backup_source *source) {
     self->last = false;
     buf_reset(&self->resume);
     codec_reader_init(&self->unread, SLICE_EMPTY);
+    if (self->range == NULL) { return; }
+    struct codec_writer w;
+    codec_writer_init(&w, &self->resume);
+    command_export_place_encode(
+        &w, &(struct command_export_place){COMMAND_PASS_JOURNAL, .shard = self->range->start});
 }
 
 static void close_live(struct backup_source *source) {
@@ -165,18 +178,21 @@ static void close_live(struct backup_source *source) {
     mem_free(self);
 }
 
-struct backup_source *backup_records_live(const struct session *session, uint64_t after,
-                                          uint64_t at) {
+struct backup_source *backup_records_changed(const struct session *session,
+                                             const struct fan_range *range, uint64_t after,
+                                             uint64_t at) {
     struct live *self = mem_alloc(sizeof(*self));
-    *self = (struct live){{next, rewind_live, close_live}, session, .after = after, .at = at};
+    *self = (struct live){
+        {next, rewind_live, close_live}, session, .range = range, .after = after, .at = at};
     buf_init(&self->resume, TEXT_BUF_MAX);
     buf_init(&self->page, TEXT_BUF_MAX);
+    rewind_live(&self->source);
     return &self->source;
 }
 
 struct backup_source *backup_records_of(const struct session *session,
                                         struct backup_manifest *backup) {
-    struct backup_source *source = backup_records_live(session, 0, backup->timestamp);
+    struct backup_source *source = backup_records_changed(session, NULL, 0, backup->timestamp);
     ((struct live *)source)->backup = backup;
     return source;
 }

@@ -207,8 +207,14 @@ static enum status apply_settings(struct run *self) {
     if (plan->replicas != 0) { request.policy = &policy; }
     if (plan->pinned != plan->target && (plan->retention_ms != self->settings.retention_ms ||
                                          plan->ttl_ms != self->settings.ttl_ms)) {
-        request.retention_ms = plan->retention_ms;
+        // A shorter retention would discard the history, and with it the way to undo the restore.
         request.keep_all = plan->retention_ms == 0;
+        if (self->settings.retention_ms != 0 && plan->retention_ms > self->settings.retention_ms) {
+            request.retention_ms = plan->retention_ms;
+        }
+        if (plan->ttl_ms != self->settings.ttl_ms) {
+            cli_warn(self->cli, "warning: the keyspace's ttl changes to that of the source");
+        }
         request.ttl_ms = plan->ttl_ms;
         request.no_ttl = plan->ttl_ms == 0;
     } else if (request.policy == NULL) {
@@ -224,7 +230,14 @@ static enum status adjust_outbox(struct run *self) {
                                     .after = self->restore.plan.timestamp,
                                     .until = keeps ? 0 : self->target.fence.frozen,
                                     .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BURY};
-    const enum status st = backup_effects_amend(&self->target.session, &undone, &self->err);
+    struct backup_effects redone = {.keyspace = self->order->into,
+                                    .until = self->restore.plan.timestamp,
+                                    .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK};
+    enum status st = backup_effects_amend(&self->target.session, &undone, &self->err);
+    if (st == STATUS_OK && !plans(self, BACKUP_PLAN_FOREIGN)) {
+        st = backup_effects_amend(&self->target.session, &redone, &self->err);
+    }
+    self->report.requeued = redone.amended;
     self->report.dead_letters = undone.amended;
     self->report.has_topics = undone.topic_count > 0 && !plans(self, BACKUP_PLAN_FOREIGN);
     if (st != STATUS_OK || !plans(self, BACKUP_PLAN_FOREIGN)) { return st; }

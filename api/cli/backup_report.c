@@ -57,6 +57,11 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
                       "outbox messages of undone commits, now dead letters: %" PRIu64 "\n",
                       report->dead_letters);
     }
+    if (report->requeued > 0) {
+        (void)fprintf(cli->out,
+                      "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
+                      report->requeued);
+    }
     if (report->has_topics) {
         cli_warn(cli, "warning: messages delivered since the restored time are not delivered "
                       "again, even where their consumers' writes were undone");
@@ -95,6 +100,7 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     if (report->in_place) {
         cli_json_u64(object, "rows_changed", report->rows_changed);
         cli_json_u64(object, "dead_letters", report->dead_letters);
+        cli_json_u64(object, "requeued", report->requeued);
         cli_json_u64(object, "fenced_us", report->fenced_us);
         cli_json_timestamp(object, "previous", report->previous);
     }

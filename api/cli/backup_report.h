@@ -22,6 +22,7 @@ struct backup_report {
     bool has_topics;
     uint64_t rows_changed;
     uint64_t dead_letters;
+    uint64_t requeued;
     uint64_t fenced_us;
     uint64_t previous;  // the last timestamp at which the keyspace had its previous rows
 };

@@ -5,10 +5,11 @@
 #include "api/cli/retain.h"
 #include "api/cli/text.h"
 #include "api/client/lightcone_stream.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <string.h>
 
-enum { HISTORY_WAIT_MS = 30000 };
+enum { HISTORY_WAIT_MS = 30000, LEAD_US_MAX = 60000000 };
 
 static enum status is_empty(const struct session *session, struct backup_manifest *snapshot,
                             bool *out, struct err *err) {
@@ -57,6 +58,20 @@ static enum status check_existed(const struct session *source, struct backup_man
                    moment->keyspace, text_format_timestamp(moment->timestamp, text));
 }
 
+// A read of the future would wait for it. This machine's clock may be a little ahead.
+static enum status pin_past(const struct session *source, struct backup_manifest *moment,
+                            struct err *err) {
+    char texts[2][TEXT_SIZE];
+    const enum status st = backup_pin(source, moment, err);
+    if (st != STATUS_OK ||
+        moment->timestamp <= hlc_add_us((struct hlc_ts){moment->pinned_at}, LEAD_US_MAX).v) {
+        return st;
+    }
+    return err_set(err, STATUS_CLOCK_AHEAD, "%s is in the future: the cluster's time is %s",
+                   text_format_timestamp(moment->timestamp, texts[0]),
+                   text_format_timestamp(moment->pinned_at, texts[1]));
+}
+
 static bool may_be_resumed(const struct session *session, const struct backup_restore *order) {
     char name[BACKUP_NAME_SIZE];
     uint32_t id = 0;
@@ -69,7 +84,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     struct backup_manifest moment = {.timestamp = at, .pin = at};
     struct err err = {0};
     enum status st = backup_describe(source, &moment, &err);
-    if (st == STATUS_OK) { st = backup_pin(source, &moment, &err); }
+    if (st == STATUS_OK) { st = pin_past(source, &moment, &err); }
     // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
     const char *time = args_text(&cli->args, "at");
     if (st == STATUS_OK && !order.allow_empty && time != NULL && strcmp(time, "now") == 0) {

@@ -70,6 +70,9 @@ static enum cli_exit run(struct cli *cli) {
     json_t *clusters = json_array();
     enum status st =
         backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
+    if (st == STATUS_OK && shelf.count == 0 && shelf.why.status == STATUS_FAILED_PRECONDITION) {
+        st = err_set(&err, shelf.why.status, "%s", shelf.why.message);  // the key fits none
+    }
     if (st == STATUS_OK) { st = backup_log_reaches(&shelf, &reaches, &err); }
     if (st == STATUS_OK) {
         if (backup_cluster_list(&shelf, clusters, &err) != STATUS_OK && shelf.unreadable++ == 0) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each answer names the key at which the next shard begins, so a walk needs no map.
+// Each answer names the key at which the next shard begins, so a split cannot hide a shard.
 #include "api/cli/retain.h"
 
+#include "api/cli/fan_out.h"
 #include "api/cli/text.h"
 
 #include <inttypes.h>
@@ -24,24 +25,41 @@ enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetai
     return st;
 }
 
-enum status retain_walk(struct lc_client *client, Lightcone__V1__ShardRetainRequest request,
-                        retain_visit_fn visit, void *ctx, struct err *err) {
+struct walk {
+    struct lc_client *client;
+    Lightcone__V1__ShardRetainRequest request;
+    retain_visit_fn visit;
+    void *ctx;
+};
+
+static enum status walk_range(void *ctx, const struct fan_range *range, struct err *err) {
+    const struct walk *self = ctx;
+    Lightcone__V1__ShardRetainRequest request = self->request;
+    request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
     Lightcone__V1__ShardRetainResponse *before = NULL;
     enum status st = STATUS_OK;
     do {
         Lightcone__V1__ShardRetainResponse *shard = NULL;
         for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
-            st = retain_ask(client, &request, 0, &shard, err);
+            st = retain_ask(self->client, &request, 0, &shard, err);
             if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
         }
         lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
         before = shard;
         if (shard == NULL) { return st; }
-        if (visit != NULL) { visit(ctx, shard); }
+        (void)pthread_mutex_lock(range->lock);
+        if (self->visit != NULL) { self->visit(self->ctx, shard); }
+        (void)pthread_mutex_unlock(range->lock);
         request.key = shard->next;
-    } while (request.key.len > 0);
+    } while (fan_range_continues(range, slice_make(request.key.data, request.key.len)));
     lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
     return STATUS_OK;
+}
+
+enum status retain_walk(struct lc_client *client, Lightcone__V1__ShardRetainRequest request,
+                        retain_visit_fn visit, void *ctx, struct err *err) {
+    const struct session session = {client, .keyspace = request.keyspace_id};
+    return fan_out(&session, walk_range, &(struct walk){client, request, visit, ctx}, err);
 }
 
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {

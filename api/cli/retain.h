@@ -15,7 +15,8 @@ NODISCARD enum status retain_ask(struct lc_client *client,
                                  struct err *err);
 
 typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
-// Sends the request to each shard of its keyspace in key order. visit may be NULL.
+// Sends the request to each shard of its keyspace. Visits come one at a time, in any order and on
+// any thread. visit may be NULL.
 NODISCARD enum status retain_walk(struct lc_client *client,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);

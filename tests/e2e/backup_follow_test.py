@@ -141,6 +141,17 @@ class LogTest(FollowCase):
 
 
 class ChainTest(FollowCase):
+    def test_more_shards_than_workers(self):
+        self.name, keys = "wide", [b"%02d" % number for number in range(37)]
+        self.cluster.create(self.name, shards=0, splits=keys[1:])
+        self.cli("outbox", "topics", "create", self.name, "mail")
+        self.follow()
+        self.commit(*map(emit, keys))
+        self.stop()
+        self.assertEqual([pin["shards"] for pin in self.ask("pin", "list", self.name)["pins"]], [len(keys)])
+        self.name = self.restore()
+        self.assertEqual([waiting.effect.key for waiting in self.show()], keys)
+
     def test_the_first_backup_is_resumed(self):
         self.commit(put(b"a", bytes(100000)))
         slow = self.command("backup", "follow", self.name, "--to", self.saved, "--rate", 100)

@@ -44,7 +44,7 @@ class StoreCase(CommandCase):
         self.assertLess(self.create("--key-file key --compress --since last")["size"], first["size"] / 10)
         for path in self.saved.glob("*/*"):
             self.assertNotRegex(path.read_bytes(), b"private|last_key")
-        for line in 'verify "$TO"', 'restore "$TO" --into $KS --replace', 'create $KS --to "$TO"', 'prune "$TO" --keep 1':
+        for line in 'list "$TO"', 'verify "$TO"', 'restore "$TO" --into $KS --replace', 'create $KS --to "$TO"', 'prune "$TO" --keep 1':
             self.refused(line, "give --key-file")
             self.refused(line + " --key-file wrong", "wrong key")
         self.check_restore("--key-file key")

@@ -232,6 +232,24 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual((self.commit(payment, txn_id=txn_id), self.values()), (paid, {b"100": 1}))
         self.assertEqual(self.keyspaces()[self.name]["policy"]["regions"], "region1")
 
+    def test_undoing_an_undo_requeues_its_dead_letters(self):
+        self.command("outbox topics create KS mail")
+        first, second, _ = (self.txn(f"put {key} 1", f"emit mail {key} {key}") for key in "azb")
+        self.assertEqual(self.undo(first)["dead_letters"], 2)
+        self.assertEqual(self.undo(second)["requeued"], 1)
+        self.assertEqual((set(self.effects()), set(self.effects(dead=True))), ({b"a", b"z"}, {b"b"}))
+
+    def test_the_retention_never_shrinks(self):
+        self.command("backup create KS --to DIR")
+        for retention, expected in ("30d", 30 * 24), ("forever", 0), ("1h", 4):
+            self.command(f"keyspace alter KS --retention {retention}")
+            self.command("backup restore DIR --into KS --replace")
+            self.assertEqual(self.keyspaces()[self.name]["retention_ms"], expected * 3600000)
+
+    def test_a_future_time_is_refused(self):
+        self.refused("backup restore KS --from live --at 2099-01-01T00:00:00Z --into KS --replace", "is in the future: the cluster's time")
+        self.assertEqual(self.ask("pin list KS")["pins"], [])
+
     def test_locks_are_not_rolled_back(self):
         def hold(key):
             holder = self.start(f"lock KS {key} --ttl 1h")
