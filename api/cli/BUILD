@@ -97,6 +97,7 @@ lightcone_cc_library(
         "access_show.h",
         "admin_json.c",
         "backup_access.c",
+        "backup_advice.c",
         "backup_block.c",
         "backup_call.c",
         "backup_cipher.c",
@@ -271,6 +272,7 @@ lightcone_cc_library(
     hdrs = [
         "admin_json.h",
         "backup_access.h",
+        "backup_advice.h",
         "backup_call.h",
         "backup_cipher.h",
         "backup_cluster.h",

@@ -105,6 +105,12 @@ static enum status prepare(struct following *self, const struct backup_shelf *sh
     if (st == STATUS_OK) { st = backup_log_open(&self->log, &subject, &self->err); }
     if (st == STATUS_OK) { st = backup_log_claim(&self->log, &self->err); }
     if (st != STATUS_OK) { return st; }
+    // Without locks, a second writer shows by moving the pin and extending the log.
+    if (self->dead_end != 0 && self->dead_end == follow->saved && self->log.end > follow->saved) {
+        self->stopping = true;
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "another `backup follow` is writing %s", self->log.folder);
+    }
     self->started = true;
     const struct backup_manifest *base = find_base(self, shelf, &subject);
     // Only a new pin waits until no in-place restore is in progress.

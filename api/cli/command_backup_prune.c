@@ -53,11 +53,13 @@ static enum status choose(struct pruning *self) {
     enum status st = STATUS_OK;
     for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
         const struct backup_manifest *it = &self->shelf.items[i - 1];
-        char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE];
+        char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
         if (!it->finished || (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0)) {
             continue;
         }
-        (void)snprintf(series, sizeof(series), "%s/%s", it->cluster_id, it->keyspace);
+        // Only age lets a keyspace that was created again displace the backups of its predecessor.
+        (void)snprintf(series, sizeof(series), "%s/%s/%u", it->cluster_id, it->keyspace,
+                       self->age_us == 0 ? it->keyspace_id : 0);
         const json_int_t kept = json_integer_value(json_object_get(counts, series));
         if ((uint64_t)kept < args_number(&self->cli->args, "keep")) {
             bool complete = false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
+#include "api/cli/backup_advice.h"
 #include "api/cli/backup_cluster.h"
-#include "api/cli/backup_log.h"
 #include "api/cli/backup_origin.h"
 #include "api/cli/backup_records.h"
 #include "api/cli/backup_replace.h"
@@ -81,28 +81,15 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
     return exit;
 }
 
-// Someone who names neither a time nor a backup probably wants the newest data.
-static void warn_of_log(struct cli *cli, const struct backup_manifest *backup) {
-    struct backup_log log = {0};
-    if (!args_has(&cli->args, "at") && !args_has(&cli->args, "backup") &&
-        backup_log_open(&log, backup, &(struct err){0}) == STATUS_OK &&
-        log.end > backup->timestamp) {
-        cli_warn(cli,
-                 "warning: the log of %s continues after this backup; --until latest replays it",
-                 backup->keyspace);
-    }
-    backup_log_deinit(&log);
-}
-
 static enum cli_exit restore_backup(struct cli *cli, const struct backup_shelf *shelf,
                                     const struct backup_manifest *backup, uint64_t at) {
     struct backup_source *rows = NULL;
     struct err err = {0};
+    backup_advise(cli, shelf, backup, at == BACKUP_LATEST);
     if (args_has(&cli->args, "until")) { return restore_log(cli, shelf, backup, at); }
     if (backup_source_open(shelf, backup, &rows, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
-    warn_of_log(cli, backup);
     struct backup_source *records = backup_records_open(shelf, backup);
     const enum cli_exit exit = restore(cli, backup, rows, backup->records.saved ? records : NULL);
     rows->close(rows);
@@ -174,8 +161,13 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
     struct err err = {0};
     const enum status st =
         backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
+    const bool may_be_keyspace =
+        st == STATUS_IO && strchr(args_operand(&cli->args, 0), '/') == NULL;
     const enum cli_exit exit =
-        st == STATUS_OK ? from_shelf(cli, &shelf, at) : cli_fail_err(cli, &err, NULL);
+        st == STATUS_OK
+            ? from_shelf(cli, &shelf, at)
+            : cli_fail_err(cli, &err,
+                           may_be_keyspace ? "if that is a keyspace, add --from live" : NULL);
     backup_shelf_deinit(&shelf);
     return exit;
 }

@@ -105,7 +105,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
     (void)fprintf(
         cli->out,
         "\n- Later commits may be lost, even acknowledged ones. A later transaction over\n"
-        "  several shards may be partial.\n"
+        "  several shards may be partial. The log of `backup follow` may still have them.\n"
         "- The catalogue is complete until: %s\n"
         "  Later changes may be undone, so revoked tokens and grants may work again.\n",
         time_text(plan->catalog_complete_until, text));

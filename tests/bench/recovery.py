@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Time and peak memory of a backup, a restore and an undo, on one node.
+"""Time and peak memory of a backup, a log, restores and an undo, on one node.
 
     tests/harness/run tests/bench/recovery.py --mib 400
 """
@@ -41,6 +41,19 @@ def measure(node: Node, name: str, *words: str) -> Any:
     return json.loads(output)
 
 
+def measure_log(node: Node, folder: str, rows: range, size: int) -> None:
+    """Follows the import of all rows, and restores them from the log alone."""
+    command = [LIGHTCONE, "--address", node.rpc, "--format", "json", "backup", "follow", "rows", "--to", folder]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as follower:
+        assert follower.stdout and follower.stdout.readline()
+        write_rows(node, rows, size)
+        follower.terminate()
+        _, status, usage = os.wait4(follower.pid, 0)
+    assert status == 0
+    print(f"follow: its own CPU {usage.ru_utime + usage.ru_stime:.1f} s, peak memory {usage.ru_maxrss >> 10} MiB", flush=True)
+    assert measure(node, "restore from the log", "restore", folder, "--until", "latest", "--into", "replayed")["rows"] == len(rows)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mib", type=int, default=400, help="total size of the values")
@@ -51,7 +64,7 @@ def main() -> None:
     changed = rows[::max(1, len(rows) // options.changed)][:options.changed]
     with Cluster(1) as cluster:
         node, folder = cluster.found().create("rows", 1, 1).nodes[0], f"{cluster.directory.name}/backups"
-        write_rows(node, rows, options.value_size)
+        measure_log(node, f"{folder}-log", rows, options.value_size)
         at = measure(node, "create", "create", "rows", "--to", folder)["backup"]["timestamp"]
         write_rows(node, changed, options.value_size)
         undo = measure(node, "undo", "restore", "rows", "--from", "live", "--at", at, "--into", "rows", "--replace")

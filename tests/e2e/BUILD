@@ -54,6 +54,7 @@ TAGS = {
 SLOW = {
     "backup_follow_test": [
         "ChainTest",
+        "ClockTest",
         "RecoveryTest",
     ],
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],

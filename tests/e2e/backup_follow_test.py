@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import resource
 import signal
 import subprocess
@@ -47,7 +48,7 @@ class FollowCase(TopicCase):
 
     def restore(self, until="latest"):
         name = "copy-" + os.urandom(4).hex()
-        self.cli("backup", "restore", self.saved, "--until", until, "--into", name, *self.options)
+        self.warnings = self.cli("backup", "restore", self.saved, "--until", until, "--into", name, *self.options).stderr
         return name
 
     def refused(self, until, says):
@@ -178,6 +179,8 @@ class ChainTest(FollowCase):
         self.save(put(b"d"))
         self.cli("backup", "verify", self.saved)
         self.assertEqual(list(self.rows(self.restore())), [b"a", b"d"])
+        self.assertIn("swapped or created again", self.warnings)
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1)["kept"], 2)
 
     def test_prune_keeps_the_log_of_every_backup_that_stays(self):
         self.follow()
@@ -211,6 +214,18 @@ class ChainTest(FollowCase):
         self.assertTrue(self.rows(self.restore(times[-3])) == self.rows(at=times[-3]))
 
 
+class ClockTest(FollowCase):
+    def test_prune_by_age_keeps_the_base_of_recent_times(self):
+        self.follow()
+        old = int(self.backups()[0]["timestamp"])
+        for node in self.cluster.nodes:
+            node.admin.DevClock(pb.DevClockRequest(offset_ms=3600000), timeout=10)
+        wait(lambda: self.client().put("a", "1") > old + (3000_000_000 << 12), 60)
+        self.save(put(b"b"))
+        self.cli("backup", "create", self.name, "--to", self.saved)
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--older-than", "1us")["removed"], [])
+
+
 class RecoveryTest(FollowCase):
     def test_commits_that_an_unsafe_recovery_lost_do_not_return(self):
         survivor, *others = self.cluster.nodes
@@ -219,7 +234,7 @@ class RecoveryTest(FollowCase):
         self.save(put(b"kept"))
         wait(lambda: survivor.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"kept"], consistency=pb.CONSISTENCY_ANY)).rows[0].found)
         survivor.stop()
-        lost = self.save(put(b"lost"))
+        self.save(put(b"lost"))
         for node in others:
             node.kill()
         survivor.start()
@@ -228,4 +243,4 @@ class RecoveryTest(FollowCase):
         self.cli(*words, "--confirm", self.ask(*words)["token"], "--force", "--reason", "test")
         self.save(put(b"new"))
         self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
-        self.assertEqual(list(self.rows(self.restore(lost))), [b"kept", b"lost"])
+        self.assertEqual(list(self.rows(self.restore(re.search(r"--until (\S+)", self.warnings)[1]))), [b"kept", b"lost"])

@@ -26,6 +26,16 @@ class S3Test(backup_store_test.StoreCase):
         self.sh(f"curl -fsS -X {method} --aws-sigv4 aws:amz:us-east-1:s3 -u $AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY "
                 f"-H x-amz-content-sha256:{hashlib.sha256(body).hexdigest()} $AWS_ENDPOINT_URL/{key}", body)
 
+    def test_one_of_two_followers_gives_way(self):
+        self.sh("""follow() { exec lightcone --format json backup follow $KS --to "$TO" --interval 1s; }
+                   follow > first &
+                   until [ -s first ]; do sleep 0.1; done
+                   follow > second &
+                   wait -n || lightcone kv put $KS a 1
+                   kill $(jobs -pr); wait""", says="another `backup follow`")
+        self.assertEqual((len(self.ask('list "$TO"')["backups"]), list(self.rows())), (1, [b"a"]))
+        self.check_restore("--until latest")
+
     def test_listings_have_pages(self):
         ids, requests = [self.create()["id"] for _ in range(5)], []
         self.proxy.fault = requests.append
