@@ -59,8 +59,9 @@ static enum status find(struct admin_call *call, bool deleted, const struct cata
             *out = keyspace;
         } else {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "the deleted keyspaces %u and %u have this name: give the id",
-                           (*out)->id, keyspace->id);
+                           "several deleted keyspaces have this name: give the id (--id) from "
+                           "`lightcone keyspace list --deleted`; the most recently deleted is %u",
+                           admin__deleted_last(catalog, keyspace->name)->id);
         }
     }
     if (*out != NULL) { return STATUS_OK; }

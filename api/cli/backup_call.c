@@ -21,6 +21,7 @@ void *backup_call(const struct session *session, struct lc_admin_call call, stru
         const enum status st = lc_admin(session->client, &call, &response, err);
         err->status = st;
         if (!is_transient(st) || progress_now_ns() > until_ns) { return response; }
+        session_note_retry(session, err);
         (void)poll(NULL, 0, PAUSE_MS);
     }
 }

@@ -21,6 +21,10 @@ void backup_call_free(void *response);
 NODISCARD enum status backup_call_only(const struct session *session, struct lc_admin_call call,
                                        struct err *err);
 
+static inline bool backup_is_unavailable(enum status st) {
+    return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;
+}
+
 // A session that does not know its cluster's version leaves the check to the nodes.
 static inline bool backup_has_version(const struct session *session, uint32_t version) {
     return session->cluster_version == 0 || session->cluster_version >= version;

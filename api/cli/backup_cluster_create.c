@@ -25,7 +25,8 @@ struct saving {
     json_t *keyspaces;  // a field of it
     uint64_t pin;
     uint64_t timestamp;
-    json_t *backups;  // for the report
+    json_t *backups;   // for the report
+    bool unavailable;  // a keyspace did not answer its pin
     struct err err;
 };
 
@@ -33,6 +34,10 @@ static struct session session_of(const struct saving *self, size_t place) {
     struct session session = *self->order->session;
     session.keyspace = (uint32_t)backup_json_number(json_array_get(self->keyspaces, place), "id");
     return session;
+}
+
+static const char *name_of(const struct saving *self, size_t place) {
+    return backup_json_text(json_array_get(self->keyspaces, place), "name");
 }
 
 static const struct backup_manifest *saved_before(const struct saving *self, size_t place) {
@@ -57,12 +62,15 @@ static enum status pin_from(struct saving *self, size_t first) {
     enum status st = STATUS_OK;
     for (size_t i = first; i < json_array_size(self->keyspaces) && st == STATUS_OK; i++) {
         if (saved_before(self, i) != NULL) { continue; }
-        const struct session session = session_of(self, i);
+        struct session session = session_of(self, i);
+        session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, i)};
         struct backup_manifest moment = {
             .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
         // A deleted keyspace would still take a pin.
         if (at != 0) { st = backup_describe(&session, &moment, &self->err); }
         if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
+        if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, i)); }
+        self->unavailable = backup_is_unavailable(st);
         self->pin = moment.pin;
         if (moment.timestamp > self->timestamp) { self->timestamp = moment.timestamp; }
         backup_manifest_deinit(&moment);
@@ -167,7 +175,8 @@ static enum status resume(struct saving *self) {
 // --- The keyspaces
 
 static enum status save(struct saving *self, size_t place) {
-    const struct session session = session_of(self, place);
+    struct session session = session_of(self, place);
+    session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
     const struct backup_manifest *before = saved_before(self, place);
     struct backup_manifest backup = {0};
     struct backup_create order = *self->order;
@@ -181,9 +190,9 @@ static enum status save(struct saving *self, size_t place) {
         const struct backup_manifest *saved = before != NULL ? before : &backup;
         (void)json_array_append_new(self->backups, backup_manifest_json(saved));
         if (self->cli->format == CLI_TABLE) { backup_create_print(self->cli, saved); }
+        cli_flush(self->cli);
     } else {
-        err_wrap(&self->err, "keyspace %s",
-                 backup_json_text(json_array_get(self->keyspaces, place), "name"));
+        err_wrap(&self->err, "keyspace %s", name_of(self, place));
     }
     backup_manifest_deinit(&backup);
     return st;
@@ -227,6 +236,7 @@ enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create 
     // A restore has fenced that time. Without its pins, the next --resume starts again.
     if (st == STATUS_SNAPSHOT_TOO_OLD) { give_up(&self); }
     const char *hint = self.cluster != NULL ? backup_create_hint(st) : NULL;
+    if (self.unavailable) { hint = BACKUP_CREATE_LOST_SHARD; }
     json_decref(self.cluster);
     json_decref(self.backups);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, hint);

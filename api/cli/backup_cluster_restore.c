@@ -93,13 +93,42 @@ static bool is_in_the_way(const struct restoring *self, const char *name) {
 static enum status count_replaced(struct restoring *self) {
     const struct args *args = &self->cli->args;
     const struct backup_resume_all all = {
+        .cli = self->cli,
         .members = self->members,
         .timestamp =
             args_has(args, "until") ? self->at : backup_json_number(self->cluster, "timestamp"),
-        .is_newest = self->at == 0 && !args_has(args, "backup"),
+        .is_newest = args_flag(args, "replace") && self->at == 0 && !args_has(args, "backup"),
         .swap = args_flag(args, "swap")};
-    if (!args_flag(args, "replace") || !args_flag(args, "resume")) { return STATUS_OK; }
     return backup_resume_count(&self->session, &all, &self->replaced, &self->err);
+}
+
+// Without --replace, --resume would skip the keyspaces that a replace has yet to restore.
+static enum status check_no_replace(struct restoring *self) {
+    enum status st =
+        self->session.cluster_version >= CLUSTER_VERSION_FENCE ? count_replaced(self) : STATUS_OK;
+    if (st == STATUS_OK && self->replaced > 0 && self->members[self->replaced] != NULL) {
+        return err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "a restore with --replace stopped at keyspace %s: give --replace to resume it",
+            self->members[self->replaced]->keyspace);
+    }
+    self->replaced = 0;
+    for (size_t i = 0; st == STATUS_OK && self->members[i] != NULL; i++) {
+        const char *name = self->members[i]->keyspace;
+        struct session target = self->session;
+        struct backup_staging staging = {0};
+        st = backup_keyspace_id(&target, name, &target.keyspace, &self->err);
+        if (st == STATUS_OK && target.keyspace != 0) {
+            st = backup_staging_find(&target, name, &staging, &self->err);
+        }
+        if (st == STATUS_OK && staging.id != 0) {
+            st = err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                         "a replace of keyspace %s is unfinished: if it was part of --all, "
+                         "give --replace to resume it; otherwise finish or abort it first",
+                         name);
+        }
+    }
+    return st;
 }
 
 static enum status check_target(struct restoring *self) {
@@ -117,7 +146,10 @@ static enum status check_target(struct restoring *self) {
                            it->keyspace);
         }
     }
-    enum status st = count_replaced(self);
+    enum status st = STATUS_OK;
+    if (args_flag(args, "resume")) {
+        st = args_flag(args, "replace") ? count_replaced(self) : check_no_replace(self);
+    }
     for (size_t i = self->replaced;
          st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
         if (!is_in_the_way(self, it->keyspace)) {
@@ -202,6 +234,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
                              "tokens_skipped");
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);
+        cli_flush(cli);  // a kill must not lose the undo timestamp
         if (exit != CLI_OK) { return exit; }
     }
     enum status st = backup_grants_add(&self->session, json_object_get(self->cluster, "grants"),

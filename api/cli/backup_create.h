@@ -8,6 +8,10 @@
 
 #include "api/cli/backup_live.h"
 
+#define BACKUP_CREATE_LOST_SHARD                                                                 \
+    "if `lightcone cluster status` shows a lost shard, back up the other keyspaces one by one; " \
+    "restore this one with --replace --swap, or delete it"
+
 struct backup_create {
     const struct session *session;  // of the keyspace
     const struct backup_shelf *shelf;

@@ -38,7 +38,7 @@ static enum status set_pin(const struct backup_follow *self, uint64_t at, retain
     request.keyspace_id = self->session->keyspace;
     request.pin = &pin;
     request.ttl_ms = PIN_TTL_MS;
-    return retain_walk(self->session->client, request, visit, ctx, err);
+    return retain_walk(self->session, request, visit, ctx, err);
 }
 
 enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,

@@ -98,7 +98,7 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     request.ttl_ms = PIN_TTL_MS;
     pin.at = backup->timestamp;
     const enum status st =
-        retain_walk(session->client, request, retain_note_present, &backup->pinned_at, err);
+        retain_walk(session, request, retain_note_present, &backup->pinned_at, err);
     if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }
     return st;
 }
@@ -153,6 +153,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     }
     enum status st = read_row(self, &row, err);
     while (backup_retries(st, begin_ns)) {
+        session_note_retry(self->session, err);
         st = read_row(self, &row, err);
     }
     *out = (struct backup_row){0};

@@ -7,6 +7,7 @@
 #include "api/cli/backup_diff.h"
 #include "api/cli/backup_effects.h"
 #include "api/cli/backup_report.h"
+#include "api/cli/lifetime.h"
 #include "api/cli/progress.h"
 #include "api/cli/retain.h"
 #include "api/client/lightcone_stream.h"
@@ -82,7 +83,7 @@ static enum status send_action(struct run *self, struct side *side,
     request.restore = self->restore.id;
     request.run = self->number;
     request.note = (ProtobufCBinaryData){note.size, note.data};
-    enum status st = retain_fence(side->session.client, &request, &answer, &self->err);
+    enum status st = retain_fence(&side->session, &request, &answer, &self->err);
     buf_deinit(&note);
     if (st != STATUS_OK) { return st; }
     if (action == ACTION(FENCE) && self->number == 0) {
@@ -198,6 +199,15 @@ static enum status decide(struct run *self) {
 
 // --- Phase 4: settings and outbox, then reopen
 
+static void warn_of_ttl(const struct run *self) {
+    char texts[2][TEXT_SIZE];
+    const char *old = lifetime_format_ttl(self->settings.ttl_ms, texts[0]);
+    cli_warn(self->cli,
+             "warning: the keyspace's ttl changes from %s to %s, and an undo keeps that; "
+             "to revert it, run: lightcone keyspace alter %s --ttl %s",
+             old, lifetime_format_ttl(self->restore.plan.ttl_ms, texts[1]), self->order->into, old);
+}
+
 static enum status apply_settings(struct run *self) {
     const struct backup_plan *plan = &self->restore.plan;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
@@ -212,9 +222,7 @@ static enum status apply_settings(struct run *self) {
         if (self->settings.retention_ms != 0 && plan->retention_ms > self->settings.retention_ms) {
             request.retention_ms = plan->retention_ms;
         }
-        if (plan->ttl_ms != self->settings.ttl_ms) {
-            cli_warn(self->cli, "warning: the keyspace's ttl changes to that of the source");
-        }
+        if (plan->ttl_ms != self->settings.ttl_ms) { warn_of_ttl(self); }
         request.ttl_ms = plan->ttl_ms;
         request.no_ttl = plan->ttl_ms == 0;
     } else if (request.policy == NULL) {
@@ -363,9 +371,11 @@ enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *order
                        .snapshot.pin = hash64_u64(staging->id) | 1,
                        .report.in_place = true};
     self.staging.session.keyspace = staging->id;
-    const enum cli_exit exit = run_phases(&self) == STATUS_OK
-                                   ? conclude(&self)
-                                   : backup_replace_fail(cli, order->into, &self.err);
+    self.restore.sealed = true;  // by the first step
+    const enum cli_exit exit =
+        run_phases(&self) == STATUS_OK
+            ? conclude(&self)
+            : backup_replace_fail(cli, order, target, &self.restore, &self.err);
     lc_watch_close(self.watch);
     backup_keys_set_all(&self.keys);
     backup_locks_reset(&self.report.locks);

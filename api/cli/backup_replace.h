@@ -20,5 +20,7 @@ enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *order
 bool backup_replace_take_over(struct cli *cli, const struct backup_restore *order,
                               uint64_t timestamp, enum cli_exit *out_exit);
 
-// Reports a failure, with the commands that resume and abort the restore.
-enum cli_exit backup_replace_fail(struct cli *cli, const char *into, const struct err *err);
+// Reports a failure, with the commands that can still resume or abort the restore.
+enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *order,
+                                  const struct session *target,
+                                  const struct backup_staging *staging, const struct err *err);

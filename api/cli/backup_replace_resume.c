@@ -1,15 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides what an order does about an earlier restore of its keyspace.
+#include "api/cli/backup_call.h"
 #include "api/cli/backup_replace.h"
+#include "api/cli/backup_report.h"
+#include "api/cli/retain.h"
 #include "api/cli/text.h"
+#include "dataplane/base/cluster_version.h"
 
-enum cli_exit backup_replace_fail(struct cli *cli, const char *into, const struct err *err) {
-    char hint[ERR_MESSAGE_SIZE];
-    (void)snprintf(hint, sizeof(hint),
-                   "lightcone backup restore --into %.63s --resume; "
-                   "lightcone backup restore --into %.63s --abort",
-                   into, into);
-    return cli_fail_err(cli, err, hint);
+enum state { RESUMABLE, ABORTABLE, FINISHED, ENDED };
+
+// A restore counts as resumable unless the cluster shows otherwise.
+static enum state state_of(const struct session *target, const char *into,
+                           const struct backup_staging *staging) {
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
+    struct err err;
+    uint32_t id = 0;
+    if (backup_keyspace_id(target, staging->name, &id, &err) != STATUS_OK || id == staging->id ||
+        backup_keyspace_id(target, into, &id, &err) != STATUS_OK) {
+        return RESUMABLE;
+    }
+    if (id == staging->id) { return FINISHED; }
+    if (id == 0 || target->cluster_version < CLUSTER_VERSION_FENCE) { return ENDED; }
+    request.keyspace_id = id;
+    if (retain_fence(target, &request, &fence, &err) != STATUS_OK) { return RESUMABLE; }
+    const bool ours = fence->restore == staging->id;
+    const bool finishes = fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH;
+    const bool fenced = fence->fenced;
+    backup_call_free(fence);
+    if (ours && fenced) { return finishes ? RESUMABLE : ABORTABLE; }
+    return ours && finishes ? FINISHED : ENDED;
+}
+
+enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *order,
+                                  const struct session *target,
+                                  const struct backup_staging *staging, const struct err *err) {
+    const enum state state =
+        backup_is_unavailable(err->status) || err->status == STATUS_UNKNOWN_OUTCOME
+            ? RESUMABLE
+            : state_of(target, order->into, staging);
+    if (state == FINISHED || state == ENDED) {
+        const char *message =
+            state == FINISHED
+                ? "another process has finished this restore"
+                : "another process has ended this restore, or deleted its staging keyspace";
+        return cli_fail(cli, &(struct cli_error){err->status, .message = message});
+    }
+    if (state == RESUMABLE && !staging->sealed) { return backup_report_failure(cli, order, err); }
+    struct buf hint;
+    buf_init(&hint, TEXT_BUF_MAX);
+    if (state == RESUMABLE) {
+        text_addf(&hint, "lightcone backup restore --into %s --resume; ", order->into);
+    }
+    text_addf(&hint, "lightcone backup restore --into %s --abort", order->into);
+    const enum cli_exit exit = cli_fail_err(cli, err, text_string(&hint));
+    buf_deinit(&hint);
+    return exit;
 }
 
 // Plans to discard a staging keyspace that is not sealed, and to release the pin of an undo.
@@ -58,7 +104,7 @@ static enum cli_exit take_over(struct cli *cli, const struct backup_restore *ord
         return cli_fail_err(cli, &err, "lightcone keyspace list");
     }
     if (!order->abort && check(order, timestamp, &staging->plan, &err) != STATUS_OK) {
-        return backup_replace_fail(cli, order->into, &err);
+        return backup_replace_fail(cli, order, target, staging, &err);
     }
     return backup_replace(cli, order, target, staging);
 }
@@ -71,13 +117,14 @@ bool backup_replace_take_over(struct cli *cli, const struct backup_restore *orde
     if (!order->abort && (!order->replace || order->swap)) { return false; }
     *out_exit = session_open(cli, &(struct session_options){0}, &target);
     if (*out_exit != CLI_OK) { return true; }
+    target.notice = &(struct session_notice){cli, order->into, .advice = BACKUP_RESTORE_LOST_SHARD};
     enum status st = backup_keyspace_id(&target, order->into, &target.keyspace, &err);
     if (st == STATUS_OK) { st = backup_staging_find(&target, order->into, &staging, &err); }
+    target.notice = NULL;
     const bool handled = st != STATUS_OK || staging.sealed || order->abort;
     if (st != STATUS_OK) {
-        const bool down = st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;
         *out_exit =
-            cli_fail_err(cli, &err, down ? "if a shard is lost, use --replace --swap" : NULL);
+            cli_fail_err(cli, &err, backup_is_unavailable(st) ? BACKUP_RESTORE_LOST_SHARD : NULL);
     } else if (handled) {
         *out_exit = take_over(cli, order, timestamp, &target, &staging);
     }

@@ -372,9 +372,11 @@ static enum cli_exit restore(struct restoring *self) {
     if (st == STATUS_OK) { st = read_back(self); }
     if (st == STATUS_OK) { st = add_contents(self); }
     if (st == STATUS_OK) { st = give_settings_and_name(self); }
-    if (st != STATUS_OK) { return backup_report_failure(self->cli, self->order, &self->err); }
     struct backup_staging staging = {self->session.keyspace, .plan = plan_of(self)};
     memcpy(staging.name, self->name, sizeof(staging.name));
+    if (st != STATUS_OK) {
+        return backup_replace_fail(self->cli, self->order, &self->target, &staging, &self->err);
+    }
     if (self->in_place) { return backup_replace(self->cli, self->order, &self->target, &staging); }
     backup_report_print(self->cli, self->order, &staging.plan, &self->report);
     return CLI_OK;

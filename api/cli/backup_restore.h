@@ -8,6 +8,8 @@
 
 #include "api/cli/backup_live.h"
 
+#define BACKUP_RESTORE_LOST_SHARD "if a shard is lost, restore a backup with --replace --swap"
+
 struct backup_restore {
     const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
     struct backup_source *rows;

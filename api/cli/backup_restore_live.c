@@ -33,7 +33,7 @@ static bool was_written(const struct session *source, uint64_t at) {
     struct lc_changes changes = {0};
     struct err err;
     request.keyspace_id = source->keyspace;
-    enum status st = retain_walk(source->client, request, note_gc, &options.after, &err);
+    enum status st = retain_walk(source, request, note_gc, &options.after, &err);
     struct lc_watch *watch = lc_watch_open(source->client, &options);
     const uint64_t end_ns = progress_now_ns() + HISTORY_WAIT_MS * UINT64_C(1000000);
     while (st == STATUS_OK && changes.count == 0 && changes.resolved < at &&

@@ -27,11 +27,11 @@ enum status backup_resume_record(const struct session *staging, struct backup_pl
     backup_plan_encode(&plan, &note);
     request.note = (ProtobufCBinaryData){note.size, note.data};
     request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FENCE;
-    enum status st = retain_fence(staging->client, &request, &fenced, err);
+    enum status st = retain_fence(staging, &request, &fenced, err);
     if (st == STATUS_OK) {
         request.run = fenced->run;
         request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FINISH;
-        st = retain_fence(staging->client, &request, &opened, err);
+        st = retain_fence(staging, &request, &opened, err);
     }
     backup_call_free(fenced);
     backup_call_free(opened);
@@ -49,8 +49,8 @@ static enum status find_finished(const struct session *target, bool swap, struct
         return STATUS_OK;
     }
     request.keyspace_id = target->keyspace;
-    const enum status st = retain_fence(target->client, &request, &fence, err);
-    if (swap && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED)) { return STATUS_OK; }
+    const enum status st = retain_fence(target, &request, &fence, err);
+    if (swap && backup_is_unavailable(st)) { return STATUS_OK; }
     if (st != STATUS_OK) { return st; }
     const struct slice note = slice_make(fence->note.data, fence->note.len);
     if (!fence->fenced && fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH &&
@@ -134,10 +134,13 @@ static enum status is_restoring(const struct session *session, const char *name,
 // came, even if an earlier one restored the same backup.
 static enum status find_newest(const struct session *session, const struct backup_resume_all *all,
                                struct finished *newest, size_t *count, struct err *err) {
-    struct session target = *session;
     enum status st = STATUS_OK;
     for (size_t i = 0; all->members[i] != NULL && st == STATUS_OK; i++) {
         struct finished last = {0};
+        struct session target = *session;
+        target.notice =
+            &(struct session_notice){all->cli, all->members[i]->keyspace,
+                                     .advice = all->swap ? NULL : BACKUP_RESTORE_LOST_SHARD};
         st = backup_keyspace_id(session, all->members[i]->keyspace, &target.keyspace, err);
         if (st == STATUS_OK) { st = find_finished(&target, all->swap, &last, err); }
         if (last.restore <= newest->restore) { continue; }

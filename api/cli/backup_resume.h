@@ -23,6 +23,7 @@ enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_shelf
                                       struct backup_restore order, bool has_log, uint64_t *at);
 
 struct backup_resume_all {
+    struct cli *cli;
     const struct backup_manifest *const *members;  // in the order of the restore; ends with NULL
     uint64_t timestamp;                            // or BACKUP_LATEST
     bool is_newest;                                // the command names no time and no backup

@@ -82,7 +82,7 @@ static enum status look(const struct session *session, uint32_t keyspace,
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     if (keyspace == 0 || session->cluster_version < CLUSTER_VERSION_FENCE) { return STATUS_OK; }
     request.keyspace_id = keyspace;
-    enum status st = retain_fence(session->client, &request, &fence, err);
+    enum status st = retain_fence(session, &request, &fence, err);
     if (st != STATUS_OK) { return st; }
     if (keyspace == session->keyspace ? fence->fenced : fence->restore == keyspace) {
         out->id = fence->restore;

@@ -191,7 +191,7 @@ enum cli_exit cli_written(struct cli *cli) {
     return cli->cut_off ? CLI_FAILED : CLI_OK;
 }
 
-static void flush_out(struct cli *cli) {
+void cli_flush(struct cli *cli) {
     errno = EIO;
     (void)fflush(cli->out);
     (void)is_broken(cli);
@@ -199,7 +199,7 @@ static void flush_out(struct cli *cli) {
 
 // A reader that went away (head) is nothing to complain about; a full disk is.
 static enum cli_exit check_written(struct cli *cli, enum cli_exit exit) {
-    flush_out(cli);
+    cli_flush(cli);
     if (cli->write_error == 0) { return exit; }
     if (cli->write_error == EPIPE) { return cli->cut_off ? CLI_OK : exit; }
     (void)fprintf(cli->err, "lightcone: writing the result: %s\n", strerror(cli->write_error));
@@ -312,7 +312,7 @@ enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error) {
     const char *message = error->message != NULL && error->message[0] != '\0'
                               ? error->message
                               : status_text(error->status);
-    flush_out(cli);
+    cli_flush(cli);
     if (cli->format == CLI_JSON) {
         report_json(cli, &hinted, message);
     } else {
@@ -355,7 +355,7 @@ __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const cha
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, slice_from_string(message), TEXT_BLOCK);
-    flush_out(cli);
+    cli_flush(cli);
     (void)fprintf(cli->err, "%s%.*s%s\n", colour ? style : "", (int)text.size,
                   (const char *)text.data, colour ? "\033[0m" : "");
     buf_deinit(&text);

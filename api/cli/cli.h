@@ -104,6 +104,8 @@ void cli_print_json(struct cli *cli, json_t *value);
 // Returns CLI_FAILED once a write to out has failed; the caller returns it, and cli_run reports it.
 // Call it right after a write.
 NODISCARD enum cli_exit cli_written(struct cli *cli);
+// Flushes out. cli_run reports a failure.
+void cli_flush(struct cli *cli);
 // Appends a key or value to a line of out, and `separator`: a tab or a newline. The bytes are
 // escaped for a terminal, with --escape, and when they hold a newline or their separator.
 void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup_call.h"
 #include "api/cli/backup_cluster.h"
 #include "api/cli/commands.h"
 
@@ -10,7 +11,9 @@ static enum cli_exit create_one(struct cli *cli, const struct backup_create *ord
     enum cli_exit exit = CLI_OK;
     const enum status st = backup_create(cli, order, &backup, &err);
     if (st != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, backup.id[0] != '\0' ? backup_create_hint(st) : NULL);
+        const bool waited = order->session->notice->shown && backup_is_unavailable(st);
+        const char *hint = waited ? BACKUP_CREATE_LOST_SHARD : NULL;
+        exit = cli_fail_err(cli, &err, backup.id[0] != '\0' ? backup_create_hint(st) : hint);
     } else if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:o}", "backup", backup_manifest_json(&backup)));
     } else {
@@ -44,6 +47,8 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit =
         session_open(cli, &(struct session_options){.keyspace = args_operand(args, 0)}, &session);
     if (exit != CLI_OK) { return exit; }
+    struct session_notice notice = {cli, .keyspace = args_operand(args, 0)};
+    if (!all) { session.notice = &notice; }
     if (backup_create_open(cli, &shelf, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else {

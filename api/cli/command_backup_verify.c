@@ -43,6 +43,18 @@ static enum status clean(struct cli *cli, const struct backup_manifest *backup, 
     return st;
 }
 
+// Below cluster version 11 every backup is inexact. An earlier exact one rules that cause out.
+static bool has_lost_pin(const struct backup_shelf *shelf, const struct backup_manifest *backup) {
+    for (size_t i = 0; i < shelf->count && backup->records.inexact; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (it->records.saved && !it->records.inexact && it->timestamp <= backup->timestamp &&
+            strcmp(it->cluster_id, backup->cluster_id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct verdicts {
     json_t *sound;
     const struct backup_manifest *newest;  // of those that fit `origin`
@@ -74,6 +86,9 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
     }
     if (cli->format == CLI_TABLE && backup->finished) {
         (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "sound" : err.message);
+        if (has_lost_pin(shelf, backup)) {
+            cli_warn(cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
+        }
     }
 }
 

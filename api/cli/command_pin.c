@@ -96,7 +96,7 @@ static enum cli_exit run_with(struct cli *cli, uint64_t id) {
     struct pins pins = {0};
     struct err err = {0};
     request.keyspace_id = session.keyspace;
-    if (retain_walk(session.client, request, gather, &pins, &err) != STATUS_OK) {
+    if (retain_walk(&session, request, gather, &pins, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (id != 0) {
         exit = release(cli, &session, &pins, id);

@@ -26,7 +26,7 @@ enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetai
 }
 
 struct walk {
-    struct lc_client *client;
+    const struct session *session;
     Lightcone__V1__ShardRetainRequest request;
     retain_visit_fn visit;
     void *ctx;
@@ -41,7 +41,8 @@ static enum status walk_range(void *ctx, const struct fan_range *range, struct e
     do {
         Lightcone__V1__ShardRetainResponse *shard = NULL;
         for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
-            st = retain_ask(self->client, &request, 0, &shard, err);
+            if (attempt > 0) { session_note_retry(self->session, err); }
+            st = retain_ask(self->session->client, &request, 0, &shard, err);
             if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
         }
         lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
@@ -56,10 +57,10 @@ static enum status walk_range(void *ctx, const struct fan_range *range, struct e
     return STATUS_OK;
 }
 
-enum status retain_walk(struct lc_client *client, Lightcone__V1__ShardRetainRequest request,
+enum status retain_walk(const struct session *session, Lightcone__V1__ShardRetainRequest request,
                         retain_visit_fn visit, void *ctx, struct err *err) {
-    const struct session session = {client, .keyspace = request.keyspace_id};
-    return fan_out(&session, walk_range, &(struct walk){client, request, visit, ctx}, err);
+    const struct session walked = {session->client, .keyspace = request.keyspace_id};
+    return fan_out(&walked, walk_range, &(struct walk){session, request, visit, ctx}, err);
 }
 
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
@@ -71,10 +72,10 @@ enum status retain_release(const struct session *session, uint64_t id, struct er
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
     request.release = id;
-    return retain_walk(session->client, request, NULL, NULL, err);
+    return retain_walk(session, request, NULL, NULL, err);
 }
 
-enum status retain_fence(struct lc_client *client,
+enum status retain_fence(const struct session *session,
                          const Lightcone__V1__KeyspaceFenceRequest *request,
                          Lightcone__V1__KeyspaceFenceResponse **out, struct err *err) {
     const struct lc_admin_call call = {.method = "KeyspaceFence",
@@ -83,11 +84,12 @@ enum status retain_fence(struct lc_client *client,
                                            &lightcone__v1__keyspace_fence_response__descriptor,
                                        .only_reads = true};
     ProtobufCMessage *response = NULL;
-    enum status st = lc_admin(client, &call, &response, err);
+    enum status st = lc_admin(session->client, &call, &response, err);
     for (int attempt = 1; attempt < FENCE_ATTEMPTS; attempt++) {
         if (!status_is_retryable(st) && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        session_note_retry(session, err);
         (void)sleep(1);
-        st = lc_admin(client, &call, &response, err);
+        st = lc_admin(session->client, &call, &response, err);
     }
     if (st == STATUS_OK) { *out = (Lightcone__V1__KeyspaceFenceResponse *)(void *)response; }
     return st;
@@ -98,7 +100,7 @@ enum status retain_floor(const struct session *session, struct err *err) {
     Lightcone__V1__KeyspaceFenceResponse *response = NULL;
     request.keyspace_id = session->keyspace;
     request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FLOOR;
-    const enum status st = retain_fence(session->client, &request, &response, err);
+    const enum status st = retain_fence(session, &request, &response, err);
     lightcone__v1__keyspace_fence_response__free_unpacked(response, NULL);
     return st;
 }

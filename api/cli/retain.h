@@ -17,7 +17,7 @@ NODISCARD enum status retain_ask(struct lc_client *client,
 typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 // Sends the request to each shard of its keyspace. Visits come one at a time, in any order and on
 // any thread. visit may be NULL.
-NODISCARD enum status retain_walk(struct lc_client *client,
+NODISCARD enum status retain_walk(const struct session *session,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);
 // A visitor that raises the uint64_t at ctx to the timestamp of each answer.
@@ -25,7 +25,7 @@ void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *sh
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
 
 // Calls KeyspaceFence, and retries while shards are unavailable. The caller frees the answer.
-NODISCARD enum status retain_fence(struct lc_client *client,
+NODISCARD enum status retain_fence(const struct session *session,
                                    const Lightcone__V1__KeyspaceFenceRequest *request,
                                    Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);
 // Makes every time up to now an error in the session's keyspace. FAILED_PRECONDITION: a pin or a

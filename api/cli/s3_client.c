@@ -159,11 +159,12 @@ static enum status attempt(struct s3_client *self, const struct s3_request *requ
         return err_set(err, STATUS_IO, "the response is too large");
     }
     if (result != CURLE_OK) {
-        const bool permanent = result == CURLE_URL_MALFORMAT ||
-                               result == CURLE_PEER_FAILED_VERIFICATION ||
-                               result == CURLE_SSL_CACERT_BADFILE;
-        return err_set(err, permanent ? STATUS_IO : STATUS_UNAVAILABLE, "%s",
-                       curl_easy_strerror(result));
+        const bool untrusted =
+            result == CURLE_PEER_FAILED_VERIFICATION || result == CURLE_SSL_CACERT_BADFILE;
+        const bool permanent = untrusted || result == CURLE_URL_MALFORMAT;
+        return err_set(err, permanent ? STATUS_IO : STATUS_UNAVAILABLE, "%s%s",
+                       curl_easy_strerror(result),
+                       untrusted ? "; for a private CA, set AWS_CA_BUNDLE to its file" : "");
     }
     (void)curl_easy_getinfo(self->easy, CURLINFO_RESPONSE_CODE, &http);
     if (http == 416 && request->size > 0) {  // the range begins at or after the object's end

@@ -218,6 +218,13 @@ void session_close(struct session *self) {
     self->client = NULL;
 }
 
+void session_note_retry(const struct session *self, const struct err *cause) {
+    struct session_notice *notice = self->notice;
+    if (notice == NULL || atomic_exchange(&notice->shown, true)) { return; }
+    cli_warn(notice->cli, "waiting for keyspace %s: %s", notice->keyspace, cause->message);
+    if (notice->advice != NULL) { cli_warn(notice->cli, "  %s", notice->advice); }
+}
+
 // --- Operands
 
 enum cli_exit session_number(struct cli *cli, size_t operand, const char *name, uint64_t max,

@@ -13,6 +13,7 @@
 #include "api/client/lightcone.h"
 
 #include <limits.h>
+#include <stdatomic.h>
 
 enum { SESSION_ADDRESSES_SIZE = 1024 };
 
@@ -45,15 +46,26 @@ struct session_options {
     bool patient;          // waits for as long as no node answers
 };
 
+// What a command prints when it first retries a request.
+struct session_notice {
+    struct cli *cli;
+    const char *keyspace;
+    const char *advice;  // may be NULL
+    atomic_bool shown;
+};
+
 struct session {
     struct lc_client *client;
     uint32_t keyspace;
-    uint32_t cluster_version;  // 0 = not known
+    uint32_t cluster_version;       // 0 = not known
+    struct session_notice *notice;  // borrowed; NULL = retries are silent
 };
 
 NODISCARD enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                                      struct session *out);
 void session_close(struct session *self);
+// Prints the session's notice, once. The workers of a fan-out may call it.
+void session_note_retry(const struct session *self, const struct err *cause);
 
 // Asks as session_direct does, and leaves the report to the caller.
 NODISCARD enum status session_try(const struct session_addresses *addresses,

@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups in a directory: compression, encryption, several clusters and pruning."""
 import base64
+import contextlib
 import json
 import os
 import random
+import socket
+import ssl
+import threading
 
 from cluster import Cluster, get, put
 from command_case import CommandCase
@@ -102,6 +106,18 @@ class DirectoryTest(CommandCase):
                           ("s3://b", "AWS_ACCESS_KEY_ID")):
             self.sh(f"lightcone backup create $KS --to {url}", code=1, says=says)
         self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_an_untrusted_certificate_names_the_setting(self):
+        def greet():
+            with contextlib.suppress(OSError):
+                server.accept()[0].close()
+        self.sh("openssl req -x509 -newkey ed25519 -nodes -keyout key -out cert -subj /CN=127.0.0.1 2>&1")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.folder / "cert", self.folder / "key")
+        server = self.enterContext(context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True))
+        threading.Thread(target=greet, daemon=True).start()
+        self.environment.update(AWS_ENDPOINT_URL=f"https://127.0.0.1:{server.getsockname()[1]}", AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
+        self.sh("no_proxy=127.0.0.1 lightcone backup list s3://bucket", code=1, says="AWS_CA_BUNDLE")
 
     def test_only_the_owner_can_read_a_backup(self):
         self.sh("umask 022; lightcone kv put $KS a 1; lightcone backup create $KS --to saved")

@@ -96,7 +96,7 @@ class ReplaceCase(unittest.TestCase):
 
     @contextlib.contextmanager
     def stopped(self, line, step):
-        """Runs a restore up to a step, and freezes it. Kills it at the exit."""
+        """Runs a command up to a step, and freezes it as `self.frozen`. Kills it at the exit."""
         fenced = threading.Event()
 
         def step_of(method, message):
@@ -108,14 +108,14 @@ class ReplaceCase(unittest.TestCase):
                 return "write" if fenced.is_set() else "fill"
             if method == "Batch" and b"z-last\x12\x06spoilt" in message:
                 return "copy"
-            return {"Watch": "list", "KeyspaceDelete": "delete"}.get(method)
+            return {"Watch": "list", "KeyspaceDelete": "delete", "RecordExport": "export"}.get(method)
 
         def go_on():
             proxy.release()
             process.send_signal(signal.SIGCONT)
             return process.wait(180), process.stderr.read()
         with Breakpoint(self.node.rpc, lambda *request: step_of(*request) == step) as proxy:
-            process = self.start(line, proxy.address)
+            process = self.frozen = self.start(line, proxy.address)
             wait(lambda: proxy.reached.is_set() or process.poll() is not None, 120, step)
             if not proxy.reached.is_set():
                 self.fail(f"the restore ended before {step}: {process.communicate()}")
@@ -246,6 +246,22 @@ class SurvivalTest(ReplaceCase):
             self.command("backup restore DIR --into KS --replace")
             self.assertEqual(self.keyspaces()[self.name]["retention_ms"], expected * 3600000)
 
+    def test_a_changed_ttl_can_be_reverted(self):
+        self.command("keyspace alter KS --ttl 1h")
+        self.command("backup create KS --to DIR")
+        for ttl, ms in ("never", 0), ("90s", 90000):
+            self.command(f"keyspace alter KS --ttl {ttl}")
+            warning = self.command("backup restore DIR --into KS --replace").stderr
+            self.assertIn(f"from {ttl} to 1h", warning)
+            self.command(re.search("run: lightcone (.*)", warning)[1])
+            self.assertEqual(self.keyspaces()[self.name]["ttl_ms"], ms)
+
+    def test_an_ambiguous_undelete_names_the_last_deletion(self):
+        for _ in range(2):
+            self.command(self.spoil())
+        self.command("keyspace delete KS")
+        self.refused("keyspace restore KS", f"keyspace list --deleted`; the most recently deleted is {self.keyspace_id}\n")
+
     def test_a_future_time_is_refused(self):
         self.refused("backup restore KS --from live --at 2099-01-01T00:00:00Z --into KS --replace", "is in the future: the cluster's time")
         self.assertEqual(self.ask("pin list KS")["pins"], [])
@@ -369,7 +385,7 @@ class InterruptionTest(ReplaceCase):
         for wrong in line, f"{line} --resume --at {other}", f"{line} --resume --effects keep":
             self.refused(wrong, f"lightcone backup restore --into {self.name} --resume")
         self.command(f"keyspace delete {self.staging()[0]}")
-        self.refused("backup restore --into KS --resume", "can only be aborted")
+        self.refused("backup restore --into KS --resume", f"can only be aborted\n  next: lightcone backup restore --into {self.name} --abort\n")
         self.command("backup restore --into KS --abort")
         self.check_end(False)
 
@@ -413,6 +429,16 @@ class InterruptionTest(ReplaceCase):
                 self.command("backup restore --into KS --abort")
                 self.assertNotEqual(go_on()[0], 0)
             self.check_end(False)
+
+    def test_a_run_that_wakes_late_reports_how_the_restore_ended(self):
+        for step, option, verb in ("fill", "--resume", "finished"), ("list", "--resume", "finished"), ("fill", "--abort", "ended"):
+            self.setUp()
+            with self.stopped(self.spoil(), step) as go_on:
+                self.command(f"backup restore --into KS {option}")
+                code, errors = go_on()
+            self.assertEqual(code, 1)
+            self.assertIn(f"another process has {verb}", errors)
+            self.assertNotIn("next:", errors)
 
     def test_two_concurrent_resumes_after_a_split(self):
         line = self.spoil(ROWS)
@@ -481,6 +507,44 @@ class ResumeTest(ReplaceCase):
         self.command("backup restore --into KS --abort")
 
 
+class BackupWarningTest(ReplaceCase):
+    def test_a_backup_at_a_fence_says_why_it_waits(self):
+        self.kill_at(self.spoil(), "decide")
+        for source in "KS", "--all":
+            backup = self.start(f"backup create {source} --to DIR --timeout 2000")
+            self.assertRegex(next(line for line in backup.stderr if "skipping" not in line), f"^waiting for keyspace {self.name}: .*fenced")
+            backup.kill()
+
+    def test_verify_warns_of_an_inexact_backup_only_after_an_exact_one(self):
+        for warnings in 0, 1:
+            with self.stopped("backup create KS --to DIR", "export") as go_on:
+                self.command(f"pin release KS {self.ask('pin list KS')['pins'][0]['id']}")
+                self.assertIn("is inexact", go_on()[1])
+            self.command("backup create KS --to DIR")
+            self.assertEqual(self.command("backup verify DIR").stderr.count("is inexact"), warnings)
+
+
+class KilledAllTest(ReplaceCase):
+    def test_undo_times_are_printed_and_resume_needs_replace(self):
+        line = "backup restore DIR --all"
+        for finished in 0, 1:
+            if finished:
+                self.txn("delete z-last")  # the restore stops at this key
+                self.setUp()
+            self.txn("put a0 good", "put z-last good")
+            self.command("backup create --all --to DIR")
+            self.spoil()
+            self.kill_at(line + " --replace", "fill")
+            self.assertEqual(self.frozen.stdout.read().count("to undo this restore"), finished)
+            self.refused(line + " --resume", "give --replace")
+            if finished:
+                self.command("backup restore --into KS --abort")  # as if killed between two keyspaces
+                self.refused(line + " --resume", f"stopped at keyspace {self.name}: give --replace")
+            self.command(line + " --resume --replace")
+            self.command(line + " --resume")
+            self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
+
+
 class ResumeAllTest(ReplaceCase):
     def test_finished_keyspaces_keep_later_writes(self):
         def write(value):
@@ -535,7 +599,10 @@ class NodeFaultTest(ReplaceCase):
         victim.kill()
         self.addCleanup(self.cluster.wait_until_whole, 120)
         self.addCleanup(victim.start)
-        self.refused("backup restore DIR --into KS --replace --timeout 2000", "--swap")
+        lines = "create --all --to DIR", "create KS --to DIR", "restore DIR --into KS --replace"
+        for run in [self.start(f"backup {line} --timeout 2000") for line in lines]:
+            self.assertEqual(run.wait(180), 1)
+            self.assertRegex(run.stderr.read(), f"(?s)waiting for keyspace {self.name}: .*next: .*--swap")
         self.command("backup restore DIR --into KS --replace --swap")
         self.assertEqual(self.values(), {b"good": 2})
 
