@@ -77,7 +77,8 @@ class LogTest(FollowCase):
         self.stop()
         for until, _, state in states:
             self.name = self.restore(until)
-            self.assertEqual((self.rows(), self.show(), self.show("late")), state)
+            self.assertEqual(self.rows(), state[0])
+            self.assertEqual((self.show(), self.show("late")), state[1:])
             for timestamp, txn, _ in states:
                 status = self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn, key=b"count"), timeout=30)
                 self.assertEqual(status.known, timestamp <= until)

@@ -47,8 +47,8 @@ class WatchTest(TopicCase):
             [pb.Mutation(delete_range={"start": b"a", "end": b"q"})])]
         expected = [
             pb.Change(key=b"i", timestamp=times[0], old={"found": True, "value": b"old", "version": first}),
-            pb.Change(key=b"x", timestamp=times[1], value=b"5", old={}),
-            pb.Change(key=b"x", timestamp=times[2], value=b"7", old={"found": True, "value": b"5", "version": times[1]}),
+            pb.Change(key=b"x", timestamp=times[1], value=b"5", type=pb.MERGE_TYPE_COUNTER, old={}),
+            pb.Change(key=b"x", timestamp=times[2], value=b"7", type=pb.MERGE_TYPE_COUNTER, old={"found": True, "value": b"5", "version": times[1]}),
             pb.Change(key=b"i", timestamp=times[3], deleted=True, old={"found": True, "version": times[0]})]
         self.assertEqual(until(live, times[3]), expected)
         self.assertEqual(until(self.watch(start=b"b", end=b"z", old_values=True, after=1), times[3])[1:], expected)
