@@ -538,6 +538,22 @@ static void check_support(struct sim_checks *self, struct sim_node *node) {
     }
 }
 
+static void record_new_entries(void *ctx, struct replica *replica) {
+    struct sim_checks *self = ctx;
+    struct sim_shard_record *record = record_of(self, replica_shard(replica));
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (f.durable < f.applied) { f.applied = f.durable; }
+    if (f.health != RAFT_WHOLE || f.applied <= record->count) { return; }
+    record->split_off = replica_descriptor(replica)->split_off;
+    walk(self, record, &f);
+}
+
+void sim_checks_before_trim(struct sim_checks *self, struct sim_node *node) {
+    self->node = node;
+    replica_table_each(node_core_table(node->core), record_new_entries, self);
+}
+
 void sim_checks_turn(struct sim_checks *self, struct sim_node *node) {
     check_disk(self, node);
     if (self->world->plan.far_ns_max != 0) { check_support(self, node); }

@@ -96,6 +96,8 @@ void sim_checks_boot(struct sim_checks *self, struct sim_node *node);
 // Before the node is given a message: which replicas its boot has opened, and in which state.
 void sim_checks_back(struct sim_checks *self, struct sim_node *node);
 void sim_checks_turn(struct sim_checks *self, struct sim_node *node);
+// A slow node can apply, flush and trim an entry between two turns.
+void sim_checks_before_trim(struct sim_checks *self, struct sim_node *node);
 // The node at this place is another from now on, with empty disks.
 void sim_checks_replaced(struct sim_checks *self, struct sim_node *node);
 // A raft message that a replica sends: the removed ones have nothing to say.

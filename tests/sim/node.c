@@ -144,6 +144,7 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         self->flushing = false;
         sim_engine_make_durable(self->data_engine, self->flush_sequence);
         SIM_NOTE(world, self, SIM_TRACE_FLUSH, "flushed", self->flush_sequence, 0, 0);
+        sim_checks_before_trim(&world->checks, self);
         node_core_flush_done(self->core, true);
         sim_node_touch(self);
     } else if (node_core_flush_begin(self->core)) {
