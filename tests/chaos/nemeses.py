@@ -13,8 +13,7 @@ import time
 import grpc
 
 import netns
-from cluster import Cluster, get, put, wait
-from stubs import pb
+from cluster import Cluster, get, put, transfer, wait
 from workloads import reason
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -271,9 +270,7 @@ class FullDisk(Nemesis):
             assert get(item, "t", key) == b"before", "a read on a full disk"
         shard = Cluster.shards("t", node)[0]
         target = next(number for number in cluster.node_ids() if number != shard.leader)
-        leader = cluster.leader_of(shard.id, node)  # the only one that takes the order
-        leader.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=shard.id, target_node=target), timeout=10)
-        wait(lambda: Cluster.shards("t", node)[0].leader == target, 10, "a transfer on a full disk")
+        transfer(cluster, shard.id, target)
         time.sleep(1)
         assert all(item.alive for item in cluster.nodes), "a node died of a full disk"
         assert reason(self.refusal(node, b"\x20-full")) != "", "the refusal has no typed reason"
