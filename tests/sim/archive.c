@@ -149,7 +149,7 @@ static void look(void *ctx, struct replica *replica) {
 }
 
 void sim_archive_turn(struct sim_archive *self, struct sim_node *node) {
-    if (self->store == NULL || self->ended) { return; }
+    if (self->store == NULL) { return; }
     self->node = node;
     replica_table_each(node_core_table(node->core), look, self);
 }
