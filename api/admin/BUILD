@@ -47,7 +47,7 @@ lightcone_cc_library(
     deps = [
         "//api/access",
         "//api/node",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//api/proto:lightcone",
         "//api/proto:wire",
         "//api/rpc",

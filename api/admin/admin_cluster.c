@@ -2,10 +2,10 @@
 // admin_cluster.c - the cluster and its nodes.
 
 #include "api/admin/admin_permit.h"
-#include "api/node/node_health.h"
 #include "api/node/node_metrics.h"
-#include "api/node/node_operations.h"
 #include "api/node/node_verdict.h"
+#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"

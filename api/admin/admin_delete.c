@@ -4,7 +4,7 @@
 // Each is answered when every node that can be heard goes by it.
 
 #include "api/admin/admin_permit.h"
-#include "api/node/node_operations.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 

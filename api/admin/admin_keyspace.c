@@ -7,8 +7,8 @@
 
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_permit.h"
-#include "api/node/node_operations.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/node/node_operations.h"
 
 #include <string.h>
 

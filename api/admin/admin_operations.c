@@ -2,7 +2,7 @@
 // admin_operations.c - what differs and why, and orders about nodes.
 
 #include "api/admin/admin_permit.h"
-#include "api/node/node_operations.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>

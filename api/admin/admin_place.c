@@ -6,7 +6,7 @@
 // leader, which checks it again at the moment that counts. Then the order goes to the catalogue.
 
 #include "api/admin/admin_internal.h"
-#include "api/node/node_operations.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/shard/shard_margin.h"

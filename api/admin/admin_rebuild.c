@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClusterUnsafeRecover. A confirmation plans again, and proceeds only if the token is the same.
 #include "api/admin/admin_internal.h"
-#include "api/node/node_clock.h"
-#include "api/node/node_health.h"
-#include "api/node/node_rebuild.h"
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_rebuild.h"
 
 // Returns whether the rebuild left the shard to former peers.
 static bool was_lost(const struct catalog_rebuild *order, const struct shard_descriptor *shard) {

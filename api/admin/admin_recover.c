@@ -4,7 +4,7 @@
 // A confirmation plans again, and goes on only when the plan has the token that the operator saw.
 
 #include "api/admin/admin_permit.h"
-#include "api/node/node_recover.h"
+#include "controlplane/node/node_recover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 

@@ -3,7 +3,7 @@
 // leadership transferred.
 
 #include "api/admin/admin_internal.h"
-#include "api/node/node_operations.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 
 #include <assert.h>

@@ -1,85 +1,35 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+load("//deploy/bazel:moved.bzl", "moved_headers")
 
 package(default_visibility = ["//visibility:public"])
 
-# One node without I/O: what the process and the simulator both run.
+# Released labels and header paths of //controlplane/node.
 lightcone_cc_library(
     name = "node_core",
-    srcs = [
-        "node_backlog.c",
-        "node_clock.c",
-        "node_core.c",
-        "node_core_internal.h",
-        "node_disk.c",
-        "node_erase.c",
-        "node_gossip.c",
-        "node_group.c",
-        "node_health.c",
-        "node_members.c",
-        "node_operations.c",
-        "node_ready.c",
-        "node_rebuild.c",
-        "node_rebuild_plan.c",
-        "node_recover.c",
-        "node_register.c",
-        "node_replicas.c",
-        "node_retain.c",
-        "node_seal.c",
-        "node_skew.c",
-        "node_split.c",
-        "node_status.c",
-        "node_streams.c",
-        "node_survey.c",
-        "node_version.c",
-    ],
-    hdrs = [
-        "node_backlog.h",
-        "node_clock.h",
-        "node_core.h",
-        "node_health.h",
-        "node_operations.h",
-        "node_ready.h",
-        "node_rebuild.h",
-        "node_recover.h",
-        "node_skew.h",
-        "node_split.h",
-        "node_survey.h",
-    ],
+    hdrs = moved_headers([
+        "controlplane/node/node_backlog.h",
+        "controlplane/node/node_clock.h",
+        "controlplane/node/node_core.h",
+        "controlplane/node/node_health.h",
+        "controlplane/node/node_operations.h",
+        "controlplane/node/node_ready.h",
+        "controlplane/node/node_recover.h",
+        "controlplane/node/node_skew.h",
+        "controlplane/node/node_split.h",
+        "controlplane/node/node_survey.h",
+    ]),
     visibility = ["//visibility:public"],
     deps = [
         ":node_watchdog",
-        "//controlplane/catalog",
-        "//controlplane/operations",
-        "//dataplane/base",
-        "//dataplane/hlc",
-        "//dataplane/obs",
-        "//dataplane/replica",
-        "//dataplane/shard",
-        "//dataplane/support",
-        "//storage/engine",
-        "//storage/mvcc",
-        "//storage/raftlog",
-        "//txn/apply",
-        "//txn/changes",
-        "//txn/command",
-        "//txn/dispatch",
-        "//txn/gateway",
-        "//txn/heat",
-        "//txn/outbox",
-        "//txn/router",
-        "//txn/subscription",
-        "//txn/trace",
-        "//txn/watch",
+        "//controlplane/node:node_core",
     ],
 )
 
-# Judges the disk by the time its syncs take.
 lightcone_cc_library(
     name = "node_watchdog",
-    srcs = ["node_watchdog.c"],
-    hdrs = ["node_watchdog.h"],
+    hdrs = moved_headers(["controlplane/node/node_watchdog.h"]),
     visibility = ["//visibility:public"],
-    deps = ["//dataplane/base"],
+    deps = ["//controlplane/node:node_watchdog"],
 )
 
 # Judges how much room is left on the disks.

@@ -8,9 +8,9 @@
 #include "api/node/node.h"
 
 #include "api/node/node_address.h"
-#include "api/node/node_clock.h"
 #include "api/node/node_internal.h"
-#include "api/node/node_operations.h"
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"

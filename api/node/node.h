@@ -9,7 +9,7 @@
 #pragma once
 
 #include "api/node/join.h"
-#include "api/node/node_core.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/loop/loop.h"
 #include "dataplane/transport/transport.h"
 

@@ -3,9 +3,9 @@
 #include "api/node/node_metrics.h"
 
 #include "api/node/node_internal.h"
-#include "api/node/node_skew.h"
 #include "api/node/node_verdict.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/obs/metrics.h"
 
 #include <stdio.h>

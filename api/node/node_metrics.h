@@ -7,8 +7,8 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "api/node/node_backlog.h"
-#include "api/node/node_survey.h"
+#include "controlplane/node/node_backlog.h"
+#include "controlplane/node/node_survey.h"
 
 struct node_metrics {
     uint64_t due_ns;

@@ -5,11 +5,11 @@
 // wherever it is made, which lets the CLI drop duplicates.
 #include "api/node/node_verdict.h"
 
-#include "api/node/node_backlog.h"
 #include "api/node/node_internal.h"
-#include "api/node/node_operations.h"
-#include "api/node/node_skew.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_backlog.h"
+#include "controlplane/node/node_operations.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_keeper.h"
 

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "api/node/node_survey.h"
+#include "controlplane/node/node_survey.h"
 
 enum node_check {
     NODE_CHECK_NODES,

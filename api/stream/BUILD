@@ -18,7 +18,7 @@ lightcone_cc_library(
     deps = [
         "//api/access",
         "//api/node",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",

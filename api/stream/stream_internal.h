@@ -8,8 +8,8 @@
 #pragma once
 
 #include "api/access/access_view.h"
-#include "api/node/node_core.h"
 #include "api/stream/stream.h"
+#include "controlplane/node/node_core.h"
 
 struct stream;
 

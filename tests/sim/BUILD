@@ -219,7 +219,7 @@ lightcone_cc_library(
         ":merge_checker",
         ":list_append_check",
         ":txn_judges",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//dataplane/base",
         "//dataplane/hlc",
         "//dataplane/obs",
@@ -311,7 +311,7 @@ lightcone_cc_library(
     srcs = ["fleet.c"],
     hdrs = ["fleet.h"],
     deps = [
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//dataplane/base",
         "//tests/sim/disk",
     ],
@@ -324,7 +324,7 @@ lightcone_cc_test(
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/obs",
@@ -338,7 +338,7 @@ lightcone_cc_test(
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/obs",
     ],
@@ -350,7 +350,7 @@ lightcone_cc_test(
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/obs",
@@ -365,7 +365,7 @@ lightcone_cc_test(
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
-        "//api/node:node_core",
+        "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/obs",
     ],

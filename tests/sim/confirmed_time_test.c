@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rules of confirmed time (docs/protocols/time.md), on node cores that boot with wrong clocks.
-#include "api/node/node_clock.h"
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/node/node_clock.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 

@@ -3,10 +3,10 @@
 // concurrent clients, splits, crashes and partitions.
 #include "txn/fence/fence.h"
 
-#include "api/node/node_rebuild.h"
-#include "api/node/node_split.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/node_split.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"

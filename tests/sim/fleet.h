@@ -7,7 +7,7 @@
 // See:        tests/sim/README.md "Fleets"
 #pragma once
 
-#include "api/node/node_core.h"
+#include "controlplane/node/node_core.h"
 
 enum { FLEET_IDS_MAX = 2100, FLEET_STEP_MS = 5 };
 

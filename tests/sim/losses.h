@@ -8,7 +8,7 @@
 // See:        tests/sim/README.md "Faults"
 #pragma once
 
-#include "api/node/node_recover.h"
+#include "controlplane/node/node_recover.h"
 #include "tests/sim/clients.h"
 
 struct sim_losses {

@@ -8,7 +8,7 @@
 // finished flush.
 #include "tests/sim/node.h"
 
-#include "api/node/node_skew.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"

@@ -7,7 +7,7 @@
 // See:        tests/sim/README.md
 #pragma once
 
-#include "api/node/node_core.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
 #include "tests/sim/plan.h"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Node 1 outlives all others, and rebuilds the cluster. Node 2 leads the catalogue and shard HIGH,
 // and node 3 leads shard LOW, so a one-way partition leaves some of the survivor's logs behind.
-#include "api/node/node_clock.h"
-#include "api/node/node_health.h"
-#include "api/node/node_rebuild.h"
-#include "api/node/node_split.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 

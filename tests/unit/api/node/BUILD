@@ -26,15 +26,6 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
-    name = "node_watchdog_test",
-    srcs = ["node_watchdog_test.c"],
-    deps = [
-        "//api/node:node_watchdog",
-        "//dataplane/base",
-    ],
-)
-
-lightcone_cc_test(
     name = "node_room_test",
     srcs = ["node_room_test.c"],
     deps = ["//api/node:node_room"],
@@ -47,21 +38,6 @@ lightcone_cc_test(
         "//api/node:node_mark",
         "//dataplane/base",
         "//dataplane/hlc",
-    ],
-)
-
-lightcone_cc_test(
-    name = "node_version_test",
-    srcs = ["node_version_test.c"],
-    deps = [
-        "//api/node:node_core",
-        "//controlplane/catalog",
-        "//dataplane/base",
-        "//dataplane/port",
-        "//dataplane/shard",
-        "//storage/engine",
-        "//storage/raftlog",
-        "//tests/sim/disk",
     ],
 )
 
@@ -79,16 +55,4 @@ lightcone_cc_test(
     name = "node_address_test",
     srcs = ["node_address_test.c"],
     deps = ["//api/node:node_address"],
-)
-
-lightcone_cc_test(
-    name = "node_split_test",
-    srcs = ["node_split_test.c"],
-    deps = [
-        "//api/node:node_core",
-        "//controlplane/catalog",
-        "//dataplane/base",
-        "//tests/sim:fleet",
-        "//tests/sim/disk",
-    ],
 )

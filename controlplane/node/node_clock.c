@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_clock.c - the wall clock that a node goes by, and the mark that its successor starts at.
+//
+// The core never reads the machine's wall clock, only confirmed time (hlc_time.h). The support
+// exchanges carry the machine's clock, or nodes would confirm each other's corrections.
+//
+// The mark: timestamps that were given out (tokens, begins of transactions) must not come after
+// those that a restart gives out, when the clock was set back in between. What leaders assign and
+// serve is covered by the ceilings in their logs; the mark is for the rest. It is kept a part of
+// the permitted lead ahead of what was used, so that a node that starts at it is believed at once.
+// A mark far ahead of the time may stem from a wrong clock, so it is withheld from the HLC. The
+// stored mark still only grows: peers take a lower one for an old copy of the data directory.
+//
+// LIMIT: the mark is made durable beside the work, not before it. A timestamp that was given out
+// right after a long silence, within the few milliseconds that the first mark takes, is forgotten
+// by a crash in between.
+
+#include "controlplane/node/node_clock.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+
+#define IDLE_MARK_US UINT64_C(60000000)
+enum { MARK_PART = 4, MARK_OF = 5, STAMP_NEAR_US = 16 };
+
+static uint64_t outer_now(const struct node_core *self) {
+    return self->outer->monotonic_ns(self->outer->ctx);
+}
+
+static uint64_t core_now(void *ctx) {
+    return outer_now(ctx);
+}
+
+static uint64_t core_random(void *ctx) {
+    const struct env *outer = ((struct node_core *)ctx)->outer;
+    return env_random(outer);
+}
+
+static void core_send(void *ctx, struct node_id peer, enum peer_message_type type,
+                      struct slice body) {
+    env_send(((struct node_core *)ctx)->outer, peer, type, body);
+}
+
+static bool core_crowded(void *ctx, struct node_id peer) {
+    return env_crowded(((struct node_core *)ctx)->outer, peer);
+}
+
+static void note_step(struct node_core *self, uint64_t now_ns) {
+    MARK("node.clock.stepped");
+    hlc_skew_forget(&self->skew, now_ns);
+    self->skew_dirty = true;
+    if (self->support.next_request_ns > now_ns) { self->support.next_request_ns = now_ns; }
+}
+
+static void publish_time(struct node_core *self) {
+    self->support.wall_shift_us = (int64_t)(self->time.time_us - self->time.wall_us);
+    self->hlc.lag_us = hlc_time_lag_us(&self->time);
+    // Until the peers had time to answer, any of their clocks may be far ahead.
+    self->hlc.in_doubt =
+        !self->time.was_confirmed &&
+        (!self->skew.settled || hlc_time_doubt_us(&self->time) > self->config.clock_doubt_us);
+}
+
+static uint64_t core_wall(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = outer_now(self);
+    const bool stepped = hlc_time_read(&self->time, now_ns, env_wall_us(self->outer));
+    if (stepped) { note_step(self, now_ns); }
+    if (!self->time.confirmed) { publish_time(self); }
+    return self->time.time_us;
+}
+
+static uint64_t mark_margin_us(const struct node_core *self) {
+    return self->config.clock_lead_us_max / MARK_OF * MARK_PART;
+}
+
+static void release_mark(struct node_core *self) {
+    struct node_clock_mark *mark = &self->mark;
+    const struct hlc_ts now = hlc_peek(&self->hlc, self->time.time_us);
+    const bool reached = hlc_wall_us(mark->withheld) <= hlc_wall_us(now) + mark_margin_us(self);
+    const bool alone = self->time.confirmed && self->skew.verdict.node_count == 1;
+    if (!reached && !alone && !MUTANT(MARK_UNCHECKED)) { return; }
+    hlc_adopt(&self->hlc, mark->withheld);
+    mark->covered = hlc_larger(mark->covered, mark->withheld);
+    mark->withheld = HLC_ZERO;
+}
+
+void node_core__clock_judge(struct node_core *self) {
+    const uint64_t before_us = core_wall(self);  // first, since a step voids the measurements
+    const uint64_t now_ns = outer_now(self);
+    self->skew_state = hlc_skew_judge(&self->skew, now_ns);
+    hlc_time_judge(&self->time, &self->skew, now_ns);
+    publish_time(self);
+    if (self->mark.withheld.v != 0) { release_mark(self); }
+    if (self->mark.stored.v != 0 && self->time.time_us > before_us + self->config.clock_doubt_us) {
+        LOG_WARN("node.clock.advanced", LOG_U64("by_s", (self->time.time_us - before_us) / 1000000),
+                 LOG_U64("clocks", self->skew.verdict.measured_count));
+    }
+}
+
+struct node_clock_status node_core_clock_status(const struct node_core *self) {
+    return (struct node_clock_status){.confirmed = self->time.confirmed,
+                                      .in_doubt = self->hlc.in_doubt && self->skew.settled};
+}
+
+bool node_core_clock_trust(struct node_core *self) {
+    node_core__skew_turn(self, true);
+    if (self->skew_state == HLC_SKEW_QUARANTINED) { return false; }
+    hlc_time_trust(&self->time);
+    node_core__skew_turn(self, true);
+    return true;
+}
+
+uint64_t node_core_certificate_time_us(struct node_core *self) {
+    (void)core_wall(self);
+    return self->time.was_confirmed ? self->time.time_us : self->time.wall_us;
+}
+
+uint64_t node_core_machine_time_us(const struct node_core *self) {
+    return env_wall_us(self->outer);
+}
+
+void node_core__clock_init(struct node_core *self) {
+    self->outer = self->config.env;
+    self->env = (struct env){
+        self, core_now, core_wall, core_random, core_send, &self->cluster_version, core_crowded};
+    self->config.env = &self->env;
+    const struct hlc_ts found = self->config.clock_floor;
+    const uint64_t margin_us = mark_margin_us(self);
+    self->mark = (struct node_clock_mark){.stored = found, .withheld = found};
+    hlc_time_init(&self->time, outer_now(self), env_wall_us(self->outer),
+                  hlc_wall_us(found) > margin_us ? hlc_wall_us(found) - margin_us : 0);
+    release_mark(self);
+}
+
+// Reads on from where the wall clock was read last, since reading it again may take note of a step.
+// A microsecond less than that, for it was rounded: no event may lie beyond what the next message
+// will carry.
+static struct hlc_ts trace_now(void *ctx) {
+    const struct node_core *self = ctx;
+    const struct hlc_time *clock = &self->time;
+    const uint64_t now_ns = outer_now(self);
+    const uint64_t elapsed_us = now_ns > clock->read_ns ? (now_ns - clock->read_ns) / 1000 : 0;
+    const uint64_t wall_us = clock->time_us + elapsed_us;
+    return hlc_larger(self->hlc.last, hlc_from_wall(wall_us > 0 ? wall_us - 1 : 0));
+}
+
+// A stamp that is further ahead came from the wall clock, which the next message carries anyway.
+uint64_t node_core_log_hlc(void *core, uint64_t stamped) {
+    struct node_core *self = core;
+    const struct hlc_ts stamp = {stamped};
+    if (hlc_before(stamp, hlc_add_us(self->hlc.last, STAMP_NEAR_US))) {
+        hlc_adopt(&self->hlc, stamp);
+    }
+    return hlc_larger(trace_now(self), (struct hlc_ts){1}).v;
+}
+
+void node_core__trace_init(struct node_core *self) {
+    if (self->config.trace_events == 0) { return; }
+    self->trace = trace_create(self->config.trace_events, (struct trace_clock){self, trace_now});
+}
+
+uint64_t node_core_wall_us(struct node_core *self) {
+    return env_wall_us(&self->env);
+}
+
+struct hlc_ts node_core_clock_mark(const struct node_core *self) {
+    return self->mark.stored;
+}
+
+bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
+    // A clock that is wrong must not be remembered.
+    if (self->skew.state == HLC_SKEW_QUARANTINED) { return false; }
+    struct node_clock_mark *mark = &self->mark;
+    const uint64_t calls = router_stats(self->router).calls;
+    // Without a mark now and then, the next boot would take idleness for downtime.
+    const bool stale =
+        self->time.time_us > hlc_wall_us(mark->covered) + IDLE_MARK_US && !MUTANT(IDLE_MARK);
+    struct hlc_ts used = self->hlc.last;
+    if (calls != mark->calls || stale) {
+        used = hlc_peek(&self->hlc, env_wall_us(&self->env));
+        mark->calls = calls;
+    }
+    const uint64_t margin_us = mark_margin_us(self);
+    if (!hlc_before(mark->covered, hlc_add_us(used, margin_us / 2))) { return false; }
+    mark->covering = hlc_add_us(used, margin_us);
+    *out_mark = hlc_larger(mark->covering, (struct hlc_ts){mark->stored.v + 1});
+    if (MUTANT(MARK_LOWERED)) { *out_mark = mark->covering; }
+    return hlc_before(*out_mark, HLC_MAX);
+}
+
+void node_core_clock_kept(struct node_core *self, struct hlc_ts mark) {
+    self->mark.stored = hlc_larger(self->mark.stored, mark);
+    self->mark.covered = hlc_larger(self->mark.covered, self->mark.covering);
+}

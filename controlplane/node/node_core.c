@@ -1,0 +1,500 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_core.c - composes the sans-IO parts of a node and routes events to them.
+//
+// The order of a turn matters: first whatever the catalogue brought (new replicas open), then the
+// groups and the gateway until nothing is
+// left to do at this instant, then one group commit for all shards.
+
+#include "controlplane/node/node_core.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+
+#include <assert.h>
+#include <string.h>
+
+enum {
+    NODE_SCRATCH_SIZE_MAX = 64 << 20,
+    NODE_COLLECT_MAX = 200,  // kept outcomes looked at in one round of gossip
+    CATALOG_NEWS_NS = 10000000,
+    ATTEMPT_NS = 500000000,
+};
+
+void node_core_config_defaults(struct node_core_config *config) {
+    *config = (struct node_core_config){
+        .boot = 1,
+        .founded_version = CLUSTER_VERSION_1,
+        .cluster_version = CLUSTER_VERSION_1,
+        .spoken_version = CLUSTER_VERSION_MAX,
+        .support_duration_ns = 700000000,
+        .support_interval_ns = 100000000,
+        .election_ns_min = 150000000,
+        .resend_ns = 100000000,
+        .clock_lead_us_max = 1000000,
+        .clock_doubt_us = 600000000,
+        .ceiling_window_us = 400000,
+        .frontier_interval_ns = 20000000,
+        .gossip_interval_ns = 100000000,
+        .calls_max = 16384,
+        .served_max = 16384,
+        .txns_max = 8192,
+        .recoveries_max = 4096,
+        .trace_events = 1 << 12,
+        .shard_pending_max = 4096,
+        .shard_pending_size_max = 64 << 20,
+        .trim_lag_max = REPLICA_TRIM_LAG_MAX,
+        .digest_interval_ns = 10000000000,
+        .digest_bytes_per_s = REPLICA_DIGEST_BYTES_PER_S,
+        .dispatch = DISPATCH_LIMITS,
+        .changes = CHANGES_LIMITS,
+    };
+}
+
+static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
+    struct node_core *self = ctx;
+    if (shard_id_equal(shard, SHARD_CATALOG)) { return node_core__group_machine(self); }
+    node_core__describe_shard(self, shard);
+    return apply_machine(self->apply);
+}
+
+static void on_leader_changed(void *ctx, struct shard_id shard, struct node_id leader,
+                              uint64_t term) {
+    struct node_core *self = ctx;
+    shard_map_note_leader(catalog_shard_map(self->catalog), shard, leader, term);
+    if (self->router != NULL) {
+        participant_on_leader(self->participant, shard, leader);
+        router_on_leader(self->router, shard, leader, term);
+    }
+    if (node_id_equal(leader, self->config.self.id)) { node_core__watch(self, shard); }
+    if (self->shy && node_id_equal(leader, self->config.self.id)) {
+        node_core__operations_hurry(self);
+    }
+}
+
+static void on_members_changed(void *ctx, struct shard_id shard) {
+    node_core__watch(ctx, shard);
+}
+
+static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
+    return node_core__group(ctx, out_nodes);
+}
+
+// The versions and effects of its keys: what else is kept of a shard is small beside them.
+static uint64_t state_size(void *ctx, struct shard_id shard) {
+    const struct node_core *self = ctx;
+    return shard_id_equal(shard, SHARD_CATALOG) ? 0 : apply_size(self->apply, shard);
+}
+
+static void create_table(struct node_core *self) {
+    const struct node_core_config *config = &self->config;
+    struct replica_table_config table = {
+        .self = config->self.id,
+        .env = config->env,
+        .log = raftlog_store(config->log),
+        .support = &self->support,
+        .hlc = &self->hlc,
+        .machine_for = machine_for,
+        .leader_changed = on_leader_changed,
+        .members_changed = on_members_changed,
+        .wanted = node_core__wanted,
+        .fitness = node_core__fitness,
+        .split = node_core__on_split,
+        .ctx = self,
+        .election_ns_min = config->election_ns_min,
+        .resend_ns = config->resend_ns,
+        .ceiling_window_us = config->ceiling_window_us,
+        .frontier_interval_ns = config->frontier_interval_ns,
+        .pending_max = config->shard_pending_max,
+        .pending_size_max = config->shard_pending_size_max,
+        .trim_lag_max = config->trim_lag_max,
+        .snapshot_bytes_per_s = config->snapshot_bytes_per_s,
+        .snapshot_chunk_size = config->snapshot_chunk_size,
+        .append_size_max = config->append_size_max,
+        .digest_interval_ns = config->digest_interval_ns,
+        .digest_bytes_per_s = config->digest_bytes_per_s,
+        .digest_slice_size = config->digest_slice_size,
+        .state_size = state_size,
+    };
+    self->table = replica_table_create(&table);
+}
+
+static void on_recover(void *ctx, struct shard_id shard, const struct lock_holder *holder) {
+    struct node_core *self = ctx;
+    if (self->gateway != NULL) { gateway_recover(self->gateway, shard, holder); }
+}
+
+static enum gateway_verdict may_coordinate(void *ctx, char out_text[GATEWAY_TEXT_SIZE]) {
+    static_assert(NODE_SKEW_TEXT_SIZE <= (int)GATEWAY_TEXT_SIZE, "a refusal fits");
+    const struct node_core *self = ctx;
+    if (node_core_may_coordinate(self, out_text)) { return GATEWAY_GO; }
+    return self->skew.settled ? GATEWAY_TURN_AWAY : GATEWAY_WAIT;
+}
+
+static uint64_t distance(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    return support_distance_ns(&self->support, node);
+}
+
+static void create_gateway(struct node_core *self) {
+    struct participant_config participant = {
+        .self = self->config.self.id,
+        .env = self->config.env,
+        .hlc = &self->hlc,
+        .table = self->table,
+        .apply = self->apply,
+        .dispatch = self->dispatch,
+        .map = catalog_shard_map(self->catalog),
+        .served_max = self->config.served_max,
+        .attempt_ns = ATTEMPT_NS,
+        .recover = on_recover,
+        .may_split = node_core__may_split,
+        .ctx = self,
+        .tells_waits = self->config.tells_waits,
+        .heat = self->heat,
+        .trace = self->trace,
+    };
+    self->participant = participant_create(&participant);
+    struct router_config router = {
+        .self = self->config.self.id,
+        .env = self->config.env,
+        .hlc = &self->hlc,
+        .table = self->table,
+        .participant = self->participant,
+        .map = catalog_shard_map(self->catalog),
+        .calls_max = self->config.calls_max,
+        .attempt_ns = ATTEMPT_NS,
+        .catalog_nodes = catalog_nodes,
+        .ctx = self,
+        .distance = distance,
+        .wall_of = node_core__wall_of,
+        .trace = self->trace,
+    };
+    self->router = router_create(&router);
+    struct gateway_config gateway = {
+        .self = self->config.self.id,
+        .env = self->config.env,
+        .hlc = &self->hlc,
+        .router = self->router,
+        .map = catalog_shard_map(self->catalog),
+        .txns_max = self->config.txns_max,
+        .recoveries_max = self->config.recoveries_max,
+        .may_coordinate = may_coordinate,
+        .retention_us = node_core__retention_us,
+        .ctx = self,
+        .trace = self->trace,
+    };
+    self->gateway = gateway_create(&gateway);
+}
+
+static void init_support(struct node_core *self) {
+    struct support_config support = {
+        .self = self->config.self.id,
+        .boot = self->config.boot,
+        .duration_ns = self->config.support_duration_ns,
+        .interval_ns = self->config.support_interval_ns,
+        .now_ns = env_now(self->config.env),
+    };
+    support_init(&self->support, &support);
+    support_record_found(&self->support, self->config.support_record_ns);
+    for (uint32_t i = 0; i < self->config.member_count; i++) {
+        if (!node_id_equal(self->config.members[i], self->config.self.id)) {
+            (void)support_add_peer(&self->support, self->config.members[i]);
+        }
+    }
+}
+
+enum status node_core_create(const struct node_core_config *config, struct node_core **out_core,
+                             struct err *err) {
+    ASSERT(config->self.id.v != 0);
+    ASSERT(config->member_count >= 1 && config->member_count <= SHARD_REPLICAS_MAX);
+    ASSERT(config->founded_version >= CLUSTER_VERSION_1);
+    ASSERT(config->cluster_version >= config->founded_version);
+    struct node_core *self = mem_alloc(sizeof(*self));
+    self->config = *config;
+    self->started_ns = env_now(config->env);
+    node_core__version_init(self);
+    buf_init(&self->scratch, NODE_SCRATCH_SIZE_MAX);
+    buf_init(&self->register_payload, 1 << 16);
+    buf_init(&self->report_payload, 1 << 16);
+    buf_init(&self->upgrade_payload, 1 << 12);
+    hlc_init(&self->hlc, config->clock_lead_us_max);
+    node_core__clock_init(self);
+    init_support(self);
+    node_core__skew_init(self);
+    node_core__trace_init(self);
+    if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
+    self->apply = apply_create(config->data);
+    apply_set_trace(self->apply, self->trace);
+    apply_set_jobs(self->apply, config->jobs);
+    uint64_t incarnation = 0;
+    enum status st = node_core__group_load(self, &incarnation, err);
+    if (st != STATUS_OK) { goto fail; }
+    node_core__operations_init(self);
+    create_table(self);
+    node_core__disk_init(self);
+    // Whoever shares no shard with anybody compares its clock with the members' at least.
+    for (uint32_t i = 0; i < config->member_count; i++) {
+        replica_table_add_peer(self->table, config->members[i]);
+    }
+    node_core__sources_create(self);
+    create_gateway(self);
+    node_core__streams_init(self);
+    node_core__splits_create(self);
+    if (self->catalog_machine != NULL) {
+        const struct shard_descriptor *descriptor =
+            shard_map_by_id(catalog_shard_map(self->catalog), SHARD_CATALOG);
+        ASSERT(descriptor != NULL);
+        st = replica_table_open_as(self->table, descriptor, incarnation,
+                                   incarnation == 1 &&
+                                       node_id_equal(config->members[0], config->self.id));
+        if (st != STATUS_OK) {
+            (void)err_set(err, st, "the catalogue's log cannot be recovered");
+            goto fail;
+        }
+    }
+    node_core__rebuild_resume(self);
+    self->catalog_dirty = true;
+    *out_core = self;
+    return STATUS_OK;
+fail:
+    node_core_destroy(self);
+    return st;
+}
+
+void node_core_destroy(struct node_core *self) {
+    node_core__recoveries_end(self);
+    timer_stop(&self->timers, &self->rebuild.timer);
+    timer_stop(&self->timers, &self->erase.timer);
+    node_core__streams_deinit(self);
+    if (self->gateway != NULL) { gateway_destroy(self->gateway); }
+    self->gateway = NULL;
+    router_destroy(self->router);
+    self->router = NULL;
+    participant_destroy(self->participant);
+    node_core__version_end(self);
+    node_core__splits_destroy(self);
+    node_core__operations_deinit(self);
+    node_core__sources_destroy(self);
+    if (self->table != NULL) { replica_table_destroy(self->table); }
+    if (self->catalog_machine != NULL) { catalog_machine_destroy(self->catalog_machine); }
+    if (self->catalog != NULL) { catalog_destroy(self->catalog); }
+    apply_destroy(self->apply);
+    trace_destroy(self->trace);
+    heat_destroy(self->heat);
+    buf_deinit(&self->scratch);
+    buf_deinit(&self->register_payload);
+    buf_deinit(&self->report_payload);
+    buf_deinit(&self->upgrade_payload);
+    mem_free(self->watches);
+    mem_free(self->refused);
+    mem_free(self);
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+// Whatever the configuration says of a node may have changed since it registered.
+static bool is_described_by(const struct catalog_node *self, const struct catalog_node *there) {
+    return there->incarnation == self->incarnation &&
+           strcmp(there->peer_address, self->peer_address) == 0 &&
+           strcmp(there->rpc_address, self->rpc_address) == 0 &&
+           strcmp(there->region, self->region) == 0 && strcmp(there->zone, self->zone) == 0 &&
+           there->latitude_microdegrees == self->latitude_microdegrees &&
+           there->longitude_microdegrees == self->longitude_microdegrees;
+}
+
+static void take_catalog(struct node_core *self) {
+    if (!self->catalog_dirty) { return; }
+    self->catalog_dirty = false;
+    node_core__version_learn(self);
+    node_core__take_removals(self);
+    node_core__place_replicas(self);
+    if (node_core__may_regroup(self)) { node_core__group_peers(self); }
+    node_core__skew_peers(self);
+    node_core__operations_hurry(self);
+    // Others wait to hear that this node has the news; a burst of changes is told once.
+    const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
+    self->gossip_due_ns = smaller(self->gossip_due_ns, soon);
+    const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
+    self->registered = me != NULL && is_described_by(&self->config.self, me) &&
+                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
+                        !catalog_node_takes_name(me, self->config.self.certificate));
+    if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
+}
+
+enum status node_core_on_message(struct node_core *self, struct node_id from,
+                                 enum peer_message_type type, struct bytes *owner,
+                                 struct slice body) {
+    if (node_core__rebuild_ignores(self, from)) { return STATUS_OK; }
+    if (catalog_node_is_gone(self->catalog, from) && !MUTANT(RECOVER_UNFENCED)) {
+        return STATUS_OK;
+    }
+    switch (type) {
+    case PEER_SUPPORT_REQUEST:
+    case PEER_SUPPORT_REPLY:
+    case PEER_LEADS:
+    case PEER_RAFT:
+    case PEER_FRONTIER:
+    case PEER_SNAPSHOT:
+    case PEER_SNAPSHOT_REPLY:
+    case PEER_DIGEST:
+    case PEER_DEBT:
+        return replica_table_on_message(self->table, from, type, owner, body);
+    case PEER_REQUEST:
+        return participant_on_request(self->participant, from, body);
+    case PEER_RESPONSE:
+        return router_on_response(self->router, from, body);
+    case PEER_CATALOG:
+        return node_core__on_catalog(self, from, body);
+    case PEER_STATUS:
+        return node_core__on_status(self, from, body);
+    case PEER_VERSION:
+        return node_core__on_version(self, from, body);
+    case PEER_BEAT:
+        return node_core__on_beat(self, from, body);
+    case PEER_RECOVER:
+        return node_core__on_recover(self, from, body);
+    case PEER_TAKE:
+        return dispatch_on_take(self->dispatch, from, body);
+    case PEER_EFFECTS:
+        return subscriptions_on_page(&self->subscriptions, from, body);
+    case PEER_WATCH:
+        return changes_on_watch(self->changes, from, body);
+    case PEER_CHANGES:
+        return watches_on_page(&self->range_watches, body);
+    case PEER_JOIN:
+    case PEER_ADDRESSES:
+    case PEER_MESSAGE_TYPE_COUNT:
+        break;
+    }
+    return STATUS_CORRUPT;
+}
+
+void node_core_on_durable(struct node_core *self, const struct log_completion *items,
+                          uint32_t count) {
+    replica_table_on_durable(self->table, items, count);
+}
+
+static uint64_t requests_deadline_ns(const struct node_core *self) {
+    return smaller(participant_deadline_ns(self->participant), router_deadline_ns(self->router));
+}
+
+uint64_t node_core_deadline_ns(const struct node_core *self) {
+    uint64_t at = smaller(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
+    at = smaller(at, gateway_deadline_ns(self->gateway));
+    at = smaller(at, timers_deadline_ns(&self->timers));
+    at = smaller(at, smaller(self->gossip_due_ns, node_core__status_deadline(self)));
+    at = smaller(at, node_core__members_deadline(self));
+    at = smaller(at, node_watchdog_deadline_ns(&self->watchdog));
+    at = smaller(at, node_core__version_deadline(self));
+    at = smaller(at, node_core__operations_deadline(self));
+    return self->registered || self->registering ? at : smaller(at, self->register_due_ns);
+}
+
+void node_core_on_time(struct node_core *self) {
+    uint64_t now = env_now(self->config.env);
+    replica_table_on_time(self->table);
+    participant_on_time(self->participant);
+    router_on_time(self->router);
+    gateway_on_time(self->gateway);
+    node_core__skew_turn(self, now >= self->gossip_due_ns);
+    if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
+    node_core__splits_begin(self);
+    node_core__retain_on_time(self, now);
+    node_core__seal_on_time(self, now);
+    node_core__gossip_on_time(self, now);
+    node_core__register_on_time(self, now);
+    node_core__members_on_time(self, now);
+    node_core__status_on_time(self, now);
+    node_core__version_on_time(self, now);
+    node_core__operations_on_time(self, now);
+}
+
+// What waits for entries to be applied, or for locks that went with them, has just been served
+// them. Once a turn: what waits on is due again within the time of a turn.
+static bool wake_requests(struct node_core *self) {
+    if (requests_deadline_ns(self) > env_now(self->config.env)) { return false; }
+    participant_on_time(self->participant);
+    router_on_time(self->router);
+    return true;
+}
+
+void node_core_turn(struct node_core *self) {
+    node_core__disk_turn(self);
+    node_core__skew_turn(self, false);
+    bool again = true;
+    for (uint32_t pass = 0; again; pass++) {
+        take_catalog(self);
+        node_core__seal_turn(self);
+        replica_table_turn(self->table);
+        node_core__skew_complete(self);
+        const bool woke = pass == 0 && wake_requests(self);
+        const bool fired =
+            self->timers.count > 0 &&
+            timers_fire(&self->timers, pass == 0 ? env_now(self->config.env) : TIMER_AT_ONCE);
+        // What the answers of this turn decide goes into this turn's group commit.
+        again = gateway_turn(self->gateway) || woke || fired || self->catalog_dirty;
+    }
+    raftlog_turn(self->config.log);
+}
+
+// A former program that is put back would ignore the record.
+uint64_t node_core_support_wanted(struct node_core *self) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_3)) { return 0; }
+    return support_record_wanted(&self->support, env_now(self->config.env));
+}
+
+bool node_core_flush_begin(struct node_core *self) {
+    apply_flush_begin(self->apply);
+    return replica_table_flush_begin(self->table);
+}
+
+void node_core_flush_done(struct node_core *self, bool flushed) {
+    apply_flush_done(self->apply, flushed);
+    replica_table_flush_done(self->table, flushed);
+    if (self->removal_waits) { node_core__place_again(self); }
+    self->removal_waits = false;
+}
+
+bool node_core_flush_wanted(const struct node_core *self) {
+    return replica_table_flush_wanted(self->table);
+}
+
+struct router *node_core_router(struct node_core *self) {
+    return self->router;
+}
+struct participant *node_core_participant(struct node_core *self) {
+    return self->participant;
+}
+struct gateway *node_core_gateway(struct node_core *self) {
+    return self->gateway;
+}
+struct catalog *node_core_catalog(struct node_core *self) {
+    return self->catalog;
+}
+struct replica_table *node_core_table(struct node_core *self) {
+    return self->table;
+}
+struct trace *node_core_trace(struct node_core *self) {
+    return self->trace;
+}
+
+struct heat *node_core_heat(struct node_core *self) {
+    return self->heat;
+}
+struct apply *node_core_apply(struct node_core *self) {
+    return self->apply;
+}
+struct support *node_core_support(struct node_core *self) {
+    return &self->support;
+}
+struct hlc_clock *node_core_hlc(struct node_core *self) {
+    return &self->hlc;
+}
+bool node_core_is_registered(const struct node_core *self) {
+    return self->registered;
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_core_internal.h - the struct behind node_core.h, shared by the files that make it up.
+// Invariants: see node_core.h.
+// Ownership:  see node_core.h.
+// Thread:     confined to the shard loop.
+// See:        api/node/README.md
+#pragma once
+
+#include "controlplane/node/node_core.h"
+#include "controlplane/node/node_skew.h"
+#include "dataplane/hlc/hlc_time.h"
+#include "dataplane/replica/replica_members.h"
+
+#include <stddef.h>
+
+// What another node said it holds of the catalogue.
+struct node_heard {
+    struct node_id node;
+    uint64_t version;
+    bool settled;            // as new as what its leader had committed
+    uint64_t heard_ns;       // when it last spoke
+    uint64_t delta_version;  // that the latest delta for it leads to
+    uint64_t delta_due_ns;   // until then that delta is on its way
+};
+
+// A shard whose members are changing, and how far its leader, which is here, is.
+struct node_watch {
+    struct shard_id shard;
+    struct replica_members_progress progress;
+    uint64_t report_due_ns;  // when the catalogue may be told (again)
+};
+
+// The durable clock mark.
+struct node_clock_mark {
+    struct hlc_ts stored;
+    struct hlc_ts withheld;  // found at boot, and too far ahead to enter the HLC; zero = none
+    struct hlc_ts covered;   // what `stored` would be without a withheld mark
+    struct hlc_ts covering;  // likewise, of the write under way
+    uint64_t calls;          // of clients, at the latest check
+};
+
+// How far the sweep for erased keyspaces is.
+struct node_erase {
+    struct timer timer;
+    uint64_t version;   // of the removal that it serves
+    uint32_t position;  // in the list of erased shards
+    uint32_t gap;       // between the keyspaces that are held
+    uint32_t count;     // replicas that went, and have not been logged
+};
+
+// FRONTIER entries of the shards that are led here.
+struct node_retain {
+    uint64_t due_ns;
+    uint32_t position;  // in the table: the next look begins behind it
+    struct node_frontier *proposed;
+};
+
+struct node_seal {
+    uint64_t due_ns;
+    uint64_t catalog_version;  // that was last seen
+    uint32_t position;         // in the table of replicas
+    uint32_t left;             // shards still to check
+    uint32_t in_flight;
+};
+
+enum node_rebuild_phase { NODE_REBUILD_NONE, NODE_REBUILD_STORING, NODE_REBUILD_RUNNING };
+
+struct node_rebuild {
+    struct replica_proposal proposal;  // first
+    bool proposed;
+    enum node_rebuild_phase phase;
+    struct timer timer;
+};
+
+struct node_core {
+    struct node_core_config config;  // its env is the one below
+    const struct env *outer;         // as given
+    struct env env;                  // with the wall clock that the node goes by
+    uint32_t cluster_version;        // of the catalogue, as far as it is known here and durable
+    struct node_versions versions_kept;
+    struct node_versions versions_wanted;
+    struct node_upgrade_call *upgrade;  // under way here, or NULL
+    struct router_call upgrade_call;
+    struct buf upgrade_payload;
+    uint64_t upgrade_due_ns;
+    struct hlc_time time;
+    struct node_clock_mark mark;
+    struct support support;
+    struct hlc_clock hlc;
+    struct catalog *catalog;
+    struct catalog_machine *catalog_machine;  // NULL until this node is a member
+    struct apply *apply;
+    struct trace *trace;  // NULL = nothing is noted
+    struct heat *heat;    // likewise
+    struct replica_table *table;
+    struct participant *participant;
+    struct router *router;
+    struct gateway *gateway;
+    struct buf scratch;
+
+    // Streams.
+    struct env streams_env;
+    struct heap timers;
+    struct node_letter *letters;  // from this node to itself
+    struct timer letter_timer;
+    struct dispatch *dispatch;
+    struct changes *changes;
+    struct subscriptions subscriptions;
+    struct watches range_watches;
+
+    struct node_watchdog watchdog;
+    enum node_disk_state disk;  // what was acted upon
+    uint64_t slow_syncs;        // likewise
+    bool disk_kept_leaders;     // since their voters were burdened
+
+    struct hlc_skew skew;
+    enum hlc_skew_state skew_state;  // what was acted upon
+    bool skew_dirty;                 // an answer came since
+    bool gave_away;                  // in this quarantine
+    uint64_t offer_due_ns;           // when leaderships are offered again
+
+    bool catalog_dirty;
+    uint64_t opened_version;  // catalogue version up to which replicas were opened
+    bool waits_for_catalog;   // a replica was not opened for a gap in it
+    bool removal_waits;       // of a replica, for a flush
+    struct node_splits *splits;
+    struct node_erase erase;
+    struct node_retain retain;
+    struct node_seal seal;
+    struct node_recover_call *recoveries;  // that are being planned here
+    struct timer recover_timer;
+    struct node_rebuild rebuild;
+    uint64_t gossip_due_ns;
+    uint64_t told_version;  // of the catalogue: the latest that this node said it holds
+    struct node_heard heard[CATALOG_NODES_MAX];
+    uint32_t heard_count;
+    uint64_t started_ns;
+    bool current;        // the catalogue is as new as others say
+    bool was_confirmed;  // and a quorum has said so since the start
+
+    // Registration.
+    struct router_call register_call;
+    struct buf register_payload;
+    bool registering;
+    bool registered;
+    uint64_t register_due_ns;
+
+    // Shards led here whose members are to change, or whose change the catalogue has not heard of.
+    struct node_watch *watches;
+    uint32_t watch_count;
+    uint32_t watch_capacity;
+    uint64_t watch_due_ns;
+    struct router_call report_call;
+    struct buf report_payload;
+    bool reporting;
+    uint32_t report_position;  // watches are reported in turn
+    struct shard_id *refused;  // of this node's replicas: their logs cannot be trusted
+    uint32_t refused_count;
+
+    struct node_operations *operations;
+    bool shy;  // it leads nothing that another node can
+
+    // Diagnostics.
+    struct node_status_call *status_head;
+    uint64_t status_id;
+    uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
+};
+
+// node_group.c
+// Tells whether the cluster may be of a version in which the catalogue's group changes.
+bool node_core__may_regroup(const struct node_core *self);
+// Puts the voters of the catalogue into `out`, and returns their number.
+uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]);
+bool node_core__is_member(const struct node_core *self, struct node_id node);
+// Creates the catalogue, and loads it when a replica of that incarnation lives here; 0 = none does.
+enum status node_core__group_load(struct node_core *self, uint64_t *out_incarnation,
+                                  struct err *err);
+const struct state_machine *node_core__group_machine(struct node_core *self);
+// Exchanges support with the voters, so that a node without replicas compares its clock too.
+void node_core__group_peers(struct node_core *self);
+// Removes the replica of the catalogue when the delta shows that it is no member.
+void node_core__group_check(struct node_core *self, struct slice delta);
+
+// node_operations.c
+void node_core__operations_init(struct node_core *self);
+// After the router's end.
+void node_core__operations_deinit(struct node_core *self);
+enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body);
+enum replica_fitness node_core__fitness(void *ctx, struct node_id node);
+// Returns the operations as of their latest round.
+const struct operations *node_core__operations(const struct node_core *self);
+// Brings the next round forward.
+void node_core__operations_hurry(struct node_core *self);
+void node_core__operations_on_time(struct node_core *self, uint64_t now_ns);
+uint64_t node_core__operations_deadline(const struct node_core *self);
+
+// node_streams.c
+// The replicas' side lives longer than the router, the gateway's side shorter.
+void node_core__sources_create(struct node_core *self);
+void node_core__sources_destroy(struct node_core *self);
+void node_core__streams_init(struct node_core *self);
+void node_core__streams_deinit(struct node_core *self);
+
+// node_disk.c
+// The table must be there.
+void node_core__disk_init(struct node_core *self);
+void node_core__disk_turn(struct node_core *self);
+
+// node_clock.c
+// The clock's HLC must be initialized.
+void node_core__clock_init(struct node_core *self);
+// Judges the clocks, and moves the time accordingly.
+void node_core__clock_judge(struct node_core *self);
+void node_core__trace_init(struct node_core *self);
+
+// node_skew.c
+// Support must be initialized.
+void node_core__skew_init(struct node_core *self);
+// The catalogue or the peers changed: who counts, and where they are.
+void node_core__skew_peers(struct node_core *self);
+// As the latest exchanges show it.
+enum router_wall node_core__wall_of(void *ctx, struct node_id node);
+// After a boot: lets majorities count once the catalogue has told which nodes there are.
+void node_core__skew_complete(struct node_core *self);
+// Judges when an answer came or `due`, and acts on it.
+void node_core__skew_turn(struct node_core *self, bool due);
+
+// node_gossip.c
+void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns);
+enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body);
+
+// node_replicas.c
+// Opens, removes and opens anew what the catalogue says about the replicas of this node.
+void node_core__place_replicas(struct node_core *self);
+// Has the next turn do that for all shards.
+void node_core__place_again(struct node_core *self);
+bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
+                           uint64_t incarnation);
+void node_core__describe_shard(struct node_core *self, struct shard_id shard);
+const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
+                                                 uint64_t incarnation);
+
+// node_erase.c
+// After a change of the catalogue.
+void node_core__take_removals(struct node_core *self);
+
+// node_seal.c
+void node_core__seal_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__seal_turn(struct node_core *self);
+
+// node_retain.c
+// Looks once a second, at a time that gossip sets.
+void node_core__retain_on_time(struct node_core *self, uint64_t now_ns);
+// Returns 0 for a keyspace that keeps all, or is unknown here.
+uint64_t node_core__retention_us(void *ctx, struct slice key);
+
+// node_recover.c
+enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
+// Has the replica here go on alone, if the catalogue orders that.
+void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
+void node_core__recoveries_end(struct node_core *self);
+
+// node_rebuild.c
+// Continues config.rebuild, if that is this node's order and unfinished.
+void node_core__rebuild_resume(struct node_core *self);
+bool node_core__rebuild_ignores(const struct node_core *self, struct node_id peer);
+// Returns whether the replica is complete, and has ever received an entry.
+bool node_core__has_copy(const struct replica *replica);
+// Returns false for an entry that is truncated or unreadable. The caller unrefs it.
+bool node_core__read_entry(const struct node_core *self, struct shard_id shard, uint64_t index,
+                           struct log_entry *out);
+
+// node_split.c
+void node_core__splits_create(struct node_core *self);
+// After the router's end.
+void node_core__splits_destroy(struct node_core *self);
+// Begins to look for shards that are too large, once the cluster's version allows splits.
+void node_core__splits_begin(struct node_core *self);
+// Reports right halves that the catalogue lacks. The first leader of one does so at once.
+void node_core__report_splits(struct node_core *self, bool first);
+void node_core__on_split(void *ctx, const struct shard_descriptor *left,
+                         const struct shard_descriptor *right);
+enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
+                                 uint64_t *out_pause_ns, struct err *err);
+
+// node_members.c
+// A shard led here may have something to change or to report.
+void node_core__watch(struct node_core *self, struct shard_id shard);
+const struct node_watch *node_core__watch_find(const struct node_core *self, struct shard_id shard);
+void node_core__members_on_time(struct node_core *self, uint64_t now_ns);
+uint64_t node_core__members_deadline(const struct node_core *self);
+
+// node_register.c
+void node_core__register_on_time(struct node_core *self, uint64_t now_ns);
+
+// node_version.c
+// The configuration must be there.
+void node_core__version_init(struct node_core *self);
+// After a change of the catalogue.
+void node_core__version_learn(struct node_core *self);
+enum status node_core__on_version(struct node_core *self, struct node_id from, struct slice body);
+void node_core__version_on_time(struct node_core *self, uint64_t now_ns);
+uint64_t node_core__version_deadline(const struct node_core *self);
+// Ends an upgrade under way; after the router's end.
+void node_core__version_end(struct node_core *self);
+
+// node_status.c
+enum status node_core__on_status(struct node_core *self, struct node_id from, struct slice body);
+void node_core__status_on_time(struct node_core *self, uint64_t now_ns);
+uint64_t node_core__status_deadline(const struct node_core *self);

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_gossip.c - the catalogue spreads: each node says which version it holds, whoever has a newer
+// one answers with a delta.
+//
+// Any node heals any node, so the members of the control plane serve no stream of look-ups, and
+// losing their majority stops changes only.
+// The catalogue of a member is the state machine's, and comes from the log alone. Only a member
+// that waits for its snapshot applies deltas.
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_core_internal.h"
+
+#define CURRENT_WAIT_NS UINT64_C(3000000000)
+#define HEARD_NS        UINT64_C(1000000000)
+
+// A member that was restarted holds what its store had flushed, which may be far behind what it
+// helped to commit: until it has caught up with a leader its version is no witness. Nor is that of
+// a former member, which starts without a catalogue while others may still take it for a founder.
+static bool is_settled(const struct node_core *self) {
+    const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
+    return replica != NULL ? replica_is_caught_up(replica) : !node_core__may_regroup(self);
+}
+
+// A node goes by a raised cluster version only once it has written that version down.
+static bool serves_by_catalog(const struct node_core *self) {
+    return catalog_cluster_version(self->catalog) <= self->cluster_version;
+}
+
+// Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).
+static void send_catalog(struct node_core *self, struct node_id to, bool with_delta,
+                         uint64_t since) {
+    struct buf delta;
+    buf_init(&delta, 32 << 20);
+    struct codec_writer w;
+    if (with_delta) {
+        codec_writer_init(&w, &delta);
+        catalog_encode_delta(self->catalog, since, &w);
+        // A catalogue from before creations were held to its size.
+        if (w.status != STATUS_OK) {
+            buf_deinit(&delta);
+            return;
+        }
+    }
+    buf_reset(&self->scratch);
+    codec_writer_init(&w, &self->scratch);
+    const bool serves = serves_by_catalog(self);
+    if (serves) { self->told_version = catalog_version(self->catalog); }
+    codec_put_varint(&w, self->told_version);
+    codec_put_u8(&w, serves && is_settled(self));
+    codec_put_slice(&w, buf_slice(&delta));
+    if (w.status == STATUS_OK) {
+        env_send(self->config.env, to, PEER_CATALOG, buf_slice(&self->scratch));
+    }
+    buf_deinit(&delta);
+}
+
+static void send_to_others(struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id) || catalog_node_is_gone(self->catalog, node)) {
+        return;
+    }
+    send_catalog(self, node, false, 0);
+}
+
+void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns) {
+    // What this node says it holds, it serves by: the turn that takes a change in comes first.
+    if (now_ns < self->gossip_due_ns || self->catalog_dirty) { return; }
+    self->gossip_due_ns = now_ns + self->config.gossip_interval_ns;
+    uint32_t count = catalog_node_count(self->catalog);
+    for (uint32_t i = 0; i < count; i++) {
+        send_to_others(self, catalog_node_at(self->catalog, i)->id);
+    }
+    // The founding members are in touch even before they stand in the catalogue: a node that knows
+    // only itself would ask nobody.
+    for (uint32_t i = 0; i < self->config.member_count; i++) {
+        if (catalog_node(self->catalog, self->config.members[i]) == NULL) {
+            send_to_others(self, self->config.members[i]);
+        }
+    }
+    // The founders may all be gone: a node without a catalogue asks those that speak to it.
+    for (uint32_t i = 0; i < self->heard_count && node_core__may_regroup(self); i++) {
+        if (catalog_node(self->catalog, self->heard[i].node) == NULL) {
+            send_to_others(self, self->heard[i].node);
+        }
+    }
+}
+
+bool node_core_all_hold(const struct node_core *self, uint64_t version) {
+    const uint64_t now = env_now(self->config.env);
+    if (self->catalog_dirty || !serves_by_catalog(self)) { return false; }
+    if (catalog_version(self->catalog) < version) { return false; }
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_heard *heard = &self->heard[i];
+        if (now - heard->heard_ns <= HEARD_NS && heard->version < version) { return false; }
+    }
+    return true;
+}
+
+bool node_core_holds(const struct node_core *self, struct node_id node, uint64_t version) {
+    if (node_id_equal(node, self->config.self.id)) {
+        return catalog_version(self->catalog) >= version;
+    }
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        if (node_id_equal(self->heard[i].node, node)) { return self->heard[i].version >= version; }
+    }
+    return false;
+}
+
+// A leader that may serve has applied everything that was committed before it.
+static bool leads_catalog(struct node_core *self) {
+    struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
+    struct replica_read read = {0};
+    return replica != NULL && replica_read_begin(replica, &read) == STATUS_OK;
+}
+
+static bool members_agree(const struct node_core *self) {
+    struct node_id voters[SHARD_REPLICAS_MAX];
+    uint32_t told = node_core__is_member(self, self->config.self.id) &&
+                    replica_table_find(self->table, SHARD_CATALOG) != NULL && is_settled(self);
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_heard *heard = &self->heard[i];
+        if (!node_core__is_member(self, heard->node)) { continue; }
+        if (heard->version > catalog_version(self->catalog)) { return false; }
+        told += heard->settled;
+    }
+    return told > node_core__group(self, voters) / 2;
+}
+
+bool node_core_is_confirmed_current(struct node_core *self) {
+    const bool confirmed = leads_catalog(self) || members_agree(self);
+    self->was_confirmed |= confirmed;
+    return confirmed;
+}
+
+bool node_core_was_confirmed(struct node_core *self) {
+    return self->was_confirmed || node_core_is_confirmed_current(self);
+}
+
+enum status node_core_not_found(struct node_core *self, const char *what, struct err *err) {
+    if (node_core_was_confirmed(self)) {
+        return err_set(err, STATUS_NOT_FOUND, "no such %s", what);
+    }
+    return err_set(err, STATUS_UNAVAILABLE,
+                   "the %s is unknown here, and the catalogue may be outdated", what);
+}
+
+bool node_core_is_current(struct node_core *self) {
+    if (self->current) { return true; }
+    bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
+    self->current = waited || node_core_is_confirmed_current(self);
+    return self->current;
+}
+
+// Returns what is known of the node; NULL when there is no room for it.
+static struct node_heard *note_version(struct node_core *self, const struct node_heard *news) {
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        struct node_heard *heard = &self->heard[i];
+        if (!node_id_equal(heard->node, news->node)) { continue; }
+        // One that was settled and is restarted had said the larger version before.
+        heard->settled = heard->settled || news->settled;
+        heard->heard_ns = news->heard_ns;
+        if (news->version > heard->version) { heard->version = news->version; }
+        return heard;
+    }
+    if (self->heard_count == CATALOG_NODES_MAX) { return NULL; }
+    self->heard[self->heard_count] = *news;
+    return &self->heard[self->heard_count++];
+}
+
+// A distant node asks several times before the first answer reaches it.
+static void send_delta_once(struct node_core *self, struct node_heard *to, uint64_t since) {
+    const uint64_t version = catalog_version(self->catalog);
+    if (to->delta_version == version && to->heard_ns < to->delta_due_ns) { return; }
+    to->delta_version = version;
+    to->delta_due_ns = to->heard_ns + support_distance_ns(&self->support, to->node);
+    send_catalog(self, to->node, true, since);
+}
+
+enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body) {
+    struct codec_reader r;
+    codec_reader_init(&r, body);
+    uint64_t version = codec_get_varint(&r);
+    bool settled = codec_get_u8(&r) != 0;
+    struct slice delta = codec_get_slice(&r, 32 << 20);
+    enum status st = codec_finish(&r);
+    if (st != STATUS_OK) { return st; }
+    struct node_heard news = {.node = from,
+                              .version = version,
+                              .settled = settled,
+                              .heard_ns = env_now(self->config.env)};
+    struct node_heard *heard = note_version(self, &news);
+    const bool regroups = node_core__may_regroup(self);
+    if (delta.size > 0 && regroups) { node_core__group_check(self, delta); }
+    if (delta.size > 0 && (self->catalog_machine == NULL || regroups)) {
+        uint64_t before = catalog_version(self->catalog);
+        st = catalog_apply_delta(self->catalog, delta);
+        if (catalog_version(self->catalog) != before) { self->catalog_dirty = true; }
+        return st;
+    }
+    if (delta.size == 0 && version < catalog_version(self->catalog) && !self->catalog_dirty) {
+        send_delta_once(self, heard != NULL ? heard : &news, version);
+    }
+    return STATUS_OK;
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Goes by the gossip, which each node sends to all others ten times a second, and by support, which
+// overtakes it on a crowded link. A connection proves nothing: a frozen process keeps it open.
+#include "controlplane/node/node_health.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_skew.h"
+#include "dataplane/replica/replica_room.h"
+
+#define SILENCE_NS_MAX UINT64_C(2000000000)
+#define QUEUED_NS      UINT64_C(50000000)  // allowed for a message to wait in queues
+#define ELECTION_NS    UINT64_C(3000000000)
+enum { ELECTION_ROUND_TRIPS = 6 };  // pre-vote, vote and first append, twice
+
+// Returns 0 for a node that was never heard.
+static uint64_t heard_ns(const struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id)) { return env_now(self->config.env); }
+    const struct support_peer *peer = support_find(&self->support, node);
+    uint64_t latest = peer != NULL ? peer->heard_ns : 0;
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_heard *heard = &self->heard[i];
+        if (node_id_equal(heard->node, node) && heard->heard_ns > latest) {
+            latest = heard->heard_ns;
+        }
+    }
+    return latest;
+}
+
+uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node) {
+    const uint64_t heard = heard_ns(self, node);
+    return env_now(self->config.env) - (heard != 0 ? heard : self->started_ns);
+}
+
+bool node_health_hears(const struct node_core *self, struct node_id node) {
+    const uint64_t heard = heard_ns(self, node);
+    return heard != 0 && env_now(self->config.env) - heard <=
+                             SILENCE_NS_MAX + support_distance_ns(&self->support, node);
+}
+
+bool node_health_heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns) {
+    return node_id_equal(node, self->config.self.id) ||
+           heard_ns(self, node) > since_ns + QUEUED_NS + support_distance_ns(&self->support, node);
+}
+
+void node_health_hearing(const struct node_core *self, struct node_hearing *out) {
+    out->self = self->config.self.id;
+    out->count = 0;
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_id node = self->heard[i].node;
+        if (node_health_hears(self, node)) { out->others[out->count++] = node; }
+    }
+}
+
+bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (node_id_equal(self->others[i], node)) { return true; }
+    }
+    return node_id_equal(self->self, node);
+}
+
+static bool has_majority(const struct node_hearing *hearing, const struct shard_descriptor *shard) {
+    uint32_t voters = 0;
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        voters++;
+        heard += node_hearing_has(hearing, shard->replicas[i].node);
+    }
+    return heard > voters / 2;
+}
+
+bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
+                        const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(self->table, shard->id);
+    uint64_t term = 0;
+    return has_majority(hearing, shard) &&
+           (replica == NULL || node_hearing_has(hearing, replica_leader(replica, &term)));
+}
+
+bool node_health_is_electing(const struct node_core *self, const struct node_hearing *hearing,
+                             const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(self->table, shard->id);
+    if (replica == NULL || replica_vacant_ns(replica) == 0 || !has_majority(hearing, shard)) {
+        return false;
+    }
+    uint64_t farthest_ns = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const uint64_t trip_ns = support_distance_ns(&self->support, shard->replicas[i].node);
+        if (trip_ns > farthest_ns) { farthest_ns = trip_ns; }
+    }
+    return env_now(self->config.env) <=
+           replica_vacant_ns(replica) + ELECTION_NS + ELECTION_ROUND_TRIPS * farthest_ns;
+}
+
+bool node_health_is_lost(const struct node_core *self, const struct shard_descriptor *shard) {
+    struct node_hearing hearing;
+    node_health_hearing(self, &hearing);
+    return env_now(self->config.env) - self->started_ns > SILENCE_NS_MAX &&
+           !has_majority(&hearing, shard);
+}
+
+// One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
+// The catalogue's group counts only while there is no keyspace.
+static bool reaches_data(const struct node_core *self) {
+    const uint32_t count = catalog_shard_count(self->catalog);
+    struct node_hearing hearing;
+    node_health_hearing(self, &hearing);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_majority(&hearing, shard)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum node_health node_health(const struct node_core *self) {
+    if (!node_core_may_coordinate(self, NULL) || !reaches_data(self)) {
+        return NODE_SERVES_NOTHING;
+    }
+    return replica_table_room(self->table) == REPLICA_ROOM_ENOUGH ? NODE_SERVES_ALL
+                                                                  : NODE_SERVES_READS;
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_members.c - the members of shards led here: the catalogue's intent is handed to the driver,
+// and the log's word to the catalogue.
+//
+// Only shards with something to do are watched, so an idle cluster pays nothing. A shard comes onto
+// the list when its members, its leadership or the catalogue changed, and leaves it when intent,
+// log and catalogue agree. Nothing here has to survive a crash: whoever leads next finds the same
+// difference. Reports are idempotent, so they are simply repeated until the catalogue shows them.
+
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_rebuild.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#define WATCH_INTERVAL_NS  UINT64_C(50000000)
+#define REPORT_RETRY_NS    UINT64_C(200000000)
+#define REPORT_DEADLINE_NS UINT64_C(3000000000)
+
+// --- Shards led here ----------------------------------------------------------------------------
+
+static struct node_watch *find_watch(const struct node_core *self, struct shard_id shard) {
+    for (uint32_t i = 0; i < self->watch_count; i++) {
+        if (shard_id_equal(self->watches[i].shard, shard)) { return &self->watches[i]; }
+    }
+    return NULL;
+}
+
+const struct node_watch *node_core__watch_find(const struct node_core *self,
+                                               struct shard_id shard) {
+    return find_watch(self, shard);
+}
+
+// Intent, log and catalogue differ. Of a replica that leads.
+static bool has_work(const struct shard_descriptor *at, const struct replica *replica) {
+    const struct raft_membership *members = replica_members(replica);
+    return at->target_count > 0 || members->config_epoch > at->config_epoch ||
+           raft_membership_is_joint(members);
+}
+
+static bool is_watchable(const struct node_core *self, struct shard_id shard) {
+    const struct replica *replica = replica_table_find(self->table, shard);
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    return replica != NULL && at != NULL && replica_is_leader(replica) && has_work(at, replica);
+}
+
+void node_core__watch(struct node_core *self, struct shard_id shard) {
+    // The table speaks while it is being created, too.
+    if (self->table == NULL || !is_watchable(self, shard)) { return; }
+    if (find_watch(self, shard) != NULL) { return; }
+    if (self->watch_count == self->watch_capacity) {
+        self->watch_capacity = self->watch_capacity == 0 ? 16 : 2 * self->watch_capacity;
+        self->watches = mem_realloc(self->watches, self->watch_capacity * sizeof(*self->watches));
+    }
+    self->watches[self->watch_count++] = (struct node_watch){.shard = shard};
+}
+
+// Whether the catalogue lacks what the log has committed: newer members, or the end of an operation
+// that ended without a change.
+static bool wants_report(const struct node_core *self, struct shard_id shard) {
+    if (!is_watchable(self, shard)) { return false; }
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    const struct replica *replica = replica_table_find(self->table, shard);
+    uint64_t committed = replica_members_committed(replica)->config_epoch;
+    bool settled = committed == replica_members(replica)->config_epoch;
+    return committed > at->config_epoch ||
+           (committed == at->config_epoch && settled && shard_descriptor_is_reached(at));
+}
+
+static void report_next(struct node_core *self, uint64_t now_ns);
+
+static void report_done(struct router_call *call, const struct router_result *result) {
+    struct node_core *self =
+        (struct node_core *)((char *)call - offsetof(struct node_core, report_call));
+    self->reporting = false;
+    // The catalogue itself tells whether it worked, a moment later on a node that follows it.
+    if (result->status == STATUS_OK) { report_next(self, env_now(self->config.env)); }
+}
+
+static void send_report(struct node_core *self, struct node_watch *watch, uint64_t now_ns) {
+    const struct raft_membership *members =
+        replica_members_committed(replica_table_find(self->table, watch->shard));
+    struct catalog_report_shard report = {.shard = watch->shard,
+                                          .config_epoch = members->config_epoch,
+                                          .leader = self->config.self.id};
+    report.replica_count = replica_members_describe(members, report.replicas);
+    buf_reset(&self->report_payload);
+    struct codec_writer w;
+    codec_writer_init(&w, &self->report_payload);
+    catalog_report_shard_encode(&w, &report);
+    ASSERT(w.status == STATUS_OK);
+    self->report_call = (struct router_call){
+        .kind = COMMAND_CATALOG,
+        .payload = buf_slice(&self->report_payload),
+        .deadline_ns = now_ns + REPORT_DEADLINE_NS,
+        .done = report_done,
+    };
+    self->reporting = true;
+    watch->report_due_ns = now_ns + REPORT_RETRY_NS;
+    router_start(self->router, &self->report_call);
+}
+
+// One report at a time, the shards in turn.
+static void report_next(struct node_core *self, uint64_t now_ns) {
+    for (uint32_t i = 0; i < self->watch_count && !self->reporting; i++) {
+        self->report_position = (self->report_position + 1) % self->watch_count;
+        struct node_watch *watch = &self->watches[self->report_position];
+        if (now_ns >= watch->report_due_ns && wants_report(self, watch->shard)) {
+            send_report(self, watch, now_ns);
+        }
+    }
+}
+
+void node_core__members_on_time(struct node_core *self, uint64_t now_ns) {
+    if (self->watch_count == 0 || now_ns < self->watch_due_ns) { return; }
+    self->watch_due_ns = now_ns + WATCH_INTERVAL_NS;
+    if (node_core_is_rebuilding(self)) { return; }
+    for (uint32_t i = 0; i < self->watch_count;) {
+        struct node_watch watch = self->watches[i];
+        if (!is_watchable(self, watch.shard)) {
+            self->watches[i] = self->watches[--self->watch_count];
+            continue;
+        }
+        const struct shard_descriptor *at = catalog_shard(self->catalog, watch.shard);
+        // Driving may put further shards onto the list, which may move it.
+        replica_members_drive(replica_table_find(self->table, watch.shard), at->targets,
+                              at->target_count, &watch.progress);
+        self->watches[i++].progress = watch.progress;
+    }
+    if (!self->reporting) { report_next(self, now_ns); }
+}
+
+uint64_t node_core__members_deadline(const struct node_core *self) {
+    return self->watch_count > 0 ? self->watch_due_ns : UINT64_MAX;
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each replica has to be caught up once, not all at one instant: under load that may never be.
+#include "controlplane/node/node_ready.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_health.h"
+
+// A shard without a majority cannot catch up, and no restart of another node makes it worse.
+static bool is_back(const struct node_core *core, const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(core->table, shard->id);
+    return replica == NULL || replica_is_caught_up(replica) || node_health_is_lost(core, shard);
+}
+
+static bool replicas_are_back(struct node_ready *self, const struct node_core *core) {
+    for (; self->position < catalog_shard_count(core->catalog); self->position++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
+        self->shard = shard->id;
+        if (!is_back(core, shard)) { return false; }
+    }
+    return true;
+}
+
+static bool is_done(struct node_ready *self, struct node_core *core) {
+    switch (self->step) {
+    case NODE_READY_IDENTITY:
+        return core != NULL;
+    case NODE_READY_CATALOG:
+        return core->registered && node_core_is_confirmed_current(core);
+    case NODE_READY_CLOCK:
+        return node_core_may_coordinate(core, NULL);
+    case NODE_READY_REPLICAS:
+        return replicas_are_back(self, core);
+    case NODE_READY:
+        break;
+    }
+    return false;
+}
+
+void node_ready_advance(struct node_ready *self, struct node_core *core) {
+    while (is_done(self, core)) {
+        self->step++;
+    }
+}

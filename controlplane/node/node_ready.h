@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_ready.h - whether a node that has started is back, so that the next one may be stopped.
+// Invariants: once ready, it stays so; a node that reaches no other never becomes ready.
+// Ownership:  reads the core; the caller owns the struct, which begins zeroed.
+// Thread:     the shard loop.
+// See:        docs/MONITORING.md "Probes"; tests/e2e/probes_test.py
+#pragma once
+
+#include "controlplane/node/node_core.h"
+
+// What the node waits for, in this order.
+enum node_ready_step {
+    NODE_READY_IDENTITY,
+    NODE_READY_CATALOG,
+    NODE_READY_CLOCK,
+    NODE_READY_REPLICAS,
+    NODE_READY,
+};
+
+struct node_ready {
+    enum node_ready_step step;  // read-only
+    struct shard_id shard;      // read-only, in NODE_READY_REPLICAS: the one that is waited for
+    uint32_t position;          // private: shards of the catalogue before it were seen caught up
+};
+
+// Goes as far as it can now. core is NULL while the node has no identity.
+void node_ready_advance(struct node_ready *self, struct node_core *core);

@@ -1,0 +1,375 @@
+// SPDX-License-Identifier: Apache-2.0
+// The recovery of a shard without a majority. Any node plans it, by asking all others; the order
+// goes into the catalogue; the survivor finds it there, so nothing depends on the planner's life.
+//
+//   PEER_RECOVER  u8 0 | varint call | varint shard | the gone nodes
+//                 u8 1 | varint call | what the node holds
+#include "controlplane/node/node_recover.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_health.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_recover.h"
+#include "dataplane/replica/replica_split.h"
+
+enum { ROUND_NS = 250000000, ROUNDS_MAX = 8 };
+
+// --- What a node holds ---
+
+struct counting {
+    const struct catalog *catalog;
+    uint64_t count;
+};
+
+static void count_split(void *ctx, struct shard_id right) {
+    struct counting *self = ctx;
+    self->count += catalog_shard(self->catalog, right) != NULL;
+}
+
+static void describe(const struct node_core *self, struct shard_id shard,
+                     const struct catalog_gone *gone, struct node_remains *out) {
+    *out = (struct node_remains){.node = self->config.self.id};
+    for (uint32_t i = 0; i < gone->count; i++) {
+        if (node_health_hears(self, gone->nodes[i])) { out->hears = gone->nodes[i]; }
+    }
+    const struct replica *replica = replica_table_find(self->table, shard);
+    if (replica == NULL) { return; }
+    struct replica_frontiers f;
+    struct counting splits = {self->catalog, 0};
+    replica_frontiers(replica, &f);
+    if (f.health == RAFT_WHOLE) { replica_each_split_ahead(replica, count_split, &splits); }
+    out->incarnation = f.incarnation;
+    out->health = f.health;
+    out->leads = f.role == RAFT_LEADER;
+    out->last_term = replica_last_term(replica);
+    out->last_index = f.last;
+    out->commit = f.commit;
+    out->epoch = replica_descriptor(replica)->epoch + splits.count;
+    out->members = *replica_members(replica);
+}
+
+static void put_remains(struct codec_writer *w, const struct node_remains *self) {
+    codec_put_u32(w, self->hears.v);
+    codec_put_varint(w, self->incarnation);
+    codec_put_u8(w, (uint8_t)self->health);
+    codec_put_u8(w, self->leads);
+    codec_put_varint(w, self->last_term);
+    codec_put_varint(w, self->last_index);
+    codec_put_varint(w, self->commit);
+    codec_put_varint(w, self->epoch);
+    if (self->members.count > 0) { raft_membership_encode(w, &self->members); }
+}
+
+static void get_remains(struct codec_reader *r, struct node_remains *out) {
+    out->hears.v = codec_get_u32(r);
+    out->incarnation = codec_get_varint(r);
+    out->health = (enum raft_health)codec_get_u8(r);
+    out->leads = codec_get_u8(r) != 0;
+    out->last_term = codec_get_varint(r);
+    out->last_index = codec_get_varint(r);
+    out->commit = codec_get_varint(r);
+    out->epoch = codec_get_varint(r);
+    if (out->health >= RAFT_HEALTH_COUNT ||
+        (codec_remaining(r) > 0 && raft_membership_decode(r, &out->members) != STATUS_OK)) {
+        codec_fail(r);
+    }
+}
+
+// --- The plan ---
+
+static const struct node_remains *remains_of(const struct node_recover_call *self,
+                                             struct node_id node) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (node_id_equal(self->remains[i].node, node)) { return &self->remains[i]; }
+    }
+    return NULL;
+}
+
+static bool is_missing(const struct node_recover_call *self, struct node_id node) {
+    return remains_of(self, node) == NULL &&
+           !catalog_gone_has(self->core->catalog, &self->order.gone, node);
+}
+
+// A silent node may hold a longer log. The logs may name members that the catalogue lacks.
+static enum status check_answers(const struct node_recover_call *self,
+                                 const struct shard_descriptor *shard, struct err *err) {
+    struct node_id missing = {0};
+    for (uint32_t i = 0; i < shard->replica_count + shard->target_count; i++) {
+        const struct node_id node = i < shard->replica_count
+                                        ? shard->replicas[i].node
+                                        : shard->targets[i - shard->replica_count].node;
+        if (is_missing(self, node)) { missing = node; }
+    }
+    struct shard_recovery former;
+    if (shard_recovery_is_pending(shard, &former) && is_missing(self, former.survivor)) {
+        missing = former.survivor;
+    }
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct node_remains *remains = &self->remains[i];
+        if (remains->hears.v != 0) {
+            return err_set(err, STATUS_FAILED_PRECONDITION, "node %u is not gone: node %u hears it",
+                           remains->hears.v, remains->node.v);
+        }
+        if (remains->leads) {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "it needs no recovery: node %u leads it", remains->node.v);
+        }
+    }
+    if (missing.v == 0) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "node %u does not answer: start it, or name it as gone", missing.v);
+}
+
+static bool is_longer(const struct node_remains *a, const struct node_remains *b) {
+    if (a->last_term != b->last_term) { return a->last_term > b->last_term; }
+    return a->last_index != b->last_index ? a->last_index > b->last_index : a->node.v < b->node.v;
+}
+
+// Returns the whole replica with the longest log; NULL when there is none.
+static const struct node_remains *find_survivor(const struct node_recover_call *self,
+                                                const struct shard_descriptor *shard) {
+    const struct node_remains *best = NULL;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct node_remains *remains = &self->remains[i];
+        // A replica that was added, and has got nothing yet, is whole and holds nothing.
+        const bool blank =
+            remains->last_index == 0 && (shard->config_epoch > 1 || remains->incarnation > 1);
+        if (remains->incarnation == 0 || remains->health != RAFT_WHOLE || blank) { continue; }
+        if (best == NULL || is_longer(remains, best)) { best = remains; }
+    }
+    return best;
+}
+
+static bool has_majority(const struct node_recover_call *self,
+                         const struct raft_membership *members) {
+    int32_t margins[2] = {0, raft_membership_is_joint(members) ? 0 : 1};
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *member = &members->members[i];
+        const struct node_remains *remains = remains_of(self, member->node);
+        const bool votes = remains != NULL && remains->incarnation == member->incarnation &&
+                           remains->health != RAFT_DAMAGED;
+        margins[0] += member->role != RAFT_VOTER ? 0 : votes ? 1 : -1;
+        margins[1] += !member->outgoing ? 0 : votes ? 1 : -1;
+    }
+    return margins[0] > 0 && margins[1] > 0;
+}
+
+// Answers are given at different times. A voter that answered as an earlier incarnation has changed
+// since: it may have carried out an earlier recovery, and lead the shard by now.
+static bool has_stale_answer(const struct node_recover_call *self,
+                             const struct raft_membership *members) {
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *member = &members->members[i];
+        const struct node_remains *remains = remains_of(self, member->node);
+        if (remains == NULL || remains->incarnation == 0) { continue; }
+        const bool votes = member->role == RAFT_VOTER || member->outgoing;
+        if (votes && remains->incarnation < member->incarnation) { return true; }
+    }
+    return false;
+}
+
+static enum status check_survivor(const struct node_recover_call *self,
+                                  const struct shard_descriptor *shard,
+                                  const struct node_remains *best, struct err *err) {
+    if (best == NULL) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "no living node has a whole replica of it");
+    }
+    if (has_majority(self, &best->members)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "it needs no recovery: a majority of its voters lives");
+    }
+    if (has_stale_answer(self, &best->members) && !MUTANT(RECOVER_STALE_ANSWER)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "its members have just changed: try again");
+    }
+    if (best->epoch == shard->epoch) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   best->epoch > shard->epoch
+                       ? "the catalogue has not heard of a split on node %u yet: try again"
+                       : "the best replica, on node %u, has missed a split, and cannot go on",
+                   best->node.v);
+}
+
+static uint64_t next_epoch(const struct node_recover_call *self,
+                           const struct shard_descriptor *shard, const struct node_remains *best) {
+    if (MUTANT(RECOVER_OLD_EPOCH)) { return best->members.config_epoch + 1; }
+    struct shard_recovery former;
+    uint64_t epoch = shard_recovery_is_pending(shard, &former) ? former.epoch : shard->config_epoch;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const uint64_t seen = self->remains[i].members.config_epoch;
+        epoch = seen > epoch ? seen : epoch;
+    }
+    return epoch + SHARD_RECOVERY_LEAP;
+}
+
+static uint64_t token_of(const struct catalog_recover *order) {
+    const struct shard_recovery *recovery = &order->recovery;
+    const uint64_t parts[] = {order->shard.v, recovery->survivor.v, recovery->incarnation,
+                              recovery->last_term, recovery->last_index};
+    uint64_t token = 0;
+    for (uint32_t i = 0; i < order->gone.count; i++) {
+        token += hash64_u64(order->gone.nodes[i].v);
+    }
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        token = hash64_u64(token ^ parts[i]);
+    }
+    return token | 1;
+}
+
+static enum status decide(struct node_recover_call *self, struct err *err) {
+    const struct shard_descriptor *shard = catalog_shard(self->core->catalog, self->order.shard);
+    if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such shard"); }
+    const struct node_remains *best = find_survivor(self, shard);
+    enum status st = check_answers(self, shard, err);
+    if (st == STATUS_OK) { st = check_survivor(self, shard, best, err); }
+    if (st != STATUS_OK || best == NULL) { return st; }
+    // A recovery can lose writes, so it needs a complete replica of a shard that is stuck.
+    ASSERT(best->health == RAFT_WHOLE);
+    ASSERT(!best->leads);
+    ASSERT(best->epoch == shard->epoch);
+    self->order.epoch = shard->epoch;
+    self->order.config_epoch = shard->config_epoch;
+    self->order.recovery =
+        (struct shard_recovery){best->node, best->incarnation, next_epoch(self, shard, best),
+                                best->last_term, .last_index = best->last_index};
+    self->token = token_of(&self->order);
+    return STATUS_OK;
+}
+
+// --- Asking ---
+
+static void end(struct node_recover_call *self, enum status st, const char *text) {
+    struct node_recover_call **link = &self->core->recoveries;
+    while (*link != self) {
+        link = &(*link)->next;
+    }
+    *link = self->next;
+    timer_stop(&self->core->timers, &self->timer);
+    self->done(self, st, text);
+}
+
+static struct codec_writer begin_message(struct node_core *self, bool answer, uint64_t id) {
+    struct codec_writer w;
+    buf_reset(&self->scratch);
+    codec_writer_init(&w, &self->scratch);
+    codec_put_u8(&w, answer);
+    codec_put_varint(&w, id);
+    return w;
+}
+
+// Returns how many nodes that are heard have not answered. Asks them again with `send`.
+static uint32_t ask_missing(struct node_recover_call *self, bool send) {
+    struct node_core *core = self->core;
+    struct codec_writer w = begin_message(core, false, self->id);
+    codec_put_varint(&w, self->order.shard.v);
+    catalog_gone_encode(&w, &self->order.gone);
+    ASSERT(w.status == STATUS_OK);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
+        const struct node_id node = catalog_node_at(core->catalog, i)->id;
+        if (!is_missing(self, node)) { continue; }
+        count += node_health_hears(core, node);
+        if (send) { env_send(core->config.env, node, PEER_RECOVER, buf_slice(&core->scratch)); }
+    }
+    return count;
+}
+
+static void on_round(void *ctx) {
+    struct node_recover_call *self = ctx;
+    if (self->rounds++ < ROUNDS_MAX && ask_missing(self, true) > 0) {
+        timer_by(&self->core->timers, &self->timer, env_now(self->core->config.env) + ROUND_NS);
+        return;
+    }
+    struct err err = {STATUS_OK, ""};
+    const enum status st = decide(self, &err);
+    end(self, st, err.message);
+}
+
+void node_core_plan_recovery(struct node_core *self, struct node_recover_call *call) {
+    struct err err;
+    enum status st = catalog_gone_check(self->catalog, &call->order.gone, &err);
+    if (st == STATUS_OK && shard_id_equal(call->order.shard, SHARD_CATALOG)) {
+        st = err_set(&err, STATUS_FAILED_PRECONDITION,
+                     "this is the catalogue: see `lightcone help cluster unsafe-recover`");
+    }
+    if (st != STATUS_OK) {
+        call->done(call, st, err.message);
+        return;
+    }
+    call->core = self;
+    call->id = env_random(self->config.env);
+    call->rounds = 0;
+    call->count = 1;
+    call->timer = (struct timer){.fire = on_round, .ctx = call};
+    call->next = self->recoveries;
+    self->recoveries = call;
+    describe(self, call->order.shard, &call->order.gone, &call->remains[0]);
+    on_round(call);
+}
+
+static void take_answer(struct node_core *self, uint64_t id, const struct node_remains *remains) {
+    struct node_recover_call *call = self->recoveries;
+    while (call != NULL && call->id != id) {
+        call = call->next;
+    }
+    if (call == NULL || call->count == CATALOG_NODES_MAX || !is_missing(call, remains->node)) {
+        return;
+    }
+    call->remains[call->count++] = *remains;
+    if (ask_missing(call, false) == 0) { timer_by(&self->timers, &call->timer, TIMER_AT_ONCE); }
+}
+
+enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body) {
+    struct codec_reader r;
+    codec_reader_init(&r, body);
+    const bool answer = codec_get_u8(&r) != 0;
+    const uint64_t id = codec_get_varint(&r);
+    struct node_remains remains = {.node = from};
+    struct shard_id shard = {0};
+    struct catalog_gone gone = {.count = 0};
+    if (answer) {
+        get_remains(&r, &remains);
+    } else {
+        shard.v = codec_get_varint(&r);
+        catalog_gone_decode(&r, &gone);
+    }
+    const enum status st = codec_finish(&r);
+    if (st == STATUS_OK && answer) { take_answer(self, id, &remains); }
+    // A node that has just started has not opened its replicas yet, nor heard all that live.
+    if (st != STATUS_OK || answer || self->catalog_dirty || !node_core_is_current(self)) {
+        return st;
+    }
+    describe(self, shard, &gone, &remains);
+    struct codec_writer w = begin_message(self, true, id);
+    put_remains(&w, &remains);
+    ASSERT(w.status == STATUS_OK);
+    env_send(self->config.env, from, PEER_RECOVER, buf_slice(&self->scratch));
+    return STATUS_OK;
+}
+
+// --- The survivor ---
+
+static void on_again(void *ctx) {
+    node_core__place_again(ctx);
+}
+
+void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at) {
+    struct shard_recovery order;
+    if (!shard_recovery_is_pending(at, &order) ||
+        !node_id_equal(order.survivor, self->config.self.id) ||
+        replica_table_go_alone(self->table, at, &order) != STATUS_UNAVAILABLE) {
+        return;
+    }
+    self->recover_timer.fire = on_again;
+    self->recover_timer.ctx = self;
+    timer_by(&self->timers, &self->recover_timer, env_now(self->config.env) + ROUND_NS);
+}
+
+void node_core__recoveries_end(struct node_core *self) {
+    timer_stop(&self->timers, &self->recover_timer);
+    while (self->recoveries != NULL) {
+        end(self->recoveries, STATUS_UNAVAILABLE, "the node stops");
+    }
+}

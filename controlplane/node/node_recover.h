@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_recover.h - plans the recovery of a shard whose majority is lost for good.
+// Invariants: a plan changes nothing; it is refused unless every member has answered or is gone, no
+//             node hears a gone one, and the living cannot elect a leader; the same remains give
+//             the same token.
+// Ownership:  the call is the caller's, and lives until `done`.
+// Thread:     confined to the shard loop.
+// See:        docs/OPERATIONS.md "A shard without a majority"; tests/sim/fleet_test.c
+#pragma once
+
+#include "controlplane/catalog/catalog_recover.h"
+#include "controlplane/node/node_core.h"
+
+// What one node holds of the shard.
+struct node_remains {
+    struct node_id node;
+    struct node_id hears;  // one of the gone nodes; 0 = none
+    uint64_t incarnation;  // 0 = it has no replica, and the rest is zero
+    enum raft_health health;
+    bool leads;
+    uint64_t last_term;
+    uint64_t last_index;
+    uint64_t commit;
+    uint64_t epoch;  // of its range, after the splits in its log that the catalogue shows
+    struct raft_membership members;
+};
+
+struct node_recover_call {
+    // In: shard and gone. With OK the rest is filled in, but for since, by and reason.
+    struct catalog_recover order;
+    // OK, NOT_FOUND, or FAILED_PRECONDITION with the cause. It may be called at once.
+    void (*done)(struct node_recover_call *self, enum status status, const char *text);
+    uint64_t token;
+    uint32_t count;
+    struct node_remains remains[CATALOG_NODES_MAX];  // of the nodes that have answered
+    // private
+    struct node_core *core;
+    struct node_recover_call *next;
+    struct timer timer;
+    uint64_t id;
+    uint32_t rounds;
+};
+void node_core_plan_recovery(struct node_core *self, struct node_recover_call *call);

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// The replicas of this node: those that belong here are opened, those that were removed go.
+//
+// The catalogue says where a shard lives; the store says which keys it holds here.
+//
+// - A shard with a record of its range opens by that, also before the catalogue knows it.
+// - One without it that began with its keyspace is in epoch 1, with its first range, and its log
+//   brings the splits. It is hollow if another shard holds some of those keys here, or if the shard
+//   has split before this replica got an entry.
+// - One without it that was split off waits while a whole replica here holds its first key. Else it
+//   is hollow.
+#include "controlplane/catalog/catalog_range.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_rebuild.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+
+// A replica that has moved to the lost nodes is the last copy of its shard.
+static bool keeps_all_replicas(const struct node_core *self) {
+    return node_core_is_rebuilding(self) && !MUTANT(REBUILD_REMOVES);
+}
+
+// A committed configuration without this incarnation, not earlier than the one that was to bring
+// it: it has been removed, or its addition was rolled back, and it is gone for good, whatever
+// became of the messages that would have told it.
+bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
+                           uint64_t incarnation) {
+    const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
+    if (keeps_all_replicas(self)) { return false; }
+    return at->config_epoch >= incarnation && (mine == NULL || mine->incarnation > incarnation);
+}
+
+static struct log_bounds bounds_of(struct node_core *self, struct shard_id shard) {
+    const struct log_store *log = raftlog_store(self->config.log);
+    struct log_bounds bounds = {0};
+    enum status st = log->bounds(log->ctx, shard, &bounds);
+    if (st != STATUS_OK) {
+        FATAL("shard %llu: its log cannot be trusted: %s", (unsigned long long)shard.v,
+              status_text(st));
+    }
+    return bounds;
+}
+
+static uint64_t written_by(const struct log_bounds *bounds) {
+    const uint64_t written = bounds->hard_state.incarnation;
+    // Written by a version that knew no incarnations: the first.
+    return written == 0 && (bounds->last_index > 0 || bounds->hard_state.term > 0) ? 1 : written;
+}
+
+// The incarnation that is to live here now; 0 = none. What the log holds may be newer than the
+// catalogue (it was opened because its leader spoke to it), or older (it was removed meanwhile).
+static uint64_t incarnation_here(struct node_core *self, const struct shard_descriptor *at) {
+    const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
+    struct log_bounds bounds = bounds_of(self, at->id);
+    uint64_t wanted = mine == NULL ? 0 : mine->incarnation;
+    uint64_t written = written_by(&bounds);
+    if (keeps_all_replicas(self) && written > bounds.removed_incarnation) { return written; }
+    uint64_t here = written > wanted ? written : wanted;
+    return here > bounds.removed_incarnation ? here : 0;
+}
+
+// The state machine forgets a shard with its replica, so it is told again whenever one asks for it.
+void node_core__describe_shard(struct node_core *self, struct shard_id shard) {
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    if (at == NULL || apply_is_ranged(self->apply, shard)) { return; }
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    const struct shard_range range =
+        at->split_off ? shard_range_of(at) : catalog_first_range(self->catalog, at, end);
+    const struct state_machine *machine = apply_machine(self->apply);
+    const bool late = at->split_off || (at->epoch > 1 && bounds_of(self, shard).last_index == 0 &&
+                                        machine->applied(machine->ctx, shard) == 0);
+    if ((late && !MUTANT(BLANK_MEMBER)) || !apply_is_free(self->apply, shard, &range)) {
+        MARK("node.holds_nothing");
+        apply_hold_nothing(self->apply, shard, range.start);
+        return;
+    }
+    apply_set_epoch(self->apply, shard, range.epoch);
+    apply_set_range(self->apply, shard, range.start, range.end);
+}
+
+// Returns whether the replica's keys cannot be told yet. It opens later, by its SPLIT or by need.
+static bool must_wait(struct node_core *self, const struct shard_descriptor *at) {
+    if (at->epoch == 1 || apply_is_ranged(self->apply, at->id)) { return false; }
+    // All replicas that may hold its keys have to be open first.
+    if (self->opened_version != catalog_version(self->catalog) || catalog_has_gap(self->catalog)) {
+        self->waits_for_catalog = self->waits_for_catalog || catalog_has_gap(self->catalog);
+        return true;
+    }
+    return at->split_off &&
+           (MUTANT(MUTE) || (!MUTANT(OPEN_BEFORE_SPLIT) &&
+                             apply_awaits_split(self->apply, bytes_slice(at->start))));
+}
+
+static bool is_refused(const struct node_core *self, struct shard_id shard) {
+    for (uint32_t i = 0; i < self->refused_count; i++) {
+        if (shard_id_equal(self->refused[i], shard)) { return true; }
+    }
+    return false;
+}
+
+// What cannot be trusted stays closed, and stays on the disk for whoever looks into it; the other
+// shards of the node are none the worse.
+// LIMIT: until the node is replaced. Which incarnation wrote it is not known, so that no later one
+// may take its place.
+static void refuse_replica(struct node_core *self, struct shard_id shard) {
+    LOG_ERROR("node.replica.refused", LOG_U64("shard", shard.v),
+              LOG_STR("why", "its hard state cannot be read"),
+              LOG_STR("what_to_do", "move the shard's replica to another node"));
+    self->refused = mem_realloc(self->refused, (self->refused_count + 1) * sizeof(*self->refused));
+    self->refused[self->refused_count++] = shard;
+}
+
+static void open_replica(struct node_core *self, const struct shard_descriptor *at,
+                         uint64_t incarnation) {
+    if (is_refused(self, at->id)) { return; }
+    bool first =
+        at->config_epoch == 1 && !at->split_off && node_id_equal(at->leader, self->config.self.id);
+    enum status st = replica_table_open_as(self->table, at, incarnation, first);
+    if (st == STATUS_CORRUPT) {
+        refuse_replica(self, at->id);
+    } else if (st != STATUS_OK) {
+        FATAL("shard %llu: its replica cannot be opened: %s", (unsigned long long)at->id.v,
+              status_text(st));
+    }
+}
+
+// Returns false while the replica has to stay for a flush.
+static bool remove_if_removed(struct node_core *self, const struct shard_descriptor *at) {
+    const struct replica *replica = replica_table_find(self->table, at->id);
+    if (replica == NULL || !node_core__is_removed(self, at, replica_incarnation(replica))) {
+        return true;
+    }
+    const enum status st = replica_table_remove(self->table, at->id);
+    self->removal_waits = self->removal_waits || st != STATUS_OK;
+    return st == STATUS_OK;
+}
+
+// The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
+// place_ranged sees to shards with a record of their range.
+static void remove_leftover(struct node_core *self, const struct shard_descriptor *at) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_7) ||
+        shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
+        bounds_of(self, at->id).removed_incarnation == 0 || incarnation_here(self, at) != 0 ||
+        !apply_has_state(self->apply, at->id) || must_wait(self, at)) {
+        return;
+    }
+    MARK("node.leftover_state");
+    const struct state_machine *machine = apply_machine(self->apply);
+    node_core__describe_shard(self, at->id);
+    machine->remove(machine->ctx, at->id);
+}
+
+static void place_replica(struct node_core *self, const struct shard_descriptor *at) {
+    if (replica_table_find(self->table, at->id) == NULL) {
+        remove_leftover(self, at);
+        if (incarnation_here(self, at) == 0 || must_wait(self, at)) { return; }
+        // An older incarnation may have a SPLIT to apply before it goes.
+        const struct log_bounds bounds = bounds_of(self, at->id);
+        if (at->epoch > 1 && written_by(&bounds) > bounds.removed_incarnation) {
+            open_replica(self, at, written_by(&bounds));
+        }
+    }
+    if (!remove_if_removed(self, at) || replica_table_find(self->table, at->id) != NULL) { return; }
+    const uint64_t incarnation = incarnation_here(self, at);
+    if (incarnation == 0 || must_wait(self, at)) { return; }
+    open_replica(self, at, incarnation);
+    // Removed while this node was away: opened only to be removed properly.
+    (void)remove_if_removed(self, at);
+}
+
+// Tells whether the log has entries and no membership. The shard is then no right half, and only
+// the catalogue knows its members: a replica that opens without them would never campaign.
+static bool lacks_members(struct node_core *self, struct shard_id id) {
+    const struct log_store *log = raftlog_store(self->config.log);
+    struct log_membership found[LOG_MEMBERSHIPS_MAX];
+    uint32_t count = 0;
+    if (log->memberships(log->ctx, id, found, &count) != STATUS_OK) { return false; }
+    for (uint32_t i = 0; i < count; i++) {
+        bytes_unref(found[i].owner);
+    }
+    return count == 0 && bounds_of(self, id).last_index > 0;
+}
+
+// Opens a right half that the catalogue does not show here yet. Its log names the members.
+static void open_unreported(struct node_core *self, struct shard_id id, uint64_t incarnation) {
+    const struct shard_range range = apply_range(self->apply, id);
+    struct shard_descriptor at = {id, bytes_copy(range.start), bytes_copy(range.end), range.epoch,
+                                  .split_off = true};
+    MARK("node.opens_unreported");
+    open_replica(self, &at, incarnation);
+    shard_descriptor_deinit(&at);
+    node_core__report_splits(self, false);
+}
+
+// Sees to the shards with a record of their range that are not open. A crash may have undone the
+// removal of one, which would then hold its keys for ever.
+static void place_ranged(struct node_core *self) {
+    const struct state_machine *machine = apply_machine(self->apply);
+    struct shard_id id;
+    for (uint32_t i = 0; (id = apply_ranged_at(self->apply, i)).v != 0;) {
+        if (replica_table_find(self->table, id) != NULL || is_refused(self, id)) {
+            i++;
+            continue;
+        }
+        const struct shard_descriptor *at = catalog_shard(self->catalog, id);
+        const struct log_bounds bounds = bounds_of(self, id);
+        const uint64_t written = written_by(&bounds) > 1 ? written_by(&bounds) : 1;
+        if (at != NULL ? incarnation_here(self, at) == 0 : written <= bounds.removed_incarnation) {
+            MARK("node.leftover_range");
+            machine->remove(machine->ctx, id);
+            continue;
+        }
+        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id)) {
+            open_unreported(self, id, written);
+        }
+        i++;
+    }
+}
+
+void node_core__place_again(struct node_core *self) {
+    self->opened_version = 0;
+    self->catalog_dirty = true;
+}
+
+void node_core__place_replicas(struct node_core *self) {
+    const uint32_t count = catalog_shard_count(self->catalog);
+    // Checks objects above the catalogue's version again: a lost delta leaves such objects.
+    const uint64_t seen = self->waits_for_catalog ? 0 : self->opened_version;
+    self->opened_version = catalog_version(self->catalog);
+    self->waits_for_catalog = false;
+    if (count > 0) { place_ranged(self); }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
+        if (at->map_version <= seen) { continue; }
+        place_replica(self, at);
+        node_core__recover_here(self, at);
+        node_core__watch(self, at->id);
+    }
+}
+
+const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
+                                                 uint64_t incarnation) {
+    struct node_core *self = ctx;
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {
+        return NULL;
+    }
+    if (is_refused(self, shard) || must_wait(self, at)) { return NULL; }
+    bool placed = shard_descriptor_has_node(at, self->config.self.id) ||
+                  shard_descriptor_target(at, self->config.self.id) != NULL;
+    bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
+    return placed && !removed ? at : NULL;
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Proposes FRONTIER for the shards that this node leads. It is the one place where a clock decides
+// what is forgotten, so a node whose clock is in doubt proposes none.
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <utlist.h>
+
+enum {
+    LOOK_NS = 1000000000,
+    LOOKS_MAX = 256,  // at shards, each time; and proposals under way
+    PAYLOAD_SIZE_MAX = 64,
+};
+
+struct node_frontier {
+    struct replica_proposal proposal;  // first
+    struct node_core *core;
+    struct shard_id shard;
+    struct node_frontier *next;
+};
+
+uint64_t node_core__retention_us(void *ctx, struct slice key) {
+    const struct node_core *self = ctx;
+    const struct catalog_keyspace *keyspace =
+        key.size >= SHARD_KEYSPACE_PREFIX_SIZE
+            ? catalog_keyspace_by_id(self->catalog, shard_keyspace_of(key))
+            : NULL;
+    return keyspace != NULL ? keyspace->retention_ms * 1000 : 0;
+}
+
+// Whatever became of it, the next look sees whether another one is due.
+static void on_done(struct replica_proposal *proposal,
+                    const struct replica_proposal_result *result) {
+    struct node_frontier *self = (struct node_frontier *)proposal;
+    (void)result;
+    LL_DELETE(self->core->retain.proposed, self);
+    mem_free(self);
+}
+
+static bool may_propose(const struct node_core *self, struct shard_id shard) {
+    uint32_t count = 0;
+    for (const struct node_frontier *it = self->retain.proposed; it != NULL; it = it->next) {
+        if (shard_id_equal(it->shard, shard)) { return false; }
+        count++;
+    }
+    return count < LOOKS_MAX;
+}
+
+static void propose(struct node_core *self, struct replica *replica, struct hlc_ts want) {
+    struct buf payload;
+    struct codec_writer w;
+    buf_init(&payload, PAYLOAD_SIZE_MAX);
+    codec_writer_init(&w, &payload);
+    command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = want});
+    ASSERT(w.status == STATUS_OK);
+    struct node_frontier *frontier = mem_alloc(sizeof(*frontier));
+    *frontier = (struct node_frontier){{.payload = buf_slice(&payload),
+                                        .shard_epoch = replica_descriptor(replica)->epoch,
+                                        .in_reserve = true,
+                                        .done = on_done},
+                                       self,
+                                       .shard = replica_shard(replica)};
+    if (replica_propose(replica, &frontier->proposal) == STATUS_OK) {
+        LL_PREPEND(self->retain.proposed, frontier);
+    } else {
+        mem_free(frontier);
+    }
+    buf_deinit(&payload);
+}
+
+static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us) {
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    struct hlc_ts want;
+    if (!replica_is_ready(replica) || shard_descriptor_is_empty(shard)) { return; }
+    const uint64_t retention_us = node_core__retention_us(self, bytes_slice(shard->start));
+    if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
+        may_propose(self, shard->id)) {
+        // Neither writes nor expiries pull the frontier into the retention period.
+        ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
+        ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
+        propose(self, replica, want);
+    }
+}
+
+// The catalogue that a start finds may show a retention that has been made longer since.
+void node_core__retain_on_time(struct node_core *self, uint64_t now_ns) {
+    char why[NODE_SKEW_TEXT_SIZE];
+    if (now_ns < self->retain.due_ns) { return; }
+    self->retain.due_ns = now_ns + LOOK_NS;
+    const uint64_t wall_us = node_core_wall_us(self);
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_8) || !self->time.confirmed ||
+        !node_core_may_coordinate(self, why) || !node_core_is_current(self)) {
+        return;
+    }
+    const uint32_t count = replica_table_count(self->table);
+    for (uint32_t i = 0; i < count && i < LOOKS_MAX; i++) {
+        self->retain.position = (self->retain.position + 1) % count;
+        look_at(self, replica_table_at(self->table, self->retain.position), wall_us);
+    }
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_skew.c - compares this node's clock with those of its peers, and acts on the verdict.
+//
+// The exchanges are those of support, so they cost no message of their own. The verdict is
+// hlc_skew.c's: anew whenever an answer came, and with the gossip, since silence counts too.
+//
+// A node in quarantine behaves like one with a slow disk, with two differences. It goes on asking
+// for support, because the same exchange tells it when its clock is right again. And it is
+// reluctant, not mute: where the others lack an entry that it has, they cannot win, and a shard
+// without a leader would serve nobody. Such leaderships are offered again every few seconds.
+//
+// LIMIT: clocks are compared among the nodes that exchange support: the members of the control
+// plane, those that share a shard, and others up to WITNESSES_MIN. In a larger cluster each node
+// judges by its neighbours.
+
+#include "controlplane/node/node_skew.h"
+
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_resign.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define OFFER_NS UINT64_C(5000000000)
+enum { WITNESSES_MIN = 6 };
+
+static void on_measured(void *ctx, struct node_id peer, const struct support_exchange *exchange) {
+    struct node_core *self = ctx;
+    const struct hlc_skew_exchange x = {
+        .sent_wall_us = exchange->sent_wall_us,
+        .received_wall_us = exchange->received_wall_us,
+        .replied_wall_us = exchange->replied_wall_us,
+        .arrived_wall_us = exchange->arrived_wall_us,
+        .sent_ns = exchange->sent_ns,
+        .arrived_ns = exchange->arrived_ns,
+        .distance_us = support_distance_ns(&self->support, peer) / 1000,
+    };
+    if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
+}
+
+// Counts no node that is dead or decommissioned, and of those that the catalogue lacks only the
+// founders.
+static bool counts(const struct node_core *self, struct node_id node) {
+    if (catalog_rebuild_is_former(&self->config.rebuild, node)) { return false; }
+    const struct catalog_node *known = catalog_node(self->catalog, node);
+    if (known != NULL) {
+        return known->state != CATALOG_NODE_DECOMMISSIONED && known->state != CATALOG_NODE_DEAD;
+    }
+    return node_core__is_member(self, node);
+}
+
+static uint32_t witness_count(const struct node_core *self) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        count += counts(self, self->support.peers[i].node);
+    }
+    return count;
+}
+
+// A node that shares few shards would otherwise take a few wrong clocks for a majority.
+static void add_witnesses(struct node_core *self) {
+    const struct node_id me = self->config.self.id;
+    const uint32_t count = catalog_node_count(self->catalog);
+    for (uint32_t i = 0; i < count && witness_count(self) < WITNESSES_MIN; i++) {
+        const struct node_id node = catalog_node_at(self->catalog, (me.v + i) % count)->id;
+        if (!node_id_equal(node, me) && counts(self, node)) {
+            replica_table_add_peer(self->table, node);
+        }
+    }
+}
+
+void node_core__skew_peers(struct node_core *self) {
+    const struct catalog_node *me = &self->config.self;
+    add_witnesses(self);
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        const struct node_id node = self->support.peers[i].node;
+        const struct catalog_node *peer = catalog_node(self->catalog, node);
+        uint64_t floor_us = 0;
+        if (peer != NULL) {
+            floor_us = hlc_skew_light_us(me->latitude_microdegrees, me->longitude_microdegrees,
+                                         peer->latitude_microdegrees, peer->longitude_microdegrees);
+        }
+        // The tables are equally large.
+        (void)hlc_skew_set_peer(&self->skew, node.v, counts(self, node), floor_us);
+    }
+}
+
+void node_core__skew_init(struct node_core *self) {
+    const struct hlc_skew_config config = {.now_ns = env_now(self->config.env)};
+    hlc_skew_init(&self->skew, &config);
+    self->support.measured = on_measured;
+    self->support.measured_ctx = self;
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        (void)hlc_skew_set_peer(&self->skew, self->support.peers[i].node.v, true, 0);
+    }
+    self->skew_dirty = true;
+    self->skew.incomplete = !MUTANT(ALONE_AT_BOOT);
+    node_core__clock_judge(self);
+    self->support.reluctant = self->skew_state == HLC_SKEW_QUARANTINED;
+}
+
+// The stored catalogue of a sole founder may lack nodes that its log still holds.
+void node_core__skew_complete(struct node_core *self) {
+    if (!self->skew.incomplete || self->catalog_dirty || catalog_version(self->catalog) == 0) {
+        return;
+    }
+    if (witness_count(self) == 0 && !node_core_is_current(self)) { return; }
+    self->skew.incomplete = false;
+    node_core__skew_turn(self, true);
+}
+
+enum router_wall node_core__wall_of(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
+    struct hlc_skew_sample sample;
+    if (peer == NULL || !hlc_skew_best(&self->skew, peer, env_now(self->config.env), &sample)) {
+        return ROUTER_WALL_UNKNOWN;
+    }
+    const uint64_t apart_us =
+        (uint64_t)(sample.offset_us < 0 ? -sample.offset_us : sample.offset_us);
+    const bool off = apart_us > self->skew.config.outside_us_max + sample.error_us;
+    return off ? ROUTER_WALL_OFF : ROUTER_WALL_NEAR;
+}
+
+static void tell(const struct node_core *self, enum hlc_skew_state before) {
+    char reason[HLC_SKEW_TEXT_SIZE];
+    LOG_WARN("node.skew.changed", LOG_U64("node", self->config.self.id.v),
+             LOG_STR("from", hlc_skew_state_text(before)),
+             LOG_STR("to", hlc_skew_state_text(self->skew_state)),
+             LOG_STR("why", hlc_skew_reason(&self->skew, reason)));
+}
+
+void node_core__skew_turn(struct node_core *self, bool due) {
+    if (!due && !self->skew_dirty) { return; }
+    const uint64_t now_ns = env_now(self->config.env);
+    if (self->skew.peer_count != self->support.peer_count) { node_core__skew_peers(self); }
+    self->skew_dirty = false;
+    const enum hlc_skew_state before = self->skew_state;
+    const bool was_in_doubt = node_core_clock_status(self).in_doubt;
+    node_core__clock_judge(self);
+    const bool isolated = self->skew_state == HLC_SKEW_QUARANTINED || self->hlc.in_doubt;
+    self->support.reluctant = isolated;
+    if (self->skew_state != before && self->skew.peer_count > 0) { tell(self, before); }
+    if (node_core_clock_status(self).in_doubt && !was_in_doubt) {
+        LOG_WARN("node.clock.in_doubt", LOG_U64("lag_s", hlc_time_doubt_us(&self->time) / 1000000));
+    }
+    if (!isolated) { self->gave_away = false; }
+    // Unsure after a step of the clock: the answer is a round trip away.
+    if (!isolated || !self->skew.settled) { return; }
+    if (!self->gave_away) {
+        (void)replica_table_give_away(self->table, RAFT_REASON_CLOCK);
+        self->offer_due_ns = now_ns + OFFER_NS;
+        self->gave_away = true;
+    } else if (now_ns >= self->offer_due_ns) {
+        replica_table_offer(self->table, RAFT_REASON_CLOCK);
+        self->offer_due_ns = now_ns + OFFER_NS;
+    }
+}
+
+const struct hlc_skew *node_core_skew(const struct node_core *self) {
+    return &self->skew;
+}
+
+// A node whose clock is one of the majority, and whom clients can reach.
+static const struct catalog_node *other_node(const struct node_core *self) {
+    for (uint32_t i = 0; i < self->skew.peer_count; i++) {
+        const struct hlc_skew_peer *peer = &self->skew.peers[i];
+        const struct catalog_node *node = catalog_node(self->catalog, (struct node_id){peer->node});
+        if (peer->agrees && node != NULL && node->rpc_address[0] != '\0') { return node; }
+    }
+    return NULL;
+}
+
+bool node_core_may_coordinate(const struct node_core *self, char text[NODE_SKEW_TEXT_SIZE]) {
+    if (self->skew_state != HLC_SKEW_QUARANTINED) { return true; }
+    if (text == NULL) { return false; }
+    char reason[HLC_SKEW_TEXT_SIZE];
+    (void)hlc_skew_reason(&self->skew, reason);
+    const struct catalog_node *other = other_node(self);
+    if (other != NULL) {
+        (void)snprintf(text, NODE_SKEW_TEXT_SIZE,
+                       "node %" PRIu32 " coordinates nothing, %.150s; ask node %" PRIu32
+                       " at %.100s",
+                       self->config.self.id.v, reason, other->id.v, other->rpc_address);
+    } else {
+        (void)snprintf(text, NODE_SKEW_TEXT_SIZE,
+                       "node %" PRIu32 " coordinates nothing, %.150s; ask another node",
+                       self->config.self.id.v, reason);
+    }
+    return false;
+}

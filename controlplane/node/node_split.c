@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+// Splits as a node sees to them: it asks for them, by hand or by size, and reports right halves
+// that the catalogue lacks.
+//
+// Any replica of a right half reports it: that it exists proves its SPLIT committed. A shard splits
+// only when the catalogue shows its epoch, so reports come in order, and nothing has to be stored.
+#include "controlplane/node/node_split.h"
+
+#include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_split.h"
+
+#include <stdio.h>
+
+#define MS UINT64_C(1000000)
+
+enum {
+    PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX,
+    REPORT_AGAIN_MS = 200,
+    CALL_MS = 3000,
+    // A part stays prepared while the slowest other part is sent, replicated and acknowledged, and
+    // the decision is sent and replicated: 3.5 round trips, some of them between two other nodes.
+    PAUSE_ROUND_TRIPS = 5,
+    CALL_ROUND_TRIPS = 3,  // two for the id, one for the SPLIT
+    BACKOFF_PAUSES = 4,    // a stuck transaction must not keep its shard paused most of the time
+    LOOK_MS = 1000,   // and up to as much again: two shards that wait for each other must not meet
+    LOOKS_MAX = 256,  // at shards that are not in use, each time
+};
+
+struct node_splits {
+    struct node_core *core;
+    struct timer look_timer;
+    struct node_split_call halving;
+    struct shard_id shard;  // that is being halved
+    struct job *search;     // for its middle; may be NULL
+    struct bytes *halved;   // the key; NULL = no call is under way
+    uint32_t round;
+    uint64_t backoff_until_ns;
+    uint32_t position;  // in the table: the next look begins there
+    struct timer report_timer;
+    struct router_call report;
+    struct buf payload;
+    bool reporting;
+};
+
+// --- One split ---
+
+static struct node_split_call *split_of(struct router_call *call) {
+    return (struct node_split_call *)(void *)((char *)call -
+                                              offsetof(struct node_split_call, call));
+}
+
+static void end(struct node_split_call *self, enum status st, const struct command_split *answer,
+                struct slice text) {
+    buf_deinit(&self->payload);
+    self->done(self, st, answer, text);
+}
+
+static void on_answer(struct router_call *call, const struct router_result *result) {
+    struct command_split answer = {0};
+    const enum status st = result->status == STATUS_OK
+                               ? command_split_decode(result->payload, &answer)
+                               : result->status;
+    end(split_of(call), st, &answer, result->detail);
+}
+
+static void on_id(struct router_call *call, const struct router_result *result) {
+    struct node_split_call *self = split_of(call);
+    struct catalog_result told = {0};
+    const bool decided = catalog_result_decode(result->payload, &told) == STATUS_OK;
+    if (!decided || result->status != STATUS_OK) {
+        end(self, decided ? result->status : STATUS_UNAVAILABLE, NULL,
+            decided ? told.detail : SLICE_LITERAL("no id: the catalogue has no majority"));
+        return;
+    }
+    struct codec_writer w;
+    buf_reset(&self->payload);
+    codec_writer_init(&w, &self->payload);
+    command_split_encode(
+        &w, &(struct command_split){{told.id},
+                                    .key = self->halve_epoch == 0 ? self->key : SLICE_EMPTY});
+    self->call = (struct router_call){COMMAND_SPLIT,
+                                      self->key,
+                                      .payload = buf_slice(&self->payload),
+                                      .deadline_ns = self->deadline_ns,
+                                      .done = on_answer,
+                                      .epoch = self->halve_epoch};
+    router_start(self->core->router, &self->call);
+}
+
+void node_core_split(struct node_core *self, struct node_split_call *call) {
+    struct codec_writer w;
+    call->core = self;
+    buf_init(&call->payload, PAYLOAD_SIZE_MAX);
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_6)) {
+        end(call, STATUS_FAILED_PRECONDITION, NULL,
+            SLICE_LITERAL(
+                "the cluster's version is too old for this: run `lightcone cluster upgrade`"));
+        return;
+    }
+    codec_writer_init(&w, &call->payload);
+    catalog_take_id_encode(&w);
+    call->call = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&call->payload),
+                                      .deadline_ns = call->deadline_ns, .done = on_id};
+    router_start(self->router, &call->call);
+}
+
+// Any node may coordinate a transaction, so all peers count, not only the shard's members.
+static uint64_t round_trip_ns(const struct node_core *self) {
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < self->support.peer_count; i++) {
+        const uint64_t ns = distance_steady_ns(&self->support.peers[i].distance);
+        if (ns > longest_ns) { longest_ns = ns; }
+    }
+    return longest_ns;
+}
+
+static uint64_t pause_ns(const struct node_core *self) {
+    return catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
+           (MUTANT(SPLIT_PAUSE_FIXED) ? 0 : PAUSE_ROUND_TRIPS * round_trip_ns(self));
+}
+
+enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
+                                 uint64_t *out_pause_ns, struct err *err) {
+    const struct node_core *self = ctx;
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
+    *out_pause_ns = pause_ns(self);
+    if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
+    if (at->target_count == 0) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION, "its members are changing: wait, or cancel");
+}
+
+// --- By size ---
+
+static uint64_t now_ns(const struct node_splits *self) {
+    return env_now(self->core->config.env);
+}
+
+static void look_later(struct node_splits *self) {
+    const uint64_t ms = LOOK_MS + env_random(self->core->config.env) % LOOK_MS;
+    timer_by(&self->core->timers, &self->look_timer, now_ns(self) + ms * MS);
+}
+
+static void on_halved(struct node_split_call *call, enum status st,
+                      const struct command_split *answer, struct slice text) {
+    struct node_splits *self = call->core->splits;
+    (void)answer;
+    bytes_unref(self->halved);
+    self->halved = NULL;
+    if (st == STATUS_OK) {
+        timer_by(&self->core->timers, &self->look_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
+    } else {
+        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * pause_ns(self->core);
+        char why[ERR_MESSAGE_SIZE];
+        (void)snprintf(why, sizeof(why), "%.*s", (int)text.size, (const char *)text.data);
+        LOG_WARN("node.split.put_off", LOG_U64("shard", self->shard.v), LOG_STATUS("status", st),
+                 LOG_STR("why", why));
+    }
+}
+
+static bool is_too_large(const struct node_splits *self, const struct replica *replica) {
+    struct node_core *core = self->core;
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    const struct shard_descriptor *at = catalog_shard(core->catalog, shard->id);
+    const uint64_t size_max = catalog_setting(core->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB) << 20;
+    struct err err;
+    uint64_t size = 0;
+    return replica_is_ready(replica) && !shard_descriptor_is_empty(shard) && at != NULL &&
+           at->epoch == shard->epoch && at->target_count == 0 &&
+           apply_recent_size(core->apply, shard->id, &size) && size > size_max &&
+           replica_may_split(replica, &err) == STATUS_OK;
+}
+
+static void halve(struct node_splits *self, struct bytes *key) {
+    const uint64_t timeout_ns =
+        CALL_MS * MS + pause_ns(self->core) + CALL_ROUND_TRIPS * round_trip_ns(self->core);
+    self->halved = key;
+    self->halving = (struct node_split_call){
+        bytes_slice(key), .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
+    node_core_split(self->core, &self->halving);
+}
+
+static void on_middle(void *ctx, struct bytes *key) {
+    struct node_splits *self = ctx;
+    const struct replica *replica = replica_table_find(self->core->table, self->shard);
+    self->search = NULL;
+    if (key != NULL && replica != NULL && is_too_large(self, replica) &&
+        catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
+        halve(self, key);
+    } else {
+        bytes_unref(key);
+    }
+}
+
+// Looks at the shards in use, and at a share of the others: a flush changes their size, too.
+static void on_look(void *ctx) {
+    struct node_splits *self = ctx;
+    struct node_core *core = self->core;
+    const uint32_t count = replica_table_count(core->table);
+    const uint32_t stride = count / LOOKS_MAX + 1;
+    look_later(self);
+    self->round++;
+    if (self->halved != NULL || self->search != NULL ||
+        (now_ns(self) < self->backoff_until_ns && !MUTANT(SPLIT_NO_BACKOFF)) ||
+        !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
+        catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        self->position = (self->position + 1) % count;
+        const struct replica *replica = replica_table_at(core->table, self->position);
+        const bool due =
+            replica_is_in_use(replica) || self->position % stride == self->round % stride;
+        if (!due || !is_too_large(self, replica)) { continue; }
+        self->shard = replica_shard(replica);
+        if (apply_jobs(core->apply) != NULL) {
+            self->search = apply_middle_start(core->apply, self->shard, on_middle, self);
+            return;
+        }
+        struct bytes *key = apply_middle_key(core->apply, self->shard);
+        if (key == NULL) { continue; }
+        halve(self, key);
+        return;
+    }
+}
+
+// --- Reports ---
+
+static void on_reported(struct router_call *call, const struct router_result *result) {
+    struct node_splits *self =
+        (struct node_splits *)(void *)((char *)call - offsetof(struct node_splits, report));
+    (void)result;  // the catalogue itself tells whether it worked
+    self->reporting = false;
+}
+
+static void report(struct node_splits *self, const struct shard_descriptor *right) {
+    struct shard_split split = {right->id, bytes_slice(right->start),
+                                .first_leader = right->leader};
+    if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
+    if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
+    struct codec_writer w;
+    buf_reset(&self->payload);
+    codec_writer_init(&w, &self->payload);
+    catalog_report_split_encode(&w, &split, right->epoch);
+    self->report =
+        (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->payload),
+                             .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_reported};
+    self->reporting = true;
+    router_start(self->core->router, &self->report);
+}
+
+// Reports one at random: a report that the catalogue refuses must not hold up the others.
+static void on_report_due(void *ctx) {
+    struct node_splits *self = ctx;
+    struct node_core *core = self->core;
+    const struct replica *chosen = NULL;
+    uint64_t count = 0;
+    struct shard_id id;
+    for (uint32_t i = 0; (id = apply_ranged_at(core->apply, i)).v != 0; i++) {
+        const struct replica *replica = replica_table_find(core->table, id);
+        if (replica == NULL || catalog_shard(core->catalog, id) != NULL) { continue; }
+        if (env_random(core->config.env) % ++count == 0) { chosen = replica; }
+    }
+    if (chosen == NULL) { return; }
+    timer_by(&core->timers, &self->report_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
+    if (!self->reporting) { report(self, replica_descriptor(chosen)); }
+}
+
+void node_core__report_splits(struct node_core *self, bool first) {
+    const uint64_t at_ns = now_ns(self->splits) + (first ? 0 : REPORT_AGAIN_MS * MS);
+    timer_by(&self->timers, &self->splits->report_timer, at_ns);
+}
+
+void node_core__on_split(void *ctx, const struct shard_descriptor *left,
+                         const struct shard_descriptor *right) {
+    struct node_core *self = ctx;
+    struct shard_map *map = catalog_shard_map(self->catalog);
+    // A node that replays an old SPLIT knows better already.
+    if (shard_map_put(map, left)) { (void)shard_map_put(map, right); }
+    participant_on_split(self->participant, left->id);
+    node_core__report_splits(self, node_id_equal(right->leader, self->config.self.id));
+    // The catalogue may have removed the right half while this node was away.
+    if (catalog_shard(self->catalog, right->id) != NULL) { node_core__place_again(self); }
+}
+
+// --- Life ---
+
+void node_core__splits_begin(struct node_core *self) {
+    if (env_has_version(self->config.env, CLUSTER_VERSION_6) &&
+        !heap_has(&self->splits->look_timer.node)) {
+        look_later(self->splits);
+    }
+}
+
+void node_core__splits_create(struct node_core *self) {
+    struct node_splits *splits = mem_alloc(sizeof(*splits));
+    *splits = (struct node_splits){self, .look_timer = {.fire = on_look, .ctx = splits},
+                                   .report_timer = {.fire = on_report_due, .ctx = splits}};
+    buf_init(&splits->payload, PAYLOAD_SIZE_MAX);
+    self->splits = splits;
+}
+
+void node_core__splits_destroy(struct node_core *self) {
+    if (self->splits == NULL) { return; }
+    timer_stop(&self->timers, &self->splits->look_timer);
+    timer_stop(&self->timers, &self->splits->report_timer);
+    if (self->splits->search != NULL) { job_abandon(self->splits->search); }
+    buf_deinit(&self->splits->payload);
+    mem_free(self->splits);
+}

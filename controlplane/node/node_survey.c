@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gauges hold counts and the largest lags, never a shard's name: 10 000 shards add no series.
+// `shard list --worst` asks node_survey_shard for the names.
+#include "controlplane/node/node_survey.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_operations.h"
+#include "dataplane/obs/metrics.h"
+
+#define PASS_NS UINT64_C(1000000000)
+// A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
+// a percent of a core, however many shards there are.
+#define PASS_NS_A_SHARD UINT64_C(400000)
+
+static uint64_t larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+static uint64_t excess(uint64_t a, uint64_t b) {
+    return a > b ? a - b : 0;
+}
+
+static bool is_among(struct node_id node, const struct node_id *nodes, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        if (node_id_equal(nodes[i], node)) { return true; }
+    }
+    return false;
+}
+
+// A member that is away is short, and adds no lag: one incident raises one alert.
+static void survey_members(const struct replica *leader, uint64_t last,
+                           const struct node_hearing *hearing, struct node_trouble *out) {
+    const struct raft_membership *members = replica_members(leader);
+    struct node_id incomplete[RAFT_MEMBERS_MAX];
+    const uint32_t incomplete_count = replica_incomplete(leader, incomplete);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_id node = members->members[i].node;
+        if (node_id_equal(node, hearing->self)) { continue; }
+        if (node_hearing_has(hearing, node) && !is_among(node, incomplete, incomplete_count)) {
+            out->replication_lag =
+                larger(out->replication_lag, excess(last, replica_match(leader, node)));
+        } else if (members->members[i].role != RAFT_LEARNER) {
+            out->voters_short++;
+        }
+    }
+}
+
+void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
+                       const struct shard_descriptor *shard, struct node_trouble *out) {
+    *out = (struct node_trouble){.leaderless = !node_health_is_led(core, hearing, shard)};
+    const struct replica *replica = replica_table_find(core->table, shard->id);
+    if (replica == NULL) { return; }
+    struct replica_frontiers at;
+    replica_frontiers(replica, &at);
+    if (at.role == RAFT_LEADER) { survey_members(replica, at.last, hearing, out); }
+    if (at.health != RAFT_WHOLE) { return; }
+    out->apply_lag = excess(at.commit, at.applied);
+    // On an idle shard `closed` rests at the ceiling, and its age says nothing.
+    if (at.closed.v != 0 && hlc_before(at.closed, at.ceiling)) {
+        out->closed_age_us = excess(node_core_wall_us(core), hlc_wall_us(at.closed));
+    }
+}
+
+static void note(struct node_shards *self, struct shard_id shard) {
+    if (self->count < NODE_SURVEY_NAMED) { self->first[self->count] = shard; }
+    self->count++;
+}
+
+struct disks {
+    uint32_t full_count;
+    uint32_t impaired_count;
+    struct node_id full[CATALOG_NODES_MAX];
+    struct node_id impaired[CATALOG_NODES_MAX];
+};
+
+static void find_disks(const struct node_core *core, struct disks *out) {
+    *out = (struct disks){0};
+    for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
+        const struct node_id node = catalog_node_at(core->catalog, i)->id;
+        const struct operations_health health = node_core_health_of(core, node);
+        if (operations_is_full(&health)) { out->full[out->full_count++] = node; }
+        if (operations_is_impaired(&health)) { out->impaired[out->impaired_count++] = node; }
+    }
+}
+
+// Returns 0 for the catalogue's shard, and for a deleted keyspace.
+static uint32_t voters_wanted(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    const struct slice start = bytes_slice(shard->start);
+    if (start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return 0; }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_shown(catalog, shard_keyspace_of(start));
+    return keyspace != NULL ? catalog_keyspace_voters(keyspace) : 0;
+}
+
+static void add_voters(struct node_survey *self, const struct shard_descriptor *shard,
+                       uint32_t wanted, const struct node_hearing *hearing,
+                       const struct disks *disks) {
+    uint32_t voters = 0;
+    uint32_t heard = 0;
+    uint32_t full = 0;
+    uint32_t impaired = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct node_id node = shard->replicas[i].node;
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        voters++;
+        if (!node_hearing_has(hearing, node)) { continue; }
+        heard++;
+        full += is_among(node, disks->full, disks->full_count);
+        impaired += is_among(node, disks->impaired, disks->impaired_count);
+    }
+    if (heard - impaired < larger(voters, wanted)) { note(&self->under_replicated, shard->id); }
+    // Full followers store entries only until their reserve is used up, which no heartbeat shows.
+    if (wanted > 0 && full > 0 && heard - full <= voters / 2) {
+        note(&self->unwritable, shard->id);
+    }
+}
+
+static void add(struct node_survey *self, const struct replica *replica,
+                const struct node_trouble *trouble) {
+    if (replica != NULL && replica_is_leader(replica)) {
+        struct node_id nodes[RAFT_MEMBERS_MAX];
+        if (replica_incomplete(replica, nodes) > 0) {
+            note(&self->incomplete, replica_shard(replica));
+        }
+        self->leaders++;
+    } else if (replica != NULL) {
+        self->followers++;
+    }
+    self->short_of_voters += trouble->voters_short > 0;
+    self->worst.replication_lag = larger(self->worst.replication_lag, trouble->replication_lag);
+    self->worst.apply_lag = larger(self->worst.apply_lag, trouble->apply_lag);
+    self->worst.closed_age_us = larger(self->worst.closed_age_us, trouble->closed_age_us);
+}
+
+// A staging keyspace is fenced under its own id, and has no clients.
+static void add_fence(struct node_survey *self, struct node_core *core,
+                      const struct shard_descriptor *shard) {
+    const struct command_fence *fence = apply_fence(core->apply, shard->id);
+    const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
+    if (fence->raised && fence->restore.id != keyspace) {
+        self->fenced_keyspace = keyspace;
+        self->fenced_by = fence->restore.id;
+    }
+    if (fence->sealed &&
+        fence->seal_version >= catalog_keyspace_by_id(core->catalog, keyspace)->version) {
+        self->sealed_keyspace = keyspace;
+    }
+}
+
+static uint64_t backup_lag_us(struct node_core *core, struct shard_id shard) {
+    const struct hlc_ts saved = apply_followed_from(core->apply, shard);
+    return saved.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(saved)) : 0;
+}
+
+static void publish(const struct node_survey *self) {
+    metrics_set(METRIC_backup_lag_seconds, NULL, (int64_t)self->backup_lag_us * 1000);
+    metrics_set(METRIC_replicas, "leader", self->leaders);
+    metrics_set(METRIC_replicas, "follower", self->followers);
+    metrics_set(METRIC_shards_without_leader, NULL,
+                self->leaderless.count + self->electing.count + self->deleted.count);
+    metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
+    metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
+    metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
+    metrics_set(METRIC_closed_timestamp_age_seconds, NULL,
+                (int64_t)self->worst.closed_age_us * 1000);
+}
+
+static void advance(struct node_survey *self, struct node_core *core, uint32_t end) {
+    struct node_hearing hearing;
+    struct disks disks;
+    node_health_hearing(core, &hearing);
+    find_disks(core, &disks);
+    const bool in_doubt = node_core_clock_status(core).in_doubt;
+    operations_audit(node_core__operations(core), self->position, end, &self->placement);
+    while (self->position < end) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
+        struct node_trouble trouble;
+        node_survey_shard(core, &hearing, shard, &trouble);
+        const uint32_t wanted = voters_wanted(core->catalog, shard);
+        if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
+            note(&self->electing, shard->id);
+        } else if (trouble.leaderless) {
+            const bool deleted = wanted == 0 && !shard_id_equal(shard->id, SHARD_CATALOG);
+            note(deleted ? &self->deleted : &self->leaderless, shard->id);
+        }
+        const struct replica *replica = replica_table_find(core->table, shard->id);
+        if (in_doubt && wanted > 0 && replica != NULL && replica_is_leader(replica)) {
+            note(&self->in_doubt, shard->id);
+        }
+        if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
+            add_fence(self, core, shard);
+            self->backup_lag_us = larger(self->backup_lag_us, backup_lag_us(core, shard->id));
+        }
+        add(self, replica, &trouble);
+        add_voters(self, shard, wanted, &hearing, &disks);
+    }
+}
+
+bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
+    const uint32_t count = catalog_shard_count(core->catalog);
+    if (self->position == 0) {
+        if (now_ns < self->due_ns) { return false; }
+        *self = (struct node_survey){.due_ns = now_ns + larger(PASS_NS, count * PASS_NS_A_SHARD)};
+    }
+    const uint32_t end = self->position + NODE_SURVEY_STEP;
+    advance(self, core, end < count ? end : count);
+    if (self->position < count) { return false; }
+    publish(self);
+    self->position = 0;
+    return true;
+}
+
+void node_survey_all(struct node_core *core, struct node_survey *out) {
+    *out = (struct node_survey){0};
+    advance(out, core, catalog_shard_count(core->catalog));
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_version.c - the cluster's version: what this node goes by, and how it is raised.
+//
+// The version is in the catalogue, and a program of the first release that meets the command which
+// raises it refuses that command and goes on: its replica of the catalogue would differ from the
+// others for ever. So no such program may be left when the command is proposed, and none may come
+// back:
+//
+//   ask      every node that counts which versions its program speaks; an old program is silent
+//   prepare  each one writes down, durably, that programs have to speak the new version to open its
+//            directory, and cuts off nodes that do not
+//   raise    the command names these nodes; with another one in the catalogue it is refused
+//
+// A node left out because it is gone for good is cut off by the second step before the third. Each
+// step may be repeated, by any node; what was prepared stays so and harms nothing. Nobody uses what
+// the version brings before the catalogue says so.
+//
+// A node goes by the version of the catalogue from when that is durable here: after a restart its
+// copy of the catalogue may be old or empty.
+
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+
+#define ASK_INTERVAL_NS UINT64_C(50000000)
+#define ASK_NS          UINT64_C(2000000000)
+#define PREPARE_NS      UINT64_C(10000000000)
+#define RAISE_NS        UINT64_C(10000000000)
+
+static uint32_t larger(uint32_t a, uint32_t b) {
+    return a > b ? a : b;
+}
+
+void node_core__version_init(struct node_core *self) {
+    const struct node_core_config *config = &self->config;
+    self->versions_kept = (struct node_versions){
+        .needed = larger(config->needed_version, config->cluster_version),
+        .known = config->cluster_version,
+    };
+    self->versions_wanted = self->versions_kept;
+    self->cluster_version = self->versions_kept.known;
+}
+
+void node_core__version_learn(struct node_core *self) {
+    const uint32_t version = catalog_cluster_version(self->catalog);
+    if (version <= self->versions_wanted.known) { return; }
+    self->versions_wanted.known = version;
+    self->versions_wanted.needed = larger(self->versions_wanted.needed, version);
+}
+
+bool node_core_versions_wanted(const struct node_core *self, struct node_versions *out) {
+    *out = self->versions_wanted;
+    return out->needed != self->versions_kept.needed || out->known != self->versions_kept.known;
+}
+
+void node_core_versions_kept(struct node_core *self, struct node_versions kept) {
+    ASSERT(kept.needed >= self->versions_kept.needed && kept.known >= self->versions_kept.known);
+    ASSERT(kept.needed >= kept.known);
+    self->versions_kept = kept;
+    self->cluster_version = kept.known;
+}
+
+uint32_t node_core_cluster_version(const struct node_core *self) {
+    return self->cluster_version;
+}
+
+// --- Asking and answering
+
+// Message: u8 is_reply, u32 version. Asked: what the node is to prepare for, 0 = nothing. Answered:
+// what it speaks, and u32 what it has prepared for.
+static void send_version(struct node_core *self, struct node_id to, bool reply, uint32_t version) {
+    buf_reset(&self->scratch);
+    struct codec_writer w;
+    codec_writer_init(&w, &self->scratch);
+    codec_put_u8(&w, reply);
+    codec_put_u32(&w, version);
+    if (reply) { codec_put_u32(&w, self->versions_kept.needed); }
+    ASSERT(w.status == STATUS_OK);
+    env_send(self->config.env, to, PEER_VERSION, buf_slice(&self->scratch));
+}
+
+static void prepare(struct node_core *self, uint32_t version) {
+    if (version > self->config.spoken_version) { return; }
+    self->versions_wanted.needed = larger(self->versions_wanted.needed, version);
+}
+
+static void take_answer(struct node_core *self, struct node_id from, uint32_t spoken,
+                        uint32_t prepared) {
+    struct node_upgrade_call *call = self->upgrade;
+    for (uint32_t i = 0; call != NULL && i < call->node_count; i++) {
+        struct node_upgrade_node *node = &call->nodes[i];
+        if (!node_id_equal(node->id, from)) { continue; }
+        node->spoken = spoken;
+        node->prepared = prepared;
+        self->upgrade_due_ns = 0;
+    }
+}
+
+enum status node_core__on_version(struct node_core *self, struct node_id from, struct slice body) {
+    struct codec_reader r;
+    codec_reader_init(&r, body);
+    const bool reply = codec_get_u8(&r) != 0;
+    const uint32_t version = codec_get_u32(&r);
+    const uint32_t prepared = reply ? codec_get_u32(&r) : 0;
+    enum status st = codec_finish(&r);
+    if (st != STATUS_OK) { return st; }
+    if (reply) {
+        take_answer(self, from, version, prepared);
+    } else {
+        prepare(self, version);
+        send_version(self, from, true, self->config.spoken_version);
+    }
+    return STATUS_OK;
+}
+
+// --- Raising
+
+static void finish(struct node_core *self, enum status status, struct slice text) {
+    struct node_upgrade_call *call = self->upgrade;
+    self->upgrade = NULL;
+    call->done(call, status, text);
+}
+
+static void add_node(struct node_upgrade_call *call, struct node_id id) {
+    bool left_out = false;
+    for (uint32_t i = 0; i < call->node_count; i++) {
+        if (node_id_equal(call->nodes[i].id, id)) { return; }
+    }
+    for (uint32_t i = 0; i < call->without_count; i++) {
+        left_out = left_out || call->without[i] == id.v;
+    }
+    ASSERT(call->node_count < CATALOG_RAISE_NODES_MAX);
+    call->nodes[call->node_count++] = (struct node_upgrade_node){.id = id, .left_out = left_out};
+}
+
+// All that stand in the catalogue, and founding members that do not yet.
+static void add_nodes(const struct node_core *self, struct node_upgrade_call *call) {
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(self->catalog, i);
+        if (node->state != CATALOG_NODE_DECOMMISSIONED) { add_node(call, node->id); }
+    }
+    struct node_id voters[SHARD_REPLICAS_MAX];
+    const uint32_t count = node_core__group(self, voters);
+    for (uint32_t i = 0; i < count; i++) {
+        add_node(call, voters[i]);
+    }
+}
+
+enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *call) {
+    if (self->upgrade != NULL) { return STATUS_FAILED_PRECONDITION; }
+    call->version = self->config.spoken_version;
+    call->step = NODE_UPGRADE_ASK;
+    call->node_count = 0;
+    call->deadline_ns = env_now(self->config.env) + ASK_NS;
+    add_nodes(self, call);
+    self->upgrade = call;
+    self->upgrade_due_ns = 0;
+    return STATUS_OK;
+}
+
+static void raised(struct router_call *router, const struct router_result *result) {
+    struct node_core *self =
+        (struct node_core *)((char *)router - offsetof(struct node_core, upgrade_call));
+    struct catalog_result decoded = {0};
+    const bool told =
+        result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) == STATUS_OK;
+    finish(self, result->status, told && decoded.detail.size > 0 ? decoded.detail : result->detail);
+}
+
+static void raise_version(struct node_core *self, uint64_t now_ns) {
+    struct node_upgrade_call *call = self->upgrade;
+    struct catalog_raise_version command = {.cluster_version = call->version};
+    for (uint32_t i = 0; i < call->node_count; i++) {
+        command.nodes[command.node_count++] = call->nodes[i].id;
+    }
+    struct codec_writer w;
+    buf_reset(&self->upgrade_payload);
+    codec_writer_init(&w, &self->upgrade_payload);
+    catalog_raise_version_encode(&w, &command);
+    ASSERT(w.status == STATUS_OK);
+    call->step = NODE_UPGRADE_RAISE;
+    self->upgrade_call = (struct router_call){
+        .kind = COMMAND_CATALOG,
+        .payload = buf_slice(&self->upgrade_payload),
+        .deadline_ns = now_ns + RAISE_NS,
+        .done = raised,
+    };
+    router_start(self->router, &self->upgrade_call);
+}
+
+// Asks again who is not there yet; true when all are.
+static bool ask_nodes(struct node_core *self, struct node_upgrade_call *call) {
+    const bool preparing = call->step == NODE_UPGRADE_PREPARE;
+    uint32_t missing = 0;
+    for (uint32_t i = 0; i < call->node_count; i++) {
+        struct node_upgrade_node *node = &call->nodes[i];
+        if (node->left_out) { continue; }
+        if (node_id_equal(node->id, self->config.self.id)) {
+            if (preparing) { prepare(self, call->version); }
+            node->spoken = self->config.spoken_version;
+            node->prepared = self->versions_kept.needed;
+        }
+        node->lacks = (preparing ? node->prepared : node->spoken) < call->version;
+        missing += node->lacks;
+        if (node->lacks && !node_id_equal(node->id, self->config.self.id)) {
+            send_version(self, node->id, false, preparing ? call->version : 0);
+        }
+    }
+    return missing == 0;
+}
+
+void node_core__version_on_time(struct node_core *self, uint64_t now_ns) {
+    struct node_upgrade_call *call = self->upgrade;
+    if (call == NULL || call->step == NODE_UPGRADE_RAISE || now_ns < self->upgrade_due_ns) {
+        return;
+    }
+    self->upgrade_due_ns = now_ns + ASK_INTERVAL_NS;
+    if (ask_nodes(self, call)) {
+        if (call->step == NODE_UPGRADE_PREPARE || MUTANT(RAISED_UNPREPARED)) {
+            raise_version(self, now_ns);
+            return;
+        }
+        call->step = NODE_UPGRADE_PREPARE;
+        call->deadline_ns = now_ns + PREPARE_NS;
+        self->upgrade_due_ns = now_ns;
+    } else if (now_ns >= call->deadline_ns) {
+        finish(self, STATUS_FAILED_PRECONDITION, SLICE_EMPTY);
+    }
+}
+
+void node_core__version_end(struct node_core *self) {
+    if (self->upgrade == NULL) { return; }
+    ASSERT(self->upgrade->step != NODE_UPGRADE_RAISE);  // the router's end has ended it
+    finish(self, STATUS_CANCELLED, SLICE_EMPTY);
+}
+
+uint64_t node_core__version_deadline(const struct node_core *self) {
+    const struct node_upgrade_call *call = self->upgrade;
+    return call == NULL || call->step == NODE_UPGRADE_RAISE ? UINT64_MAX : self->upgrade_due_ns;
+}

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
+lightcone_cc_test(
+    name = "node_watchdog_test",
+    srcs = ["node_watchdog_test.c"],
+    deps = [
+        "//controlplane/node:node_watchdog",
+        "//dataplane/base",
+    ],
+)
+
+lightcone_cc_test(
+    name = "node_version_test",
+    srcs = ["node_version_test.c"],
+    deps = [
+        "//controlplane/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/port",
+        "//dataplane/shard",
+        "//storage/engine",
+        "//storage/raftlog",
+        "//tests/sim/disk",
+    ],
+)
+
+lightcone_cc_test(
+    name = "node_split_test",
+    srcs = ["node_split_test.c"],
+    deps = [
+        "//controlplane/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//tests/sim:fleet",
+        "//tests/sim/disk",
+    ],
+)
