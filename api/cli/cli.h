@@ -68,9 +68,6 @@ struct cli {
     int write_error;         // errno of the first write to out that failed; 0 = none did
 };
 
-// Parses, runs, reports. argv[0] is the program.
-enum cli_exit cli_run(struct cli *cli, int argc, char **argv);
-
 // --- For commands
 
 // What went wrong, as people and programs want to know it. Only status or message is needed.
@@ -106,11 +103,11 @@ void cli_print_json(struct cli *cli, json_t *value);
 NODISCARD enum cli_exit cli_written(struct cli *cli);
 // Flushes out. cli_run reports a failure.
 void cli_flush(struct cli *cli);
+// Flushes out, reports a failed write, and returns the final exit code.
+enum cli_exit cli_check_written(struct cli *cli, enum cli_exit exit);
 // Appends a key or value to a line of out, and `separator`: a tab or a newline. The bytes are
 // escaped for a terminal, with --escape, and when they hold a newline or their separator.
 void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator);
-// Reports a command that does not exist, with the nearest one; verb may be NULL. CLI_USAGE.
-enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb);
 
 // --- JSON members
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `help` and `version`: what needs no cluster and no options.
 #include "api/cli/commands.h"
+#include "api/cli/dispatch.h"
 #include "api/cli/help.h"
 #include "dataplane/base/release.h"
 

@@ -5,6 +5,7 @@
 // is reported and not tried again.
 #include "api/cli/bulk.h"
 #include "api/cli/commands.h"
+#include "api/cli/dispatch.h"
 #include "api/cli/lifetime.h"
 #include "api/cli/line_editor.h"
 #include "api/cli/lines.h"

@@ -2,6 +2,7 @@
 // The table of commands is complete and consistent; help and completion show all of it.
 #include "api/cli/commands.h"
 
+#include "api/cli/dispatch.h"
 #include "dataplane/base/mem.h"
 
 #include <setjmp.h>

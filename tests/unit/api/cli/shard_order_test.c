@@ -3,6 +3,7 @@
 #include "api/cli/shard_order.h"
 
 #include "api/cli/commands.h"
+#include "api/cli/dispatch.h"
 #include "dataplane/base/mem.h"
 
 #include <setjmp.h>

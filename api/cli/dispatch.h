@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// dispatch.h - parses a command line and runs the command that it names.
+// Invariants: a command runs only with valid options and a valid number of operands.
+// Ownership:  the arguments and the streams of `cli` are borrowed.
+// Thread:     one, from start to end.
+// See:        api/cli/README.md; tests/unit/api/cli/cli_test.c
+#pragma once
+
+#include "api/cli/cli.h"
+
+// Parses, runs, reports. argv[0] is the program.
+enum cli_exit cli_run(struct cli *cli, int argc, char **argv);
+// Reports a command that does not exist, with the nearest one; verb may be NULL. CLI_USAGE.
+enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb);
