@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/access_show.h"
 
-#include "api/cli/text.h"
+#include "api/cli/base/text.h"
 
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 // See:        api/cli/README.md; tests/e2e/grant_test.py
 #pragma once
 
-#include "api/cli/cli.h"
+#include "api/cli/base/cli.h"
 #include "api/proto/lightcone.pb-c.h"
 
 // Returns "reader" and so on; NULL for no role, "unknown" for one of a later release.

@@ -5,7 +5,7 @@
 // pause is therefore reported beside the percentiles.
 #include "api/cli/bench.h"
 
-#include "api/cli/progress.h"
+#include "api/cli/base/progress.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"

@@ -7,7 +7,7 @@
 // See:        api/cli/command_bench.c
 #pragma once
 
-#include "api/cli/journal.h"
+#include "api/cli/formats/journal.h"
 #include "api/client/lightcone.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/histogram.h"

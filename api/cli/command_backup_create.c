@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup_call.h"
-#include "api/cli/backup_cluster.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_cluster.h"
 #include "api/cli/commands.h"
 
 #include <string.h>

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The store is the only state. Every attempt finds its starting point there, so a retry and a
 // restart after a crash take the same path.
-#include "api/cli/backup_call.h"
-#include "api/cli/backup_create.h"
-#include "api/cli/backup_follow.h"
-#include "api/cli/backup_origin.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/backup_follow.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/interrupt.h"
-#include "api/cli/retain.h"
-#include "api/cli/text.h"
+#include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
 
 #include <inttypes.h>

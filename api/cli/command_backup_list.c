@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads only manifests and file names, and needs no cluster.
-#include "api/cli/backup_cluster.h"
-#include "api/cli/backup_json.h"
-#include "api/cli/backup_log.h"
+#include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/text.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

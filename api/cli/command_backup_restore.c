@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
-#include "api/cli/backup_advice.h"
-#include "api/cli/backup_cluster.h"
-#include "api/cli/backup_origin.h"
-#include "api/cli/backup_records.h"
-#include "api/cli/backup_replace.h"
-#include "api/cli/backup_replay.h"
-#include "api/cli/backup_resume.h"
+#include "api/cli/backup/backup_advice.h"
+#include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_replace.h"
+#include "api/cli/backup/backup_replay.h"
+#include "api/cli/backup/backup_resume.h"
 #include "api/cli/commands.h"
-#include "api/cli/read_options.h"
+#include "api/cli/session/read_options.h"
 
 #include <string.h>
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
-#include "api/cli/backup_cluster.h"
-#include "api/cli/backup_folder.h"
-#include "api/cli/backup_json.h"
-#include "api/cli/backup_live.h"
-#include "api/cli/backup_origin.h"
-#include "api/cli/backup_records.h"
-#include "api/cli/backup_replay.h"
+#include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_replay.h"
+#include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/commands.h"
 
 #include <string.h>

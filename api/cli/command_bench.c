@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prepares the keyspace, loads the keys that reads will ask for, runs the loop, reports.
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/bench.h"
-#include "api/cli/bulk.h"
+#include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
-#include "api/cli/journal.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/journal.h"
+#include "api/cli/session/session.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The commands around api/cert. Each lists the certificates that it made, and says what is next.
 #include "api/cert/cert.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"
 

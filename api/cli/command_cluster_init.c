@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Speaks to one address directly: before there is a cluster there is no map to route by.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 #include <time.h>
 

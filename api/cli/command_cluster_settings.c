@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 #include <string.h>
 

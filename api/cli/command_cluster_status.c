@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Speaks to one address directly, so that it answers for a node that belongs to no cluster, too.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/findings.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rebuilds a cluster from a lone survivor. The node plans and does the work, so the CLI may be
 // interrupted at any time.
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
-#include "api/cli/progress.h"
-#include "api/cli/text.h"
+#include "api/cli/session/operation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Raises the cluster's version; any node will do.
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/shard_order.h"
+#include "api/cli/session/session.h"
+#include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
 

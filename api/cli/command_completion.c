@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion bash`: a script with the table of commands written out as words. It asks no cluster,
 // so that the tab key never waits for a network.
+#include "api/cli/base/text.h"
 #include "api/cli/outline.h"
-#include "api/cli/text.h"
 
 #include <string.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each source of the page is a command of this program, run as a process of its own: so it shows
 // what the user would see, reads renewed certificates, and can be ended while it waits for a node.
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/interrupt.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/session.h"
 #include "api/console/console.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Down keeps the data; only --wipe deletes it.
 #include "api/cli/commands.h"
+#include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_ask.h"
-#include "api/cli/dev_relay.h"
 
 #include <inttypes.h>
 

@@ -4,13 +4,13 @@
 // order, later ones in the order in which the catalogue registers them. A step that fails leaves
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
 #include "api/cert/cert.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/dev/dev_ports.h"
+#include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_ask.h"
-#include "api/cli/dev_ports.h"
-#include "api/cli/dev_relay.h"
-#include "api/cli/lines.h"
-#include "api/cli/progress.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/lines.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // How a key came to its value: its versions from the leader of its shard, newest first.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/session.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Changes the policy, the retention, the ttl or the name of a keyspace; the cluster does the rest.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/operation.h"
 #include "api/cli/policy.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/operation.h"
 
 #include <string.h>
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cuts come from the spread of ordinary text (--shards), from keys on the
 // line (--split-at), or from the keys of a file that is about to be imported (--sample).
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
+#include "api/cli/formats/rows_file.h"
+#include "api/cli/formats/sample.h"
 #include "api/cli/policy.h"
-#include "api/cli/rows_file.h"
-#include "api/cli/sample.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/session.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"

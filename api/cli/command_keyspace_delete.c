@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Deletes a keyspace, takes that back, or ends the time in which it can be taken back.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/operation.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Both forms are gathered in one pass over the answer.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/session.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/session.h"
 #include "api/cli/shard_walk.h"
-#include "api/cli/text.h"
 
 #include <inttypes.h>
 

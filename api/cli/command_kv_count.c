@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counts on the nodes: no key travels.
 #include "api/cli/commands.h"
-#include "api/cli/range.h"
+#include "api/cli/session/range.h"
 
 #include <inttypes.h>
 

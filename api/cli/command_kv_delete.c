@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A deletion is a commit like any other: it has a timestamp and an id, also when there was nothing.
-#include "api/cli/bulk.h"
+#include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/write.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key order, one line a row, the same bytes each time: two exports can be compared with diff.
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/output.h"
-#include "api/cli/progress.h"
-#include "api/cli/range.h"
-#include "api/cli/rows.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/output.h"
+#include "api/cli/formats/rows.h"
+#include "api/cli/session/range.h"
 #include "dataplane/base/cluster_version.h"
 
 #include <errno.h>

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // `kv get` and `kv members`.
 // The value alone goes to out, so that it can be captured; version and certificate are remarks.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/elements.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/read_options.h"
-#include "api/cli/text.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/read_options.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <string.h>

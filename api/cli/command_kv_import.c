@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes a file in many commits. Rows that were imported before a failure stay. Running the import
 // again is safe: each row replaces what its key holds, a counter too.
-#include "api/cli/bulk.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/progress.h"
-#include "api/cli/rows_file.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/rows_file.h"
+#include "api/cli/session/lifetime.h"
 #include "dataplane/base/checksum.h"
 
 #include <inttypes.h>

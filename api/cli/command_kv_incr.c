@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A typed write: increments of many clients at once do not conflict with each other.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/text.h"
 #include "api/cli/write.h"
 
 #include <inttypes.h>

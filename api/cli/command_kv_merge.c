@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `kv add`, `kv remove` and `kv register`: typed writes of sets and registers.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/text.h"
 #include "api/cli/write.h"
 
 static enum cli_exit take_value(struct cli *cli, struct buf *out) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values from the line cannot hold NUL and keys on it are escaped; --value-file takes any bytes.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/text.h"
+#include "api/cli/session/lifetime.h"
 #include "api/cli/write.h"
 
 #include <errno.h>

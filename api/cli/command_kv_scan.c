@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows are printed as they come: a scan may be longer than memory, in JSON too.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/range.h"
-#include "api/cli/rows.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/rows.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/range.h"
 
 #include <inttypes.h>
 

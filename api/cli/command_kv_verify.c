@@ -2,12 +2,12 @@
 // Reads back what a journal says was acknowledged. Reads go in waves: a wave is sent as a whole,
 // and the next one begins when all of it was answered, which keeps the memory bounded and the order
 // of reports that of the journal.
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/journal.h"
-#include "api/cli/lines.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/journal.h"
+#include "api/cli/formats/lines.h"
+#include "api/cli/session/session.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

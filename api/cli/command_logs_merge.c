@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each file is in order already, so the merge holds one line of each, whatever their sizes.
+#include "api/cli/base/moment.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lines.h"
-#include "api/cli/moment.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/lines.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes nodes out of the cluster for good.
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
+#include "api/cli/session/operation.h"
 
 static enum cli_exit run(struct cli *cli) {
     const bool wait = args_flag(&cli->args, "wait");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drains nodes before they are stopped, and takes that back.
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
+#include "api/cli/session/operation.h"
 
 static enum cli_exit run_drain(struct cli *cli) {
     return operation_order_nodes(

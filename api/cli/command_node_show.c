@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node answers for itself only; the client library sends the call to its address.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node thinks of its clock: it answers for itself only. Without an operand, all nodes are
 // asked, a line each.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows what the cluster has still to do and what that waits for, and takes orders back.
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
+#include "api/cli/session/operation.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Skips an effect, and sends back or drops dead letters: one, those of a key, or all, page by page.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/keyset.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/formats/keyset.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 #include <time.h>

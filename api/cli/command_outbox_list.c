@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalogue names the topics, and the leaders count what waits. Topics whose shards cannot
 // count are listed without figures.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 #include <string.h>

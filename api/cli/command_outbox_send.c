@@ -2,11 +2,11 @@
 // A consumer that hands its deliveries to a sink. While the receiver is down, the sender leaves the
 // topic to others for a growing pause, and returns with room for one effect until that gets
 // through.
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
-#include "api/cli/interrupt.h"
-#include "api/cli/progress.h"
-#include "api/cli/session.h"
-#include "api/cli/sink.h"
+#include "api/cli/session/session.h"
+#include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

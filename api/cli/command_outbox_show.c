@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks for one effect more than it shows, to tell whether the list is cut short.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/range.h"
-#include "api/cli/text.h"
+#include "api/cli/session/range.h"
 
 enum { PAGE_EFFECTS = 1000 };
 

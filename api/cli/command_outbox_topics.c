@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics are entries of the catalogue: no shard is asked.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 
 static enum cli_exit run_create(struct cli *cli) {
     struct session session;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pins lie in the shards. The list joins those of one id.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/retain.h"
-#include "api/cli/text.h"
+#include "api/cli/session/retain.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

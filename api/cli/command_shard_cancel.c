@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/admin_json.h"
 #include "api/cli/commands.h"
-#include "api/cli/shard_order.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Adds up the samples of all nodes, once by shard and once by key.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 

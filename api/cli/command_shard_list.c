@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists shards as the node that is asked knows them.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/session.h"
 #include "api/cli/shard_walk.h"
 #include "api/cli/shard_worst.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 

@@ -2,7 +2,7 @@
 // `place` with one node exchanged for another; the epoch of the members that were looked at goes
 // with the order, so that two people cannot undo each other unknowingly.
 #include "api/cli/commands.h"
-#include "api/cli/shard_order.h"
+#include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
 

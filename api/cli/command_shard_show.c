@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Frontiers side by side. The ages of closed timestamps are taken against the cluster's clock, as
 // the node that answers sees it, not against this machine's.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/retain.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/retain.h"
+#include "api/cli/session/session.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys are cut from the right, so that the shard that was named holds all that are still to come.
+#include "api/cli/base/table.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/table.h"
-#include "api/cli/text.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 #include <poll.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/commands.h"
-#include "api/cli/shard_order.h"
+#include "api/cli/session/shard_order.h"
 
 static enum cli_exit run(struct cli *cli) {
     uint64_t shard = 0;

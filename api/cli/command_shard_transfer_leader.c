@@ -2,8 +2,8 @@
 // Only the leader can hand over, so the call goes to the node that `shard show` names; whoever
 // leads by then corrects us once.
 #include "api/cli/commands.h"
-#include "api/cli/fitness.h"
-#include "api/cli/shard_order.h"
+#include "api/cli/session/fitness.h"
+#include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
 #include <time.h>

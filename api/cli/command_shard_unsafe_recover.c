@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovers shards whose majority is lost. A run plans for each shard; one token stands for all the
 // plans, and only a run that is given this token orders anything.
-#include "api/cli/admin_json.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
-#include "api/cli/progress.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/operation.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 

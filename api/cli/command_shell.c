@@ -3,15 +3,15 @@
 // program's name in front. Outside of begin and commit each statement is a transaction of its own,
 // tried again by itself; inside, what was read may have been used by the person, so a conflict
 // is reported and not tried again.
-#include "api/cli/bulk.h"
+#include "api/cli/base/text.h"
+#include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
-#include "api/cli/lifetime.h"
+#include "api/cli/formats/lines.h"
 #include "api/cli/line_editor.h"
-#include "api/cli/lines.h"
-#include "api/cli/session.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/session.h"
 #include "api/cli/statement.h"
-#include "api/cli/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes, revokes and lists tokens. A new token alone goes to out, so that a script can take it.
 #include "api/cli/access_show.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/operation.h"
-#include "api/cli/text.h"
+#include "api/cli/session/operation.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -4,9 +4,9 @@
 //
 // A column a node, as long as they fit; the text of an event may run on to the right, where its
 // line has nothing else. With more nodes than fit, or wide ones, the node stands before the event.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/hlc/hlc.h"

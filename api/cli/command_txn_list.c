@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every leader knows what is prepared on its shards, every gateway what it drives: all are asked,
 // and put together here.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 

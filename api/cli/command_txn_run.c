@@ -2,12 +2,12 @@
 // The whole file is one transaction, tried again when it meets others: statements of the shell, a
 // line each. What its reads bring is kept and printed once it is committed: an earlier try
 // may have read something else.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/lines.h"
-#include "api/cli/session.h"
+#include "api/cli/formats/lines.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/session.h"
 #include "api/cli/statement.h"
-#include "api/cli/text.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exit code 0 says that the outcome is known, whichever it is; 3 that it is not: prepared and on
 // its way, or never heard of, which a copy of the request may still change.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 

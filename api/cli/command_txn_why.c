@@ -2,9 +2,9 @@
 // Why a transaction has not ended, or how it did: what every node knows of it, put together by
 // shard. Which shards it touches is in what it prepared anywhere; once it is resolved everywhere,
 // only the records tell.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Opens the watch before the scan, whose timestamp it tells. Each batch of changes is flushed at
 // once.
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/interrupt.h"
-#include "api/cli/lifetime.h"
-#include "api/cli/range.h"
-#include "api/cli/text.h"
+#include "api/cli/session/lifetime.h"
+#include "api/cli/session/range.h"
 #include "api/client/lightcone_stream.h"
 
 enum { WAIT_MS = 100, UNTIL_INTERVAL_MS = 500 };

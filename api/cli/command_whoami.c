@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows as which user a node knows the caller, and what that user may do.
 #include "api/cli/access_show.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session.h"
-#include "api/cli/text.h"
+#include "api/cli/session/session.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,10 +2,10 @@
 // A stopped process (SIGSTOP) keeps its port open and never answers: it is not asked at all.
 #include "api/cli/dev_ask.h"
 
-#include "api/cli/dev_relay.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_trips.h"
-#include "api/cli/progress.h"
-#include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>

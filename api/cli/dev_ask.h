@@ -6,8 +6,8 @@
 // See:        api/cli/command_dev_up.c
 #pragma once
 
-#include "api/cli/dev_cluster.h"
-#include "api/cli/session.h"
+#include "api/cli/dev/dev_cluster.h"
+#include "api/cli/session/session.h"
 
 // A node waits for its peers before it tells the cluster's status, and longer for distant ones.
 enum { DEV_STATUS_MS = 3000 };

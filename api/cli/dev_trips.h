@@ -7,8 +7,8 @@
 // See:        docs/DEVELOPMENT.md; tests/e2e/dev_distance_test.py
 #pragma once
 
-#include "api/cli/dev_cluster.h"
-#include "api/cli/session.h"
+#include "api/cli/dev/dev_cluster.h"
+#include "api/cli/session/session.h"
 
 // What each node says of itself, by its place in the cluster; NULL when it did not answer.
 struct dev_shows {

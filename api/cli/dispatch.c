@@ -5,9 +5,9 @@
 // global meaning is still to be had in front.
 #include "api/cli/dispatch.h"
 
+#include "api/cli/base/suggest.h"
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
-#include "api/cli/suggest.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>

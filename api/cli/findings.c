@@ -2,7 +2,7 @@
 // The nodes decide what is wrong and how severe it is; this file only orders their findings.
 #include "api/cli/findings.h"
 
-#include "api/cli/cli.h"
+#include "api/cli/base/cli.h"
 
 #include <string.h>
 

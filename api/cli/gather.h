@@ -8,7 +8,7 @@
 // See:        api/cli/README.md
 #pragma once
 
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 struct gather_answer {
     uint32_t node;

@@ -3,7 +3,7 @@
 // what all candidates have in common, or listed.
 #include "api/cli/line_editor.h"
 
-#include "api/cli/text.h"
+#include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 
 #include <histedit.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The streams and the terminal; everything else is cli_run.
-#include "api/cli/cli.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/dispatch.h"
 #include "api/daemon/process.h"
 

@@ -6,7 +6,7 @@
 // See:        docs/OPERATIONS.md "Placement"; tests/e2e/keyspace_test.py
 #pragma once
 
-#include "api/cli/operation.h"
+#include "api/cli/session/operation.h"
 
 #define POLICY_OPTIONS                                                                          \
     {.name = "voters",                                                                          \

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalogue does not record leaders, and a node's hints may be stale, so each shard is asked.
-#include "api/cli/fitness.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/policy.h"
-#include "api/cli/progress.h"
+#include "api/cli/session/fitness.h"
 #include "api/cli/shard_walk.h"
 
 #include <inttypes.h>

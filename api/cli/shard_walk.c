@@ -2,7 +2,7 @@
 // Page after page, because a cluster may have more shards than fit a message.
 #include "api/cli/shard_walk.h"
 
-#include "api/cli/text.h"
+#include "api/cli/base/text.h"
 
 enum { PAGE_SHARDS = 1000 };
 

@@ -6,7 +6,7 @@
 // See:        api/cli/README.md; tests/e2e/keyspace_test.py
 #pragma once
 
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 typedef void (*shard_walk_fn)(void *ctx, const Lightcone__V1__Shard *shard);
 // A keyspace of NULL stands for all.

@@ -3,8 +3,8 @@
 // those that are short of voters, then the rest by the longest of their delays.
 #include "api/cli/shard_worst.h"
 
+#include "api/cli/base/text.h"
 #include "api/cli/gather.h"
-#include "api/cli/text.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 

@@ -6,7 +6,7 @@
 // See:        docs/MONITORING.md "Hot keys and slow shards"; tests/e2e/heat_test.py
 #pragma once
 
-#include "api/cli/cli.h"
+#include "api/cli/base/cli.h"
 
 // Reads the operand KEYSPACE and the option --limit.
 enum cli_exit shard_worst_run(struct cli *cli);

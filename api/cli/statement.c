@@ -3,9 +3,9 @@
 // need them use a client library.
 #include "api/cli/statement.h"
 
-#include "api/cli/args.h"
+#include "api/cli/base/args.h"
+#include "api/cli/base/text.h"
 #include "api/cli/elements.h"
-#include "api/cli/text.h"
 #include "dataplane/base/assert.h"
 
 #include <errno.h>

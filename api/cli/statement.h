@@ -8,8 +8,8 @@
 // See:        api/cli/README.md "The shell"; tests/unit/api/cli/statement_test.c
 #pragma once
 
-#include "api/cli/lifetime.h"
-#include "api/cli/suggest.h"
+#include "api/cli/base/suggest.h"
+#include "api/cli/session/lifetime.h"
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/err.h"
 

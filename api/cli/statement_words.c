@@ -2,9 +2,9 @@
 // Cuts a line into words, much as a Unix shell does. Where that would change what people mean as
 // data, the bytes stay: in JSON, and at a quote within a word that is an apostrophe or has no
 // partner.
-#include "api/cli/json_text.h"
+#include "api/cli/base/json_text.h"
+#include "api/cli/base/text.h"
 #include "api/cli/statement.h"
-#include "api/cli/text.h"
 
 #include <ctype.h>
 #include <string.h>

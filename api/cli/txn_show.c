@@ -2,7 +2,7 @@
 // Nodes speak of full keys, whose first four bytes name the keyspace; people speak of names.
 #include "api/cli/txn_show.h"
 
-#include "api/cli/text.h"
+#include "api/cli/base/text.h"
 #include "dataplane/shard/shard.h"
 
 #include <inttypes.h>

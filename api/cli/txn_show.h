@@ -8,7 +8,7 @@
 #pragma once
 
 #include "api/cli/gather.h"
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 // Keyspaces by their ids; without an answer, ids stand for them.
 struct txn_show_names {

@@ -3,7 +3,7 @@
 // and can ask, or repeat the very same commit.
 #include "api/cli/write.h"
 
-#include "api/cli/text.h"
+#include "api/cli/base/text.h"
 
 #include <inttypes.h>
 #include <string.h>

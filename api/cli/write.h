@@ -7,7 +7,7 @@
 // See:        api/cli/command_kv_put.c, api/cli/command_kv_delete.c, api/cli/command_kv_incr.c
 #pragma once
 
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 // write_run fills in the keys and the value.
 struct write {

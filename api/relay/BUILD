@@ -11,7 +11,7 @@ lightcone_cc_library(
         "relay_link.h",
     ],
     hdrs = ["relay.h"],
-    visibility = ["//api/cli:__pkg__"],
+    visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//dataplane/base",
         "//dataplane/codec",

@@ -12,7 +12,7 @@ load("//tests/harness:defs.bzl", "script_test")
         exclude = ["*_test.py"],
     ) + [
         "//:clients",
-        "//api/cli:cli.h",
+        "//api/cli/base:cli.h",
         "//api/cli:lightcone",
         "//api/client/public:include/lightcone.h",
         "//api/client/public:liblightcone.so.0",

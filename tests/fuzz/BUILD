@@ -18,8 +18,8 @@ lightcone_cc_library(
     hdrs = ["fuzz.h"],
     deps = [
         "//api/cli",
-        "//api/cli:rows",
-        "//api/cli:text",
+        "//api/cli/formats",
+        "//api/cli/base",
         "//api/data",
         "//api/node:config",
         "//api/node:identity",

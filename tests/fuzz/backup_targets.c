@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a backup's store returns. Each input is read with and without a key.
-#include "api/cli/backup_segment.h"
-#include "api/cli/s3_xml.h"
-#include "api/cli/text.h"
+#include "api/cli/backup/format/backup_segment.h"
+#include "api/cli/backup/store/s3_xml.h"
+#include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/codec/codec.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What people write: the configuration, files that the command reads, statements, and single values
 // on a line. And the small files of a node, whose checksum is put right here.
-#include "api/cli/args.h"
-#include "api/cli/journal.h"
-#include "api/cli/moment.h"
-#include "api/cli/rows.h"
-#include "api/cli/secrets.h"
+#include "api/cli/base/args.h"
+#include "api/cli/base/moment.h"
+#include "api/cli/base/text.h"
+#include "api/cli/formats/journal.h"
+#include "api/cli/formats/rows.h"
+#include "api/cli/formats/secrets.h"
 #include "api/cli/statement.h"
-#include "api/cli/text.h"
 #include "api/node/config.h"
 #include "api/node/identity.h"
 #include "api/node/node_mark.h"

@@ -7,8 +7,8 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     name = name,
     srcs = [name + ".c"],
     deps = [
-        "//api/cli:rows",
-        "//api/cli:text",
+        "//api/cli/formats",
+        "//api/cli/base",
         "//dataplane/base",
     ],
 ) for name in [
@@ -50,7 +50,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     name = name,
     srcs = [name + ".c"],
     deps = [
-        "//api/cli:dev",
+        "//api/cli/dev",
         "//api/node:config",
         "//dataplane/base",
     ],

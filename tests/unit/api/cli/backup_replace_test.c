@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of an in-place restore that need no cluster.
-#include "api/cli/backup_keys.h"
-#include "api/cli/backup_locks.h"
-#include "api/cli/backup_plan.h"
+#include "api/cli/backup/backup_keys.h"
+#include "api/cli/backup/backup_locks.h"
+#include "api/cli/backup/backup_plan.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

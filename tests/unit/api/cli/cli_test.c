@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whole lines without a server: what goes where, and which exit code.
-#include "api/cli/cli.h"
+#include "api/cli/base/cli.h"
 
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"

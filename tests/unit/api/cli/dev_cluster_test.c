@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The state of a development cluster: planned, saved, found again, wiped; and its configurations,
 // read by the node's own reader.
-#include "api/cli/dev_cluster.h"
+#include "api/cli/dev/dev_cluster.h"
 
-#include "api/cli/dev_region.h"
+#include "api/cli/dev/dev_region.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys seen before.
-#include "api/cli/keyset.h"
+#include "api/cli/formats/keyset.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

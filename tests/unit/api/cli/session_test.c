@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Addresses as they are typed.
-#include "api/cli/session.h"
+#include "api/cli/session/session.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

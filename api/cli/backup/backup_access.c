@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_access.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/session/operation.h"
+#include "dataplane/base/cluster_version.h"
+
+enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
+    if (!backup_has_version(session, CLUSTER_VERSION_9)) { return STATUS_OK; }
+    const Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
+    Lightcone__V1__GrantListResponse *list =
+        backup_call(session, BACKUP_CALL("GrantList", grant_list, request), err);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_grants; i++) {
+        const Lightcone__V1__Grant *it = list->grants[i];
+        if (it->keyspace_id != session->keyspace) { continue; }
+        json_t *prefix = backup_json_from_bytes(slice_make(it->prefix.data, it->prefix.len));
+        (void)json_array_append_new(grants, json_pack("{s:s,s:i,s:o}", "user", it->user, "role",
+                                                      (int)it->role, "prefix", prefix));
+    }
+    backup_call_free(list);
+    return STATUS_OK;
+}
+
+enum status backup_grants_add(const struct session *session, const json_t *grants,
+                              const char *keyspace, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    enum status st = STATUS_OK;
+    operation_name_operator(by);
+    if (!backup_has_version(session, CLUSTER_VERSION_9)) { return st; }  // it has no users
+    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(grants, i);
+        struct bytes *prefix = backup_json_bytes(json_object_get(it, "prefix"));
+        Lightcone__V1__GrantAddRequest request = LIGHTCONE__V1__GRANT_ADD_REQUEST__INIT;
+        request.user = (char *)backup_json_text(it, "user");
+        request.role = (Lightcone__V1__Role)backup_json_number(it, "role");
+        request.prefix = (ProtobufCBinaryData){prefix->size, prefix->data};
+        request.by = by;
+        if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
+            request.keyspace = (char *)keyspace;
+        }
+        st = backup_call_only(session, BACKUP_CALL("GrantAdd", grant_add, request), err);
+        bytes_unref(prefix);
+    }
+    return st;
+}
+
+enum status backup_tokens_read(const struct session *session, json_t *tokens, struct err *err) {
+    Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
+    request.hashes = true;
+    Lightcone__V1__TokenListResponse *list =
+        backup_call(session, BACKUP_CALL("TokenList", token_list, request), err);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        const Lightcone__V1__Token *it = list->tokens[i];
+        json_t *hash = backup_json_from_bytes(slice_make(it->sha256.data, it->sha256.len));
+        (void)json_array_append_new(
+            tokens,
+            json_pack("{s:o,s:s,s:o,s:o}", "id", backup_json_from_number(it->id), "user", it->user,
+                      "expires", backup_json_from_number(it->expires), "sha256", hash));
+    }
+    backup_call_free(list);
+    return STATUS_OK;
+}
+
+static enum status add_token(const struct session *session, const json_t *saved, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    struct bytes *hash = backup_json_bytes(json_object_get(saved, "sha256"));
+    Lightcone__V1__Token token = LIGHTCONE__V1__TOKEN__INIT;
+    Lightcone__V1__TokenCreateRequest request = LIGHTCONE__V1__TOKEN_CREATE_REQUEST__INIT;
+    operation_name_operator(by);
+    token.id = backup_json_number(saved, "id");
+    token.user = (char *)backup_json_text(saved, "user");
+    token.expires = backup_json_number(saved, "expires");
+    token.sha256 = (ProtobufCBinaryData){hash->size, hash->data};
+    token.by = by;
+    request.restore = &token;
+    const enum status st =
+        backup_call_only(session, BACKUP_CALL("TokenCreate", token_create, request), err);
+    bytes_unref(hash);
+    return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
+}
+
+static bool contains(const json_t *array, const json_t *item) {
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (json_equal(json_array_get(array, i), item)) { return true; }
+    }
+    return false;
+}
+
+enum status backup_tokens_add(const struct session *session, const json_t *tokens, json_t *skipped,
+                              struct err *err) {
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < json_array_size(tokens) && st == STATUS_OK; i++) {
+        st = add_token(session, json_array_get(tokens, i), err);
+    }
+    json_t *held = json_array();
+    if (st == STATUS_OK) { st = backup_tokens_read(session, held, err); }
+    for (size_t i = 0; i < json_array_size(tokens) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(tokens, i);
+        if (contains(held, it)) { continue; }
+        (void)json_array_append_new(skipped, json_pack("{s:I,s:s}", "id",
+                                                       (json_int_t)backup_json_number(it, "id"),
+                                                       "user", backup_json_text(it, "user")));
+    }
+    json_decref(held);
+    return st;
+}

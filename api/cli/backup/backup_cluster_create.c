@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+// All keyspaces are pinned first, and the largest of their timestamps becomes that of every backup.
+#include "api/cli/backup/backup_access.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/plural.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#define STAGING_NAMES "restoring-*-????????"
+#define RENEW_NS      (UINT64_C(3600) * 1000000000)
+
+struct saving {
+    struct cli *cli;
+    const struct backup_create *order;
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    json_t *cluster;
+    json_t *keyspaces;  // a field of it
+    uint64_t pin;
+    uint64_t timestamp;
+    json_t *backups;   // for the report
+    bool unavailable;  // a keyspace did not answer its pin
+    struct err err;
+};
+
+static struct session session_of(const struct saving *self, size_t place) {
+    struct session session = *self->order->session;
+    session.keyspace = (uint32_t)backup_json_number(json_array_get(self->keyspaces, place), "id");
+    return session;
+}
+
+static const char *name_of(const struct saving *self, size_t place) {
+    return backup_json_text(json_array_get(self->keyspaces, place), "name");
+}
+
+static const struct backup_manifest *saved_before(const struct saving *self, size_t place) {
+    return backup_cluster_member(self->order->shelf, self->cluster,
+                                 json_array_get(self->keyspaces, place));
+}
+
+// Takes over the object, which may be NULL.
+static void adopt(struct saving *self, json_t *cluster) {
+    json_decref(self->cluster);
+    self->cluster = cluster;
+    self->keyspaces = json_object_get(cluster, "keyspaces");
+    self->pin = backup_json_number(cluster, "pin");
+    self->timestamp = backup_json_number(cluster, "timestamp");
+}
+
+// --- Pins
+
+// Pins the keyspaces that have yet to be saved, and chooses the timestamp if there is none.
+static enum status pin_from(struct saving *self, size_t first) {
+    const uint64_t at = self->timestamp;
+    enum status st = STATUS_OK;
+    for (size_t i = first; i < json_array_size(self->keyspaces) && st == STATUS_OK; i++) {
+        if (saved_before(self, i) != NULL) { continue; }
+        struct session session = session_of(self, i);
+        session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, i)};
+        struct backup_manifest moment = {
+            .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
+        // A deleted keyspace would still take a pin.
+        if (at != 0) { st = backup_describe(&session, &moment, &self->err); }
+        if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
+        if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, i)); }
+        self->unavailable = backup_is_unavailable(st);
+        self->pin = moment.pin;
+        if (moment.timestamp > self->timestamp) { self->timestamp = moment.timestamp; }
+        backup_manifest_deinit(&moment);
+    }
+    return st;
+}
+
+// A pin that cannot be released expires.
+static void give_up(struct saving *self) {
+    for (size_t i = 0; i < json_array_size(self->keyspaces) && self->pin != 0; i++) {
+        const struct session session = session_of(self, i);
+        (void)!retain_release(&session, self->pin, &(struct err){0});
+    }
+    adopt(self, NULL);
+}
+
+// --- The beginning
+
+static enum status list_keyspaces(struct saving *self) {
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list = backup_call(
+        self->order->session, BACKUP_CALL("KeyspaceList", keyspace_list, request), &self->err);
+    if (list == NULL) { return self->err.status; }
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (fnmatch(STAGING_NAMES, it->name, 0) == 0) {
+            cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
+            continue;
+        }
+        (void)json_array_append_new(
+            self->keyspaces, json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name));
+    }
+    backup_call_free(list);
+    if (json_array_size(self->keyspaces) > 0) { return STATUS_OK; }
+    return err_set(&self->err, STATUS_NOT_FOUND, "the cluster has no keyspace");
+}
+
+static enum status read_catalog(struct saving *self) {
+    const struct session *session = self->order->session;
+    const Lightcone__V1__ClusterSettingsRequest request =
+        LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+    Lightcone__V1__ClusterSettingsResponse *list =
+        backup_call(session, BACKUP_CALL("ClusterSettings", cluster_settings, request), &self->err);
+    if (list == NULL) { return self->err.status; }
+    for (size_t i = 0; i < list->n_settings; i++) {
+        const Lightcone__V1__Setting *it = list->settings[i];
+        if (strcmp(it->value, it->default_value) != 0) {
+            cli_json_string(json_object_get(self->cluster, "settings"), it->name, it->value);
+        }
+    }
+    backup_call_free(list);
+    const enum status st =
+        backup_grants_read(session, json_object_get(self->cluster, "grants"), &self->err);
+    if (st != STATUS_OK) { return st; }
+    if (backup_has_version(session, CLUSTER_VERSION_TOKEN_RESTORE)) {
+        return backup_tokens_read(session, json_object_get(self->cluster, "tokens"), &self->err);
+    }
+    cli_warn(self->cli, "warning: tokens are not saved below cluster version 11");
+    return STATUS_OK;
+}
+
+static enum status begin_anew(struct saving *self) {
+    char id[BACKUP_ID_SIZE];
+    adopt(self,
+          json_pack("{s:i,s:s,s:[],s:{},s:[],s:[]}", "format", BACKUP_FORMAT_PLAIN, "cluster_id",
+                    self->cluster_id, "keyspaces", "settings", "grants", "tokens"));
+    enum status st = list_keyspaces(self);
+    if (st == STATUS_OK) { st = pin_from(self, 0); }
+    if (st == STATUS_OK) { st = read_catalog(self); }
+    backup_id_make(BACKUP_CLUSTER_PREFIX "all", self->timestamp, self->pin, id);
+    cli_json_string(self->cluster, "id", id);
+    cli_json_timestamp(self->cluster, "timestamp", self->timestamp);
+    (void)json_object_set_new(self->cluster, "pin", backup_json_from_number(self->pin));
+    if (st == STATUS_OK) {
+        st = backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
+    }
+    if (st != STATUS_OK) { give_up(self); }
+    return st;
+}
+
+// Leaves self->cluster NULL if there is nothing to continue.
+static enum status resume(struct saving *self) {
+    json_t *list = json_array();
+    if (backup_cluster_list(self->order->shelf, list, &self->err) != STATUS_OK) {
+        cli_warn(self->cli, "%s", self->err.message);
+    }
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *it = json_array_get(list, i);
+        if (strcmp(backup_json_text(it, "cluster_id"), self->cluster_id) != 0) { continue; }
+        if (!backup_cluster_is_finished(it)) { adopt(self, json_incref(it)); }
+        break;
+    }
+    json_decref(list);
+    const enum status st = pin_from(self, 0);
+    if (st != STATUS_SNAPSHOT_TOO_OLD && st != STATUS_NOT_FOUND) { return st; }
+    cli_warn(self->cli, "backup %s starts again: %s", backup_json_text(self->cluster, "id"),
+             self->err.message);
+    give_up(self);
+    return STATUS_OK;
+}
+
+// --- The keyspaces
+
+static enum status save(struct saving *self, size_t place) {
+    struct session session = session_of(self, place);
+    session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
+    const struct backup_manifest *before = saved_before(self, place);
+    struct backup_manifest backup = {0};
+    struct backup_create order = *self->order;
+    order.session = &session;
+    order.pin = self->pin;
+    order.timestamp = self->timestamp;
+    order.takes_pin = true;
+    const enum status st =
+        before != NULL ? STATUS_OK : backup_create(self->cli, &order, &backup, &self->err);
+    if (st == STATUS_OK) {
+        const struct backup_manifest *saved = before != NULL ? before : &backup;
+        (void)json_array_append_new(self->backups, backup_manifest_json(saved));
+        if (self->cli->format == CLI_TABLE) { backup_create_print(self->cli, saved); }
+        cli_flush(self->cli);
+    } else {
+        err_wrap(&self->err, "keyspace %s", name_of(self, place));
+    }
+    backup_manifest_deinit(&backup);
+    return st;
+}
+
+static enum status save_all(struct saving *self) {
+    uint64_t pinned_ns = progress_now_ns();
+    for (size_t i = 0; i < json_array_size(self->keyspaces); i++) {
+        enum status st = save(self, i);
+        if (st == STATUS_OK && progress_now_ns() > pinned_ns + RENEW_NS) {
+            st = pin_from(self, i + 1);
+            pinned_ns = progress_now_ns();
+        }
+        if (st != STATUS_OK) { return st; }
+    }
+    cli_json_bool(self->cluster, "finished", true);
+    return backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
+}
+
+static void report(const struct saving *self) {
+    const char *id = backup_json_text(self->cluster, "id");
+    const size_t count = json_array_size(self->backups);
+    char text[TEXT_SIZE];
+    if (self->cli->format == CLI_TABLE) {
+        (void)fprintf(self->cli->out, "backup %s: %zu keyspace%s at %s\n", id, count, plural(count),
+                      text_format_timestamp(self->timestamp, text));
+        return;
+    }
+    json_t *object = json_pack("{s:s,s:O}", "id", id, "backups", self->backups);
+    cli_json_timestamp(object, "timestamp", self->timestamp);
+    cli_print_json(self->cli, object);
+}
+
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order) {
+    struct saving self = {cli, order, .backups = json_array()};
+    enum status st = backup_origin_ask(order->session, self.cluster_id, &self.err);
+    if (st == STATUS_OK && order->resume) { st = resume(&self); }
+    if (st == STATUS_OK && self.cluster == NULL) { st = begin_anew(&self); }
+    if (st == STATUS_OK) { st = save_all(&self); }
+    if (st == STATUS_OK) { report(&self); }
+    // A restore has fenced that time. Without its pins, the next --resume starts again.
+    if (st == STATUS_SNAPSHOT_TOO_OLD) { give_up(&self); }
+    const char *hint = self.cluster != NULL ? backup_create_hint(st) : NULL;
+    if (self.unavailable) { hint = BACKUP_CREATE_LOST_SHARD; }
+    json_decref(self.cluster);
+    json_decref(self.backups);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, hint);
+}

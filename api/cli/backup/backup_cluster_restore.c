@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keyspaces come first, in the order of their ids. Access and settings come last and are only added
+// to, so a restore cannot lock itself out.
+#include "api/cli/backup/backup_access.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_replay.h"
+#include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct restoring {
+    struct cli *cli;
+    const struct backup_shelf *shelf;
+    struct session session;
+    char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
+    uint64_t at;
+    json_t *cluster;
+    const struct backup_manifest **members;  // ends with NULL
+    size_t replaced;                         // members that an earlier run has finished
+    json_t *report;
+    struct err err;
+};
+
+// Takes the newest that fits. A file that cannot be read may be that one, so it is an error.
+static enum status choose(struct restoring *self, uint64_t at) {
+    const char *id = args_text(&self->cli->args, "backup");
+    json_t *list = json_array();
+    const enum status st = backup_cluster_list(self->shelf, list, &self->err);
+    bool any = false;
+    for (size_t i = 0; i < json_array_size(list) && self->cluster == NULL; i++) {
+        json_t *it = json_array_get(list, i);
+        if (!backup_cluster_is_finished(it) ||
+            (id != NULL && strcmp(backup_json_text(it, "id"), id) != 0) ||
+            (at != 0 && backup_json_number(it, "timestamp") > at)) {
+            continue;
+        }
+        any = true;
+        if (self->origin[0] == '\0' ||
+            strcmp(backup_json_text(it, "cluster_id"), self->origin) == 0) {
+            self->cluster = json_incref(it);
+        }
+    }
+    json_decref(list);
+    if (st != STATUS_OK && (id == NULL || self->cluster == NULL)) { return st; }
+    if (self->cluster != NULL) {
+        return backup_cluster_check(self->shelf, self->cluster, &self->err);
+    }
+    return any ? backup_origin_ambiguous(&self->err)
+               : err_set(&self->err, STATUS_NOT_FOUND,
+                         "there is no such finished backup from `backup create --all`");
+}
+
+// With --until, later backups count too: a keyspace may have been created or swapped since, or
+// its log may begin later.
+static void find_members(struct restoring *self) {
+    const struct backup_shelf *shelf = self->shelf;
+    const json_t *keyspaces = json_object_get(self->cluster, "keyspaces");
+    self->members = mem_alloc_array(json_array_size(keyspaces) + shelf->count + 1,
+                                    sizeof(struct backup_manifest *));
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        self->members[i] =
+            backup_cluster_member(shelf, self->cluster, json_array_get(keyspaces, i));
+    }
+    for (size_t i = 0; i < shelf->count && args_has(&self->cli->args, "until"); i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        const struct backup_manifest **slot = self->members;
+        if (!it->finished || it->timestamp > self->at ||
+            it->timestamp <= backup_json_number(self->cluster, "timestamp") ||
+            strcmp(it->cluster_id, backup_json_text(self->cluster, "cluster_id")) != 0) {
+            continue;
+        }
+        while (*slot != NULL && strcmp((*slot)->keyspace, it->keyspace) != 0) {
+            slot++;
+        }
+        *slot = it;
+    }
+}
+
+static bool is_in_the_way(const struct restoring *self, const char *name) {
+    uint32_t id = 0;
+    return !args_flag(&self->cli->args, "replace") &&
+           lc_keyspace(self->session.client, name, &id, &(struct err){0}) == STATUS_OK;
+}
+
+static enum status count_replaced(struct restoring *self) {
+    const struct args *args = &self->cli->args;
+    const struct backup_resume_all all = {
+        .cli = self->cli,
+        .members = self->members,
+        .timestamp =
+            args_has(args, "until") ? self->at : backup_json_number(self->cluster, "timestamp"),
+        .is_newest = args_flag(args, "replace") && self->at == 0 && !args_has(args, "backup"),
+        .swap = args_flag(args, "swap")};
+    return backup_resume_count(&self->session, &all, &self->replaced, &self->err);
+}
+
+// Without --replace, --resume would skip the keyspaces that a replace has yet to restore.
+static enum status check_no_replace(struct restoring *self) {
+    enum status st =
+        self->session.cluster_version >= CLUSTER_VERSION_FENCE ? count_replaced(self) : STATUS_OK;
+    if (st == STATUS_OK && self->replaced > 0 && self->members[self->replaced] != NULL) {
+        return err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "a restore with --replace stopped at keyspace %s: give --replace to resume it",
+            self->members[self->replaced]->keyspace);
+    }
+    self->replaced = 0;
+    for (size_t i = 0; st == STATUS_OK && self->members[i] != NULL; i++) {
+        const char *name = self->members[i]->keyspace;
+        struct session target = self->session;
+        struct backup_staging staging = {0};
+        st = backup_keyspace_id(&target, name, &target.keyspace, &self->err);
+        if (st == STATUS_OK && target.keyspace != 0) {
+            st = backup_staging_find(&target, name, &staging, &self->err);
+        }
+        if (st == STATUS_OK && staging.id != 0) {
+            st = err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                         "a replace of keyspace %s is unfinished: if it was part of --all, "
+                         "give --replace to resume it; otherwise finish or abort it first",
+                         name);
+        }
+    }
+    return st;
+}
+
+static enum status check_target(struct restoring *self) {
+    const struct args *args = &self->cli->args;
+    const struct backup_manifest *it = NULL;
+    if (args_flag(args, "tokens") &&
+        !backup_has_version(&self->session, CLUSTER_VERSION_TOKEN_RESTORE)) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "--tokens needs cluster version 11: run `lightcone cluster upgrade`");
+    }
+    for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
+        if (is_in_the_way(self, it->keyspace)) {
+            return err_set(&self->err, STATUS_ALREADY_EXISTS,
+                           "keyspace %s exists: give --resume to skip it, or --replace",
+                           it->keyspace);
+        }
+    }
+    enum status st = STATUS_OK;
+    if (args_flag(args, "resume")) {
+        st = args_flag(args, "replace") ? count_replaced(self) : check_no_replace(self);
+    }
+    for (size_t i = self->replaced;
+         st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
+        if (!is_in_the_way(self, it->keyspace)) {
+            st = backup_replay_check(it, self->at, &self->err);
+        }
+    }
+    return st;
+}
+
+// A command prints one JSON value, so that of each keyspace is captured.
+static enum cli_exit restore_member(struct restoring *self, size_t index,
+                                    backup_cluster_restore_fn restore) {
+    struct cli *cli = self->cli;
+    const struct backup_manifest *backup = self->members[index];
+    const bool replaced = index < self->replaced;
+    if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace))) {
+        cli_warn(cli, "keyspace %s %s, and is left as it is", backup->keyspace,
+                 replaced ? "was already restored" : "exists");
+        (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
+                                    json_string(backup->keyspace));
+        return CLI_OK;
+    }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup, self->at); }
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = cli->out;
+    cli->out = open_memstream(&text, &size);
+    if (cli->out == NULL) { FATAL("out of memory"); }
+    const enum cli_exit exit = restore(cli, self->shelf, backup, self->at);
+    (void)fclose(cli->out);
+    cli->out = out;
+    (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
+                                json_loadb(text, size, 0, NULL));
+    free(text);  // lint: allow allocation: open_memstream uses malloc
+    return exit;
+}
+
+static enum status restore_settings(struct restoring *self) {
+    json_t *settings = json_object_get(self->cluster, "settings");
+    for (void *it = json_object_iter(settings); it != NULL;
+         it = json_object_iter_next(settings, it)) {
+        Lightcone__V1__Setting setting = LIGHTCONE__V1__SETTING__INIT;
+        Lightcone__V1__ClusterSettingsRequest request =
+            LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+        setting.name = (char *)json_object_iter_key(it);
+        setting.value = (char *)backup_json_text(settings, setting.name);
+        request.set = (Lightcone__V1__Setting *[]){&setting};
+        request.n_set = 1;
+        const enum status st = backup_call_only(
+            &self->session, BACKUP_CALL("ClusterSettings", cluster_settings, request), &self->err);
+        if (st != STATUS_OK) { return st; }
+        if (self->cli->format == CLI_TABLE) {
+            (void)fprintf(self->cli->out, "setting %s: %s\n", setting.name, setting.value);
+        }
+    }
+    (void)json_object_set(self->report, "settings", settings);
+    return STATUS_OK;
+}
+
+static enum status restore_tokens(struct restoring *self) {
+    const json_t *tokens = json_object_get(self->cluster, "tokens");
+    json_t *skipped = json_object_get(self->report, "tokens_skipped");
+    if (json_array_size(tokens) == 0) { return STATUS_OK; }
+    if (!args_flag(&self->cli->args, "tokens")) {
+        cli_warn(self->cli, "tokens were not restored; add them with --resume --tokens");
+        return STATUS_OK;
+    }
+    const enum status st = backup_tokens_add(&self->session, tokens, skipped, &self->err);
+    for (size_t i = 0; i < json_array_size(skipped); i++) {
+        const json_t *it = json_array_get(skipped, i);
+        cli_warn(self->cli,
+                 "warning: token %" PRIu64 " of %s is skipped: this cluster has used its id",
+                 backup_json_number(it, "id"), backup_json_text(it, "user"));
+    }
+    return st;
+}
+
+static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
+    struct cli *cli = self->cli;
+    const char *id = backup_json_text(self->cluster, "id");
+    self->report = json_pack("{s:s,s:[],s:[],s:[]}", "backup", id, "keyspaces", "keyspaces_skipped",
+                             "tokens_skipped");
+    for (size_t i = 0; self->members[i] != NULL; i++) {
+        const enum cli_exit exit = restore_member(self, i, restore);
+        cli_flush(cli);  // a kill must not lose the undo timestamp
+        if (exit != CLI_OK) { return exit; }
+    }
+    enum status st = backup_grants_add(&self->session, json_object_get(self->cluster, "grants"),
+                                       "*", &self->err);
+    if (st == STATUS_OK) { st = restore_tokens(self); }
+    if (st == STATUS_OK) { st = restore_settings(self); }
+    if (st != STATUS_OK) { return cli_fail_err(cli, &self->err, "run it again with --resume"); }
+    if (cli->format == CLI_TABLE) {
+        (void)fprintf(cli->out, "restored %s\n", id);
+    } else {
+        cli_print_json(cli, json_incref(self->report));
+    }
+    return CLI_OK;
+}
+
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
+                                     backup_cluster_restore_fn restore) {
+    struct restoring self = {.cli = cli, .shelf = shelf, .at = at};
+    enum cli_exit exit = backup_origin_required(cli, shelf, NULL, self.origin);
+    if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
+    if (exit != CLI_OK) { return exit; }
+    enum status st = choose(&self, at);
+    if (st == STATUS_OK) {
+        find_members(&self);
+        st = check_target(&self);
+    }
+    exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, NULL);
+    mem_free(self.members);
+    json_decref(self.cluster);
+    json_decref(self.report);
+    session_close(&self.session);
+    return exit;
+}

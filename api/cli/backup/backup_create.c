@@ -1,0 +1,333 @@
+// SPDX-License-Identifier: Apache-2.0
+// An incremental backup is the difference between the keyspace now and the rows of its parent,
+// which are read beside it. So the cluster keeps nothing between two backups.
+#include "api/cli/backup/backup_create.h"
+
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mutant.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+struct creating {
+    struct cli *cli;
+    const struct backup_create *order;
+    struct backup_manifest *backup;
+    bool owns_pin;
+    struct backup_writer *writer;
+    struct backup_source *parent;  // NULL for a full backup
+    struct backup_row old;         // at which the parent stands
+    struct err *err;
+};
+
+uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp) {
+    return hash64_u64(pin + timestamp) | 1;
+}
+
+static enum status pin(const struct creating *self, struct backup_manifest *backup) {
+    backup->pin_effects = !backup->records.saved && !self->order->rows_only;
+    return self->owns_pin ? backup_pin(self->order->session, backup, self->err) : STATUS_OK;
+}
+
+static void release(const struct creating *self, const struct backup_manifest *backup) {
+    struct err why;
+    if (retain_release(self->order->session, backup->pin, &why) != STATUS_OK) {
+        cli_warn(self->cli, "its pin stays for a day (`pin list`): %s", why.message);
+    }
+}
+
+// --- The beginning
+
+static const struct backup_manifest *latest(const struct creating *self, bool finished) {
+    const struct backup_create *order = self->order;
+    for (size_t i = order->shelf->count; i > 0; i--) {
+        const struct backup_manifest *it = &order->shelf->items[i - 1];
+        const bool fits =
+            finished ? it->finished : order->timestamp == 0 || it->timestamp == order->timestamp;
+        if (fits && strcmp(it->keyspace, self->backup->keyspace) == 0 &&
+            !backup_is_foreign(it, self->backup->cluster_id)) {
+            return it->finished == finished ? it : NULL;
+        }
+    }
+    return NULL;
+}
+
+static enum status choose_parent(struct creating *self) {
+    const char *since = self->order->since;
+    if (since == NULL) { return STATUS_OK; }
+    const bool last = strcmp(since, "last") == 0;
+    const struct backup_manifest *parent =
+        last ? latest(self, true) : backup_shelf_find(self->order->shelf, since);
+    if (parent == NULL && !last) {
+        return err_set(self->err, STATUS_NOT_FOUND, "--since: the directory has no backup %.100s",
+                       since);
+    }
+    if (parent != NULL && backup_is_foreign(parent, self->backup->cluster_id)) {
+        cli_warn(self->cli, "this is a full backup: %s is from another cluster", parent->id);
+        return STATUS_OK;
+    }
+    const uint32_t length = parent != NULL ? backup_chain_length(self->order->shelf, parent) : 0;
+    if (length == 0 || length >= BACKUP_CHAIN_MAX) {
+        cli_warn(self->cli, "this is a full backup: %s",
+                 parent == NULL ? "there is none before it"
+                 : length == 0  ? "the one before it lacks a parent"
+                                : "the chain before it is full");
+        return STATUS_OK;
+    }
+    memcpy(self->backup->parent, parent->id, sizeof(parent->id));
+    return STATUS_OK;
+}
+
+static enum status begin_anew(struct creating *self) {
+    const struct backup_create *order = self->order;
+    struct backup_manifest *backup = self->backup;
+    // The manifest must not name a pin that the caller keeps: `--resume` would release it.
+    backup->pin = self->owns_pin ? order->pin : backup_pin_alias(order->pin, order->timestamp);
+    backup->timestamp = order->timestamp;
+    backup->store = order->shelf->store;
+    backup->compressed = order->compress;
+    backup->salted =
+        backup->compressed || backup->store->key.size > 0 || backup->store->lock == NULL;
+    enum status st = choose_parent(self);
+    if (st == STATUS_OK) { st = pin(self, backup); }
+    backup_id_make(backup->keyspace, backup->timestamp, backup->pin, backup->id);
+    memcpy(backup->folder, backup->id, sizeof(backup->id));
+    if (st == STATUS_OK) { st = backup_folder_lock(backup, self->err); }
+    if (st == STATUS_OK) { st = backup_manifest_write(backup, self->err); }
+    if (st == STATUS_OK) { return st; }
+    if (order->pin == 0 && backup->timestamp != 0) { release(self, backup); }
+    backup->id[0] = '\0';
+    return st;
+}
+
+// Leaves the backup without an id when there is none that can go on.
+static enum status resume(struct creating *self) {
+    const struct backup_manifest *found = latest(self, false);
+    if (found == NULL || found->keyspace_id != self->backup->keyspace_id) { return STATUS_OK; }
+    struct backup_manifest backup = {.store = found->store};
+    memcpy(backup.folder, found->folder, sizeof(backup.folder));
+    enum status st = backup_folder_lock(found, self->err);
+    if (st == STATUS_OK) { st = backup_manifest_read(&backup, self->err); }
+    if (st == STATUS_OK) { st = pin(self, &backup); }
+    backup_manifest_deinit(st == STATUS_OK ? self->backup : &backup);
+    if (st == STATUS_OK) { *self->backup = backup; }
+    if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
+    cli_warn(self->cli, "backup %s begins anew: the cluster no longer has its timestamp",
+             found->id);
+    st = retain_release(self->order->session, found->pin, self->err);
+    return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
+}
+
+// Call it once `progress` names the parent; command_backup_prune.c explains why. A backup that
+// has objects passed this check before it wrote them.
+static enum status confirm_parent(struct creating *self) {
+    struct backup_manifest *backup = self->backup;
+    if (backup->parent[0] == '\0' || backup->object_count > 0 || backup->records.saved) {
+        return STATUS_OK;
+    }
+    const struct backup_manifest *parent = backup_shelf_find(self->order->shelf, backup->parent);
+    bool stays = false;
+    const enum status st =
+        parent != NULL ? backup_folder_stays(parent, &stays, self->err) : STATUS_OK;
+    if (st != STATUS_OK || stays || MUTANT(BUILDS_ON_PRUNED)) { return st; }
+    cli_warn(self->cli, "this is a full backup: %s is being removed", backup->parent);
+    backup->parent[0] = '\0';
+    return backup_manifest_write(backup, self->err);
+}
+
+static enum status begin(struct creating *self) {
+    const struct backup_create *order = self->order;
+    if (order->object_size > order->shelf->store->object_size_max) {
+        return err_set(self->err, STATUS_INVALID_ARGUMENT,
+                       "--object-size: this destination allows at most %" PRIu64,
+                       order->shelf->store->object_size_max);
+    }
+    enum status st = backup_origin_ask(order->session, self->backup->cluster_id, self->err);
+    if (st == STATUS_OK) { st = backup_describe(order->session, self->backup, self->err); }
+    if (st == STATUS_OK && order->resume) { st = resume(self); }
+    if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_anew(self); }
+    return st == STATUS_OK ? confirm_parent(self) : st;
+}
+
+// --- The rows
+
+static enum status step_parent(struct creating *self) {
+    ASSERT(self->parent != NULL);
+    return self->parent->next(self->parent, &self->old, self->err);
+}
+
+static enum status open_parent(struct creating *self) {
+    if (self->backup->parent[0] == '\0') { return STATUS_OK; }
+    const struct backup_manifest *parent =
+        backup_shelf_find(self->order->shelf, self->backup->parent);
+    if (parent == NULL) {
+        return err_set(self->err, STATUS_NOT_FOUND, "its parent %s is missing",
+                       self->backup->parent);
+    }
+    enum status st = backup_source_open(self->order->shelf, parent, &self->parent, self->err);
+    for (bool done = st != STATUS_OK; !done;) {
+        st = step_parent(self);
+        done = st != STATUS_OK || self->old.key.size == 0 ||
+               slice_compare(self->old.key, bytes_slice(self->backup->last_key)) > 0;
+    }
+    return st;
+}
+
+// Writes that the parent's keys below `key` are gone; all that are left for an empty key.
+static enum status write_gone(struct creating *self, struct slice key) {
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && self->old.key.size > 0 &&
+           (key.size == 0 || slice_compare(self->old.key, key) < 0)) {
+        const struct backup_row gone = {.key = self->old.key, .gone = true};
+        if (!MUTANT(GONE_LEFT_OUT)) { st = backup_writer_add(self->writer, &gone, self->err); }
+        if (st == STATUS_OK) { st = step_parent(self); }
+    }
+    return st;
+}
+
+static enum status write_row(struct creating *self, const struct backup_row *row) {
+    backup_row_digest(&self->backup->state, row);
+    self->backup->ending_rows += row->expires_at != 0;
+    if (!slice_equal(self->old.key, row->key)) {
+        return backup_writer_add(self->writer, row, self->err);
+    }
+    const bool same = backup_rows_equal(&self->old, row);
+    const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, self->err);
+    return st == STATUS_OK ? step_parent(self) : st;
+}
+
+static enum status copy(struct creating *self) {
+    struct backup_manifest moment = {.timestamp = self->backup->timestamp,
+                                     .pin = self->owns_pin ? self->backup->pin : 0};
+    struct backup_source *live =
+        backup_live_open(self->order->session, &moment, bytes_slice(self->backup->last_key));
+    struct backup_pace pace = {.rate = self->order->rate};
+    struct progress progress;
+    progress_init(&progress, self->cli, "rows");
+    enum status st = open_parent(self);
+    while (st == STATUS_OK) {
+        struct backup_row row;
+        st = live->next(live, &row, self->err);
+        if (st == STATUS_OK) { st = write_gone(self, row.key); }
+        if (st != STATUS_OK || row.key.size == 0) { break; }
+        st = write_row(self, &row);
+        backup_pace(&pace, &row);
+        progress_show(&progress, self->backup->state.rows, 0);
+    }
+    progress_end(&progress);
+    live->close(live);
+    if (self->parent != NULL) { self->parent->close(self->parent); }
+    return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;
+}
+
+// --- Effects and outcomes
+
+// Returns the parent's timestamp if it has this keyspace's outcomes up to there.
+static uint64_t outcomes_after(const struct creating *self) {
+    const struct backup_manifest *parent =
+        backup_shelf_find(self->order->shelf, self->backup->parent);
+    const bool has = parent != NULL && parent->records.saved && !parent->records.inexact &&
+                     parent->keyspace_id == self->backup->keyspace_id &&
+                     parent->timestamp < self->backup->timestamp;
+    return has ? parent->timestamp : 0;
+}
+
+static enum status copy_records(struct creating *self, struct backup_manifest *view) {
+    struct backup_source *live = backup_records_of(self->order->session, self->backup);
+    struct backup_writer *writer = backup_writer_create(view, self->order->object_size);
+    struct backup_pace pace = {.rate = self->order->rate};
+    struct progress progress;
+    enum status st = STATUS_OK;
+    progress_init(&progress, self->cli, "records");
+    while (st == STATUS_OK) {
+        struct backup_row row;
+        st = live->next(live, &row, self->err);
+        if (st != STATUS_OK || row.key.size == 0) { break; }
+        backup_row_digest(&view->state, &row);
+        st = backup_writer_add(writer, &row, self->err);
+        backup_pace(&pace, &row);
+        progress_show(&progress, view->state.rows, 0);
+    }
+    progress_end(&progress);
+    if (st == STATUS_OK) { st = backup_writer_finish(writer, self->err); }
+    backup_writer_destroy(writer);
+    live->close(live);
+    return st;
+}
+
+// They are saved before the rows, so that the shards need their journals only briefly.
+static enum status save_records(struct creating *self) {
+    struct backup_manifest *backup = self->backup;
+    struct backup_records *records = &backup->records;
+    if (records->saved || self->order->rows_only) { return STATUS_OK; }
+    // A topic that has an effect at the timestamp exists by now.
+    enum status st = backup_definition_read(self->order->session, &backup->definition, self->err);
+    struct backup_manifest view = backup_manifest_records(backup);
+    records->outcomes_after = outcomes_after(self);
+    if (st == STATUS_OK) { st = copy_records(self, &view); }
+    bytes_unref(view.last_key);
+    records->objects = view.objects;
+    records->object_count = view.object_count;
+    records->state = view.state;
+    records->saved = st == STATUS_OK;
+    if (st == STATUS_OK) { st = backup_manifest_write(backup, self->err); }
+    if (st != STATUS_OK) { return st; }
+    if (records->inexact) {
+        cli_warn(self->cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
+    }
+    (void)!pin(self, backup);  // a journal that stays only costs space
+    return STATUS_OK;
+}
+
+// --- The whole
+
+enum status backup_create(struct cli *cli, const struct backup_create *order,
+                          struct backup_manifest *out, struct err *err) {
+    struct creating self = {cli, order, out, .owns_pin = order->pin == 0 || order->takes_pin,
+                            .err = err};
+    *out = (struct backup_manifest){0};
+    enum status st = begin(&self);
+    if (st != STATUS_OK) { return st; }
+    st = save_records(&self);
+    if (st != STATUS_OK) { return st; }
+    self.writer = backup_writer_create(out, order->object_size);
+    st = copy(&self);
+    backup_writer_destroy(self.writer);
+    if (st == STATUS_OK && self.owns_pin) { release(&self, out); }
+    return st;
+}
+
+enum status backup_create_open(struct cli *cli, struct backup_shelf *out, struct err *err) {
+    const enum status st =
+        backup_shelf_open(&cli->args, args_text(&cli->args, "to"), true, out, err);
+    if (st != STATUS_OK) { return st; }
+    // A forgotten --key-file must not put plain rows among encrypted backups.
+    if (out->why.status == STATUS_FAILED_PRECONDITION) {
+        return err_set(err, out->why.status,
+                       "%.190s; all backups in a directory must use the same key",
+                       out->why.message);
+    }
+    if (out->unreadable > 0) { cli_warn(cli, "%s", out->why.message); }
+    return STATUS_OK;
+}
+
+void backup_create_print(struct cli *cli, const struct backup_manifest *backup) {
+    char texts[2][TEXT_SIZE];
+    (void)fprintf(cli->out, "backup %s: %" PRIu64 " rows at %s, %s written%s%s\n", backup->id,
+                  backup->state.rows, text_format_timestamp(backup->timestamp, texts[0]),
+                  text_format_size(backup_manifest_size(backup), texts[1]),
+                  backup->parent[0] != '\0' ? " on top of " : "", backup->parent);
+}
+
+const char *backup_create_hint(enum status failure) {
+    return failure == STATUS_CORRUPT ? "take a full backup: leave --since and --resume out"
+                                     : "run it again with --resume";
+}

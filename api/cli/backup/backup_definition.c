@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_definition.h"
+
+#include "api/cli/backup/backup_access.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_placement.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/session/admin_json.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+enum { VOTERS_DEFAULT = 3 };
+
+// --- Reading
+
+// Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
+static json_t *find_keyspace(const struct session *session, struct err *err) {
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list =
+        backup_call(session, BACKUP_CALL("KeyspaceList", keyspace_list, request), err);
+    if (list == NULL) { return NULL; }
+    json_t *found = NULL;
+    for (size_t i = 0; i < list->n_keyspaces && found == NULL; i++) {
+        if (list->keyspaces[i]->id == session->keyspace) {
+            found = admin_json_keyspace(list->keyspaces[i]);
+        }
+    }
+    backup_call_free(list);
+    if (found == NULL) { (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
+    return found;
+}
+
+static enum status read_topics(const struct session *session, const char *keyspace, json_t *topics,
+                               struct err *err) {
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    request.keyspace = (char *)keyspace;
+    Lightcone__V1__TopicListResponse *list =
+        backup_call(session, BACKUP_CALL("TopicList", topic_list, request), err);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_topics; i++) {
+        json_t *topic = admin_json_topic(list->topics[i]);
+        (void)json_object_del(topic, "keyspace");
+        (void)json_object_set_new(topic, "bytes_max",
+                                  backup_json_from_number(list->topics[i]->bytes_max));
+        (void)json_array_append_new(topics, topic);
+    }
+    backup_call_free(list);
+    return STATUS_OK;
+}
+
+enum status backup_definition_read(const struct session *session, json_t **out, struct err *err) {
+    json_t *keyspace = find_keyspace(session, err);
+    if (keyspace == NULL) { return err->status; }
+    json_t *definition = json_pack("{s:O*,s:[],s:[]}", "policy",
+                                   json_object_get(keyspace, "policy"), "topics", "grants");
+    enum status st = read_topics(session, backup_json_text(keyspace, "name"),
+                                 json_object_get(definition, "topics"), err);
+    if (st == STATUS_OK) {
+        st = backup_grants_read(session, json_object_get(definition, "grants"), err);
+    }
+    json_decref(keyspace);
+    json_decref(st == STATUS_OK ? *out : definition);
+    if (st == STATUS_OK) { *out = definition; }
+    return st;
+}
+
+// --- The policy
+
+static char *unless_default(const json_t *policy, const char *name, const char *fallback) {
+    const char *text = backup_json_text(policy, name);
+    return (char *)(strcmp(text, fallback) != 0 ? text : "");
+}
+
+// Returns false if the request says all that there is to say.
+static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateRequest *request,
+                        Lightcone__V1__Policy *out) {
+    if (saved == NULL || MUTANT(RESTORED_ANYWHERE)) { return false; }
+    out->voters =
+        request->replicas != 0 ? request->replicas : (uint32_t)backup_json_number(saved, "voters");
+    out->survive = unless_default(saved, "survive", "auto");
+    out->regions = unless_default(saved, "regions", "any");
+    out->leaders = unless_default(saved, "leaders", "any");
+    if (out->voters == 1) { request->replicas = 1; }
+    return out->survive[0] != '\0' || out->regions[0] != '\0' || out->leaders[0] != '\0' ||
+           (request->replicas == 0 && out->voters != VOTERS_DEFAULT);
+}
+
+enum status backup_definition_create(struct cli *cli, const struct session *session,
+                                     const json_t *definition,
+                                     Lightcone__V1__KeyspaceCreateRequest request,
+                                     struct err *err) {
+    Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
+    const bool has_policy = take_policy(json_object_get(definition, "policy"), &request, &policy);
+    const bool at_creation = backup_has_version(session, CLUSTER_VERSION_PLACED_CREATION);
+    Lightcone__V1__KeyspaceCreateResponse *response = NULL;
+    if (has_policy && at_creation) { request.policy = &policy; }
+    enum status st =
+        at_creation ? STATUS_OK : backup_placement_fit(session, &policy, &request.replicas, err);
+    if (st == STATUS_OK) {
+        st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
+    }
+    for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
+        cli_warn(cli, "warning: %s", response->warnings[i]);
+    }
+    backup_call_free(response);
+    if (has_policy && !at_creation && (st == STATUS_OK || st == STATUS_ALREADY_EXISTS)) {
+        const enum status placed = backup_placement_apply(cli, session, request.name, &policy, err);
+        if (placed != STATUS_OK) { st = placed; }
+    }
+    if (has_policy && st == STATUS_FAILED_PRECONDITION) {
+        err_wrap(err, "the placement policy cannot be met (--ignore-policy overrides it)");
+    }
+    return st;
+}
+
+// --- Topics and grants
+
+const char *backup_definition_topic(const json_t *definition, uint32_t id) {
+    const json_t *topic = json_array_get(json_object_get(definition, "topics"), id - 1);
+    return topic != NULL ? backup_json_text(topic, "name") : NULL;
+}
+
+uint32_t backup_definition_topic_id(const json_t *definition, const char *name) {
+    const char *it = NULL;
+    for (uint32_t id = 1; (it = backup_definition_topic(definition, id)) != NULL; id++) {
+        if (strcmp(it, name) == 0) { return id; }
+    }
+    return 0;
+}
+
+static enum status add_topic(const struct session *session, const char *keyspace,
+                             const json_t *saved, struct err *err) {
+    Lightcone__V1__TopicCreateRequest create = LIGHTCONE__V1__TOPIC_CREATE_REQUEST__INIT;
+    Lightcone__V1__TopicAlterRequest alter = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
+    create.keyspace = alter.keyspace = (char *)keyspace;
+    create.name = alter.name = (char *)backup_json_text(saved, "name");
+    const enum status st =
+        backup_call_only(session, BACKUP_CALL("TopicCreate", topic_create, create), err);
+    if (st != STATUS_OK && st != STATUS_ALREADY_EXISTS) { return st; }
+    alter.set_paused_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_PAUSED_PAUSED;
+    alter.paused = json_is_true(json_object_get(saved, "paused"));
+    alter.set_refusals_max_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_REFUSALS_MAX_REFUSALS_MAX;
+    alter.refusals_max = (uint32_t)backup_json_number(saved, "refusals_max");
+    alter.set_visibility_ms_case =
+        LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_VISIBILITY_MS_VISIBILITY_MS;
+    alter.visibility_ms = (uint32_t)backup_json_number(saved, "visibility_ms");
+    alter.set_bytes_max_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_BYTES_MAX_BYTES_MAX;
+    alter.bytes_max = backup_json_number(saved, "bytes_max");
+    return backup_call_only(session, BACKUP_CALL("TopicAlter", topic_alter, alter), err);
+}
+
+enum status backup_definition_add_topics(const struct session *session, const json_t *definition,
+                                         bool overwrite, struct err *err) {
+    const json_t *topics = json_object_get(definition, "topics");
+    if (json_array_size(topics) == 0) { return STATUS_OK; }
+    json_t *keyspace = find_keyspace(session, err);
+    if (keyspace == NULL) { return err->status; }
+    const char *name = backup_json_text(keyspace, "name");
+    json_t *present = json_pack("{s:[]}", "topics");
+    enum status st = read_topics(session, name, json_object_get(present, "topics"), err);
+    for (size_t i = 0; i < json_array_size(topics) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(topics, i);
+        if (overwrite || backup_definition_topic_id(present, backup_json_text(it, "name")) == 0) {
+            st = add_topic(session, name, it, err);
+        }
+    }
+    json_decref(present);
+    json_decref(keyspace);
+    return st;
+}
+
+enum status backup_definition_add_grants(const struct session *session, const json_t *definition,
+                                         struct err *err) {
+    const json_t *grants = json_object_get(definition, "grants");
+    if (json_array_size(grants) == 0) { return STATUS_OK; }
+    json_t *keyspace = find_keyspace(session, err);
+    if (keyspace == NULL) { return err->status; }
+    const enum status st =
+        backup_grants_add(session, grants, backup_json_text(keyspace, "name"), err);
+    json_decref(keyspace);
+    return st;
+}

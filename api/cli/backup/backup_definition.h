@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_definition.h - the topics, placement policy and grants of a keyspace, saved as JSON.
+// Invariants: topics are listed in the order of their ids. Applying only adds, and may be repeated.
+//             A NULL definition, as in older backups, applies nothing.
+// Ownership:  definitions are borrowed.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/e2e/backup_contents_test.py
+#pragma once
+
+#include "api/cli/session/session.h"
+
+// Replaces *out with the present definition of the session's keyspace.
+NODISCARD enum status backup_definition_read(const struct session *session, json_t **out,
+                                             struct err *err);
+
+// Creates a keyspace under the saved policy. `replicas` in the request overrides the voters.
+// FAILED_PRECONDITION: the cluster cannot meet the policy. ALREADY_EXISTS.
+NODISCARD enum status backup_definition_create(struct cli *cli, const struct session *session,
+                                               const json_t *definition,
+                                               Lightcone__V1__KeyspaceCreateRequest request,
+                                               struct err *err);
+// Creates the topics that the session's keyspace lacks. With `overwrite`, existing ones get the
+// saved settings too.
+NODISCARD enum status backup_definition_add_topics(const struct session *session,
+                                                   const json_t *definition, bool overwrite,
+                                                   struct err *err);
+NODISCARD enum status backup_definition_add_grants(const struct session *session,
+                                                   const json_t *definition, struct err *err);
+
+// Returns the name of a topic; NULL beyond the last. Ids count from 1.
+const char *backup_definition_topic(const json_t *definition, uint32_t id);
+// Returns 0 if there is no such topic.
+uint32_t backup_definition_topic_id(const json_t *definition, const char *name);

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_effects.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_records.h"
+
+#include <string.h>
+
+#define UNDONE "its commit was undone by a restore"
+enum { PAGE_EFFECTS = 512 };
+
+struct amending {
+    const struct session *session;
+    struct backup_effects *effects;
+    const Lightcone__V1__TopicListResponse *list;
+};
+
+static bool revives(const struct backup_effects *effects) {
+    return effects->amendment == LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK;
+}
+
+static bool is_chosen(const struct backup_effects *effects,
+                      const Lightcone__V1__WaitingEffect *it) {
+    if (it->timestamp <= effects->after || it->timestamp > effects->until) { return false; }
+    return !revives(effects) || (it->buried > effects->until && strcmp(it->reason, UNDONE) == 0);
+}
+
+static enum status amend_page(const struct session *session, struct backup_effects *effects,
+                              char *topic, const Lightcone__V1__OutboxShowResponse *page,
+                              struct err *err) {
+    Lightcone__V1__OutboxAmendRequest request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT;
+    Lightcone__V1__EffectRef refs[PAGE_EFFECTS];
+    Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
+    request.keyspace = (char *)effects->keyspace;
+    request.amendment = effects->amendment;
+    request.reason = UNDONE;
+    request.effects = list;
+    for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
+        const Lightcone__V1__WaitingEffect *it = page->effects[i];
+        if (!is_chosen(effects, it)) { continue; }
+        lightcone__v1__effect_ref__init(&refs[i]);
+        refs[i].topic = topic;
+        refs[i].key = it->effect->key;
+        refs[i].position = it->position;
+        list[request.n_effects++] = &refs[i];
+    }
+    if (request.n_effects == 0) { return STATUS_OK; }
+    Lightcone__V1__OutboxAmendResponse *response =
+        backup_call(session, BACKUP_CALL("Outbox/Amend", outbox_amend, request), err);
+    if (response == NULL) { return err->status; }
+    const bool locked = response->locked > 0;
+    effects->amended += response->amended;
+    backup_call_free(response);
+    return locked ? err_set(err, STATUS_ABORTED_RETRY, "a prepared transaction holds an effect")
+                  : STATUS_OK;
+}
+
+static enum status amend_topic(const struct session *session, struct backup_effects *effects,
+                               char *topic, const struct fan_range *range, struct err *err) {
+    Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
+    Lightcone__V1__OutboxShowResponse *page = NULL;
+    enum status st = STATUS_OK;
+    request.keyspace_id = session->keyspace;
+    request.topic = topic;
+    request.start = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
+    request.end = (ProtobufCBinaryData){range->end.size, (uint8_t *)range->end.data};
+    request.dead = revives(effects);
+    request.limit = PAGE_EFFECTS;
+    do {
+        Lightcone__V1__OutboxShowResponse *before = page;
+        page = backup_call(session, BACKUP_CALL("Outbox/Show", outbox_show, request), err);
+        backup_call_free(before);
+        if (page == NULL) { return err->status; }
+        request.resume = page->resume;
+        st = amend_page(session, effects, topic, page, err);
+    } while (st == STATUS_OK && request.resume.len > 0);
+    backup_call_free(page);
+    return st;
+}
+
+static enum status amend_range(void *ctx, const struct fan_range *range, struct err *err) {
+    const struct amending *self = ctx;
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < self->list->n_topics && st == STATUS_OK; i++) {
+        st = amend_topic(self->session, self->effects, self->list->topics[i]->name, range, err);
+    }
+    return st;
+}
+
+enum status backup_effects_amend(const struct session *session, struct backup_effects *effects,
+                                 struct err *err) {
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    request.keyspace = (char *)effects->keyspace;
+    Lightcone__V1__TopicListResponse *list =
+        backup_call(session, BACKUP_CALL("TopicList", topic_list, request), err);
+    if (list == NULL) { return err->status; }
+    enum status st = STATUS_OK;
+    effects->topic_count = list->n_topics;
+    if (list->n_topics > 0 && effects->after < effects->until) {
+        st = fan_out(session, amend_range, &(struct amending){session, effects, list}, err);
+    }
+    backup_call_free(list);
+    return st;
+}
+
+enum status backup_effects_copy(struct cli *cli, const struct session *from, uint64_t at,
+                                const struct session *to, struct err *err) {
+    struct backup_manifest state = {.timestamp = at};
+    enum status st = backup_describe(from, &state, err);
+    if (st == STATUS_OK) { st = backup_definition_add_topics(to, state.definition, false, err); }
+    if (st == STATUS_OK) {
+        struct backup_source *records = backup_records_of(from, &state);
+        st = backup_records_import(cli, to, &state, records, err);
+        records->close(records);
+    }
+    backup_manifest_deinit(&state);
+    return st;
+}

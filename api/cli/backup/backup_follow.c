@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Rows come from a watch. Effects, outcomes, fences and settings are read when a segment ends.
+#include "api/cli/backup/backup_follow.h"
+
+#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/format/backup_segment.h"
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/operation.h"
+#include "api/cli/session/retain.h"
+#include "api/client/lightcone_stream.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    PIN_TTL_MS = 7 * 24 * 3600 * 1000,
+    WAIT_MS = 100,
+    RESOLVED_INTERVAL_MS = 1000,
+};
+
+static enum status set_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
+                           void *ctx, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    char owner[OPERATION_BY_SIZE + sizeof(SHARD_FOLLOW_PIN_OWNER)];
+    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    operation_name_operator(by);
+    (void)snprintf(owner, sizeof(owner), SHARD_FOLLOW_PIN_OWNER "%s", by);
+    pin.id = self->log->pin;
+    pin.at = at;
+    pin.owner = owner;
+    pin.effects = true;
+    request.keyspace_id = self->session->keyspace;
+    request.pin = &pin;
+    request.ttl_ms = PIN_TTL_MS;
+    return retain_walk(self->session, request, visit, ctx, err);
+}
+
+enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,
+                              struct err *err) {
+    *out_present = 0;
+    return set_pin(self, at, retain_note_present, out_present, err);
+}
+
+// --- One segment
+
+struct segment {
+    struct backup_follow *follow;
+    struct backup_segment_writer writer;
+    uint64_t resolved;
+};
+
+static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
+    struct lc_changes changes;
+    const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
+    if (st != STATUS_OK) { return st; }
+    for (uint32_t i = 0; i < changes.count; i++) {
+        const struct lc_row *row = &changes.items[i].row;
+        backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
+                           &(struct backup_row){row->key, row->value, row->version,
+                                                MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
+                                                lc_row_expires_at(row)});
+    }
+    if (changes.resolved > self->resolved) { self->resolved = changes.resolved; }
+    return STATUS_OK;
+}
+
+static enum status add_records(void *ctx, const struct fan_range *range, struct err *err) {
+    struct segment *self = ctx;
+    struct backup_source *records =
+        backup_records_changed(self->follow->session, range, self->follow->saved, self->resolved);
+    struct backup_row row;
+    enum status st = STATUS_OK;
+    while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
+        (void)pthread_mutex_lock(range->lock);
+        backup_segment_add(&self->writer, BACKUP_ENTRY_RECORD, &row);
+        (void)pthread_mutex_unlock(range->lock);
+    }
+    records->close(records);
+    return st;
+}
+
+static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct segment *self = ctx;
+    for (size_t i = 0; i < shard->n_fences; i++) {
+        const uint64_t until =
+            shard->fences[i]->before != 0 ? shard->fences[i]->before : UINT64_MAX;
+        if (until <= self->follow->saved) { continue; }
+        backup_segment_add(&self->writer, BACKUP_ENTRY_FENCE,
+                           &(struct backup_row){.key = BACKUP_ENTRY_KEY,
+                                                .version = shard->fences[i]->after + 1,
+                                                .expires_at = until});
+    }
+}
+
+// An unsafe recovery may have lost commits that the log has. Later ones must not be added to those.
+static enum status add_settings(struct segment *self, struct err *err) {
+    const struct backup_follow *follow = self->follow;
+    struct backup_manifest now = {0};
+    enum status st = backup_describe(follow->session, &now, err);
+    if (st == STATUS_OK && strcmp(now.keyspace, follow->keyspace) != 0) {
+        st = err_set(err, STATUS_NOT_FOUND, "the keyspace was renamed to %s", now.keyspace);
+    }
+    if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
+        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "an unsafe recovery may have lost commits");
+    }
+    if (st == STATUS_OK) {
+        json_t *settings =
+            json_pack("{s:O,s:I,s:I}", "definition", now.definition, "retention_ms",
+                      (json_int_t)now.retention_ms, "ttl_ms", (json_int_t)now.ttl_ms);
+        char *text = json_dumps(settings, JSON_COMPACT);
+        backup_segment_add(&self->writer, BACKUP_ENTRY_SETTINGS,
+                           &(struct backup_row){BACKUP_ENTRY_KEY, slice_from_string(text),
+                                                .version = self->resolved});
+        free(text);  // lint: allow allocation: json_dumps uses malloc
+        json_decref(settings);
+    }
+    backup_manifest_deinit(&now);
+    return st;
+}
+
+static void report(const struct backup_follow *self) {
+    if (self->cli->format != CLI_JSON) { return; }
+    json_t *line = json_pack("{s:s}", "keyspace", self->keyspace);
+    cli_json_timestamp(line, "saved_until", self->saved);
+    (void)json_dumpf(line, self->cli->out, JSON_COMPACT);
+    (void)fputc('\n', self->cli->out);
+    (void)fflush(self->cli->out);
+    json_decref(line);
+}
+
+static enum status finish(struct segment *self, struct err *err) {
+    struct backup_follow *follow = self->follow;
+    const uint64_t kept = MUTANT(PIN_BEFORE_SEGMENT) ? self->resolved : follow->saved;
+    enum status st = fan_out(follow->session, add_records, self, err);
+    // Renewing the pin goes through each shard's log, so the answers miss no fence.
+    if (st == STATUS_OK) { st = set_pin(follow, kept, add_fences, self, err); }
+    if (st == STATUS_OK) { st = add_settings(self, err); }
+    if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }
+    if (st != STATUS_OK) { return st; }
+    follow->saved = self->resolved;
+    report(follow);
+    return set_pin(follow, follow->saved, NULL, NULL, err);
+}
+
+// --- The loop
+
+struct schedule {
+    uint64_t due_ns;
+    uint64_t last;  // the timestamp at which to stop; UINT64_MAX before an interrupt
+};
+
+static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
+                                 struct schedule *schedule, struct err *err) {
+    struct segment self = {.follow = follow, .resolved = follow->saved};
+    const uint64_t begin_ns = progress_now_ns();
+    enum status st = STATUS_OK;
+    // The watch gets time to catch up, however long the last segment took to finish.
+    if (schedule->due_ns < begin_ns + follow->interval_ns / 2) {
+        schedule->due_ns = begin_ns + follow->interval_ns / 2;
+    }
+    backup_segment_writer_init(&self.writer, follow->log, follow->saved);
+    while (st == STATUS_OK &&
+           (self.resolved == follow->saved ||
+            (self.resolved < schedule->last && progress_now_ns() < schedule->due_ns))) {
+        st = interrupt_came() && schedule->last == UINT64_MAX
+                 ? backup_follow_pin(follow, follow->saved, &schedule->last, err)
+                 : add_changes(&self, watch, err);
+    }
+    schedule->due_ns = progress_now_ns() + follow->interval_ns;
+    if (st == STATUS_OK) { st = finish(&self, err); }
+    backup_segment_writer_deinit(&self.writer);
+    return st;
+}
+
+enum status backup_follow_run(struct backup_follow *self, struct err *err) {
+    const struct lc_watch_options options = {.keyspace = self->session->keyspace,
+                                             .after = self->saved,
+                                             .resolved_interval_ms = RESOLVED_INTERVAL_MS};
+    struct lc_watch *watch = lc_watch_open(self->session->client, &options);
+    struct schedule schedule = {.last = UINT64_MAX};
+    enum status st = STATUS_OK;
+    report(self);
+    while (st == STATUS_OK && self->saved < schedule.last) {
+        st = write_segment(self, watch, &schedule, err);
+    }
+    lc_watch_close(watch);
+    return st;
+}

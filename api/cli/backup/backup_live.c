@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// A read at a closed timestamp sees each transaction whole or not at all, at any replica. So a
+// backup locks nothing, and a scan that breaks goes on behind its last key.
+#include "api/cli/backup/backup_live.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/operation.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mem.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define SECOND UINT64_C(1000000000)
+
+enum {
+    PIN_TTL_MS = 24 * 3600 * 1000,
+    RENEW_S = 3600,
+    PATIENCE_S = 60,  // without a row
+    PAUSE_NS = 200000000,
+    PACE_STEPS = 100,  // a second
+};
+
+static void sleep_ns(uint64_t ns) {
+    (void)nanosleep(&(struct timespec){(time_t)(ns / SECOND), (long)(ns % SECOND)}, NULL);
+}
+
+void backup_pace(struct backup_pace *self, const struct backup_row *row) {
+    self->owed += row->key.size + row->value.size;
+    if (self->rate == 0 || self->owed < self->rate / PACE_STEPS) { return; }
+    const uint64_t now_ns = progress_now_ns();
+    // Time that was lost is made up for a moment only.
+    if (self->due_ns + SECOND / 10 < now_ns) { self->due_ns = now_ns - SECOND / 10; }
+    self->due_ns += (uint64_t)((double)self->owed / (double)self->rate * (double)SECOND);
+    self->owed = 0;
+    if (self->due_ns > now_ns) { sleep_ns(self->due_ns - now_ns); }
+}
+
+// --- The keyspace
+
+static int by_bytes(const void *a, const void *b) {
+    return slice_compare(bytes_slice(*(struct bytes *const *)a),
+                         bytes_slice(*(struct bytes *const *)b));
+}
+
+enum status backup_describe(const struct session *session, struct backup_manifest *out,
+                            struct err *err) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
+    if (st != STATUS_OK) { return st; }
+    out->keyspace_id = session->keyspace;
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id != session->keyspace) { continue; }
+        (void)snprintf(out->keyspace, sizeof(out->keyspace), "%s", map->keyspaces[i]->name);
+        out->retention_ms = map->keyspaces[i]->retention_ms;
+        out->ttl_ms = map->keyspaces[i]->ttl_ms;
+    }
+    out->cuts = mem_alloc_array(map->n_shards + 1, sizeof(struct bytes *));
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
+        if (range.keyspace != session->keyspace) { continue; }
+        if (map->shards[i]->recovered_at > out->recovered_at) {
+            out->recovered_at = map->shards[i]->recovered_at;
+        }
+        if (range.start.size > 0) { out->cuts[out->cut_count++] = bytes_copy(range.start); }
+    }
+    qsort(out->cuts, out->cut_count, sizeof(struct bytes *), by_bytes);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return out->keyspace[0] != '\0' ? backup_definition_read(session, &out->definition, err)
+                                    : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
+}
+
+// The present is not known before all shards are pinned, so they are first held where they are.
+enum status backup_pin(const struct session *session, struct backup_manifest *backup,
+                       struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    char owner[OPERATION_BY_SIZE + 16];
+    uint8_t random[LC_TXN_ID_SIZE];
+    operation_name_operator(by);
+    (void)snprintf(owner, sizeof(owner), "backup by %s", by);
+    lc_txn_id_make(random);
+    if (backup->pin == 0) { backup->pin = hash64(slice_make(random, sizeof(random)), 0) | 1; }
+    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
+    pin.id = backup->pin;
+    pin.effects =
+        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS);
+    pin.owner = owner;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    request.pin = &pin;
+    request.ttl_ms = PIN_TTL_MS;
+    pin.at = backup->timestamp;
+    const enum status st =
+        retain_walk(session, request, retain_note_present, &backup->pinned_at, err);
+    if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }
+    return st;
+}
+
+// --- Its rows
+
+bool backup_retries(enum status st, uint64_t begin_ns) {
+    const bool retries = (status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
+                         progress_now_ns() < begin_ns + PATIENCE_S * SECOND;
+    if (retries) { sleep_ns(PAUSE_NS); }
+    return retries;
+}
+
+struct live {
+    struct backup_source source;  // first
+    const struct session *session;
+    struct backup_manifest *backup;
+    struct lc_scan *scan;
+    struct buf after;
+    uint64_t renew_ns;
+};
+
+// Begins at the last key, which may be as long as a key can be, and passes over it.
+static enum status read_row(struct live *self, const struct lc_row **out, struct err *err) {
+    const struct lc_scan_options options = {.keyspace = self->session->keyspace,
+                                            .start = buf_slice(&self->after),
+                                            .consistency = self->backup != NULL ? LC_AT : LC_STRONG,
+                                            .at =
+                                                self->backup != NULL ? self->backup->timestamp : 0};
+    enum status st = self->scan == NULL
+                         ? lc_scan_open(self->session->client, &options, &self->scan, err)
+                         : STATUS_OK;
+    if (st == STATUS_OK) { st = lc_scan_next(self->scan, out, err); }
+    if (st == STATUS_OK && *out != NULL && slice_equal((*out)->key, buf_slice(&self->after))) {
+        st = lc_scan_next(self->scan, out, err);
+    }
+    if (st != STATUS_OK) {
+        lc_scan_close(self->scan);
+        self->scan = NULL;
+    }
+    return st;
+}
+
+static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+    struct live *self = (struct live *)source;
+    const uint64_t begin_ns = progress_now_ns();
+    const struct lc_row *row = NULL;
+    // A renewal that fails leaves many more chances, and the read itself tells when it is too late.
+    if (self->backup != NULL && self->backup->pin != 0 && begin_ns >= self->renew_ns) {
+        (void)!backup_pin(self->session, self->backup, err);
+        self->renew_ns = begin_ns + RENEW_S * SECOND;
+    }
+    enum status st = read_row(self, &row, err);
+    while (backup_retries(st, begin_ns)) {
+        session_note_retry(self->session, err);
+        st = read_row(self, &row, err);
+    }
+    *out = (struct backup_row){0};
+    if (st != STATUS_OK || row == NULL) { return st; }
+    *out = (struct backup_row){row->key, row->value, row->version, row->type,
+                               .expires_at = lc_row_expires_at(row)};
+    buf_reset(&self->after);
+    text_add(&self->after, row->key);
+    return STATUS_OK;
+}
+
+static void rewind_live(struct backup_source *source) {
+    struct live *self = (struct live *)source;
+    lc_scan_close(self->scan);
+    self->scan = NULL;
+    buf_reset(&self->after);
+}
+
+static void close_live(struct backup_source *source) {
+    struct live *self = (struct live *)source;
+    lc_scan_close(self->scan);
+    buf_deinit(&self->after);
+    mem_free(self);
+}
+
+struct backup_source *backup_live_open(const struct session *session,
+                                       struct backup_manifest *backup, struct slice after) {
+    struct live *self = mem_alloc(sizeof(*self));
+    *self = (struct live){{next, rewind_live, close_live},
+                          session,
+                          backup,
+                          .renew_ns = progress_now_ns() + RENEW_S * SECOND};
+    buf_init(&self->after, TEXT_BUF_MAX);
+    text_add(&self->after, after);
+    return &self->source;
+}

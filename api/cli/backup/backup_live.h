@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_live.h - the cluster's side of a backup: a keyspace described, pinned, and read at a
+// timestamp.
+// Invariants: a source that has a pin renews it while it reads.
+// Ownership:  the caller closes a source; it borrows the session and the pin.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/e2e/backup_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_rows.h"
+#include "api/cli/session/session.h"
+
+#define BACKUP_RATE_OPTION                                                                 \
+    {                                                                                      \
+        .name = "rate", .kind = ARGS_NUMBER, .placeholder = "BYTES",                       \
+        .help = "of keys and values a second, as in 50M; 0 = no bound", .fallback = "64M", \
+        .number_max = UINT64_MAX / 2                                                       \
+    }
+
+// Slows its caller down to a rate. All zero but for `rate` at first.
+struct backup_pace {
+    uint64_t rate;  // 0 = none
+    uint64_t owed;  // bytes that are not paid for
+    uint64_t due_ns;
+};
+void backup_pace(struct backup_pace *self, const struct backup_row *row);
+
+// Fills in name, id, retention, ttl, cuts and definition of the session's keyspace.
+NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
+                                      struct err *err);
+
+// Pins all shards at backup->timestamp for a day, under backup->pin or a new id. A timestamp of 0
+// becomes the present: it lies above all that was acknowledged before. SNAPSHOT_TOO_OLD.
+NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,
+                                 struct err *err);
+
+// Returns whether to retry a read that was first sent at begin_ns, and pauses if so.
+bool backup_retries(enum status st, uint64_t begin_ns);
+
+// Opens the rows of the session's keyspace behind `after`. They are those at backup->timestamp, or
+// without a backup the newest of each page.
+struct backup_source *backup_live_open(const struct session *session,
+                                       struct backup_manifest *backup, struct slice after);

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_origin.h"
+
+#include "api/cli/base/text.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+enum status backup_origin_ask(const struct session *session, char out[BACKUP_CLUSTER_ID_SIZE],
+                              struct err *err) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
+    if (st != STATUS_OK) { return st; }
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_hex(&text, slice_make(map->cluster_id.data, map->cluster_id.len));
+    (void)snprintf(out, BACKUP_CLUSTER_ID_SIZE, "%s", text_string(&text));
+    buf_deinit(&text);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return STATUS_OK;
+}
+
+bool backup_is_foreign(const struct backup_manifest *backup, const char *cluster_id) {
+    return !MUTANT(ANY_CLUSTERS_BACKUP) && backup->cluster_id[0] != '\0' &&
+           strcmp(backup->cluster_id, cluster_id) != 0;
+}
+
+static bool is_mixed(const struct backup_shelf *shelf, const char *keyspace) {
+    const char *first = "";
+    for (size_t i = 0; i < shelf->count; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) { continue; }
+        if (first[0] == '\0') { first = it->cluster_id; }
+        if (backup_is_foreign(it, first)) { return true; }
+    }
+    return false;
+}
+
+enum cli_exit backup_origin_required(struct cli *cli, const struct backup_shelf *shelf,
+                                     const char *keyspace, char out[BACKUP_CLUSTER_ID_SIZE]) {
+    struct session session;
+    struct err err = {0};
+    out[0] = '\0';
+    if (args_has(&cli->args, "backup") || !is_mixed(shelf, keyspace)) { return CLI_OK; }
+    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    const enum status st = backup_origin_ask(&session, out, &err);
+    session_close(&session);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+bool backup_origin_fits(const struct backup_manifest *backup, const char *required) {
+    return required[0] == '\0' || strcmp(backup->cluster_id, required) == 0;
+}
+
+enum status backup_origin_ambiguous(struct err *err) {
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "there are backups of several clusters, and none of this cluster matches: give --backup");
+}

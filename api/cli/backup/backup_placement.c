@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_placement.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/session/admin_json.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define STALL_NS UINT64_C(120000000000)
+enum { POLL_MS = 200 };
+
+static Lightcone__V1__MapGetResponse *get_map(const struct session *session, struct err *err) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    return backup_call(session, BACKUP_CALL("MapGet", map_get, request), err);
+}
+
+static bool is_listed(const char *regions, const char *region) {
+    while (*regions != '\0') {
+        const size_t size = strcspn(regions, ",");
+        if (slice_equal(slice_make(regions, size), slice_from_string(region))) { return true; }
+        regions += size + (regions[size] == ',');
+    }
+    return false;
+}
+
+enum status backup_placement_fit(const struct session *session, const Lightcone__V1__Policy *policy,
+                                 uint32_t *replicas, struct err *err) {
+    if (policy->regions[0] == '\0') { return STATUS_OK; }
+    Lightcone__V1__MapGetResponse *map = get_map(session, err);
+    if (map == NULL) { return err->status; }
+    uint32_t count = 0;
+    for (size_t i = 0; i < map->n_nodes; i++) {
+        count += map->nodes[i]->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE &&
+                 is_listed(policy->regions, map->nodes[i]->region);
+    }
+    backup_call_free(map);
+    if (count < policy->voters) { *replicas = 1; }
+    return count > 0
+               ? STATUS_OK
+               : err_set(err, STATUS_FAILED_PRECONDITION, "no node is in %.150s", policy->regions);
+}
+
+static bool is_inside(const Lightcone__V1__MapGetResponse *map, uint32_t node,
+                      const char *regions) {
+    for (size_t i = 0; i < map->n_nodes; i++) {
+        if (map->nodes[i]->id == node) { return is_listed(regions, map->nodes[i]->region); }
+    }
+    return false;
+}
+
+static size_t count_outside(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
+                            const char *regions) {
+    size_t count = 0;
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const Lightcone__V1__Shard *shard = map->shards[i];
+        if (admin_json_range_of(shard).keyspace != keyspace) { continue; }
+        for (size_t k = 0; k < shard->n_replicas; k++) {
+            count += !is_inside(map, shard->replicas[k]->node, regions);
+        }
+        for (size_t k = 0; k < shard->n_targets; k++) {
+            count += !is_inside(map, shard->targets[k]->node, regions);
+        }
+    }
+    return count;
+}
+
+static enum status wait_until_inside(const struct session *session,
+                                     const Lightcone__V1__Keyspace *keyspace, const char *regions,
+                                     struct err *err) {
+    size_t fewest = SIZE_MAX;
+    for (uint64_t moved_ns = progress_now_ns(); progress_now_ns() < moved_ns + STALL_NS;) {
+        Lightcone__V1__MapGetResponse *map = get_map(session, err);
+        if (map == NULL) { return err->status; }
+        const size_t outside =
+            map->version >= keyspace->version ? count_outside(map, keyspace->id, regions) : fewest;
+        backup_call_free(map);
+        if (outside == 0) { return STATUS_OK; }
+        if (outside < fewest) {
+            fewest = outside;
+            moved_ns = progress_now_ns();
+        }
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "replicas stay outside the regions: see `op why keyspace %.63s`, then --resume",
+                   keyspace->name);
+}
+
+enum status backup_placement_apply(struct cli *cli, const struct session *session,
+                                   const char *keyspace, Lightcone__V1__Policy *policy,
+                                   struct err *err) {
+    Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
+    request.keyspace = (char *)keyspace;
+    request.policy = policy;
+    Lightcone__V1__KeyspaceAlterResponse *response =
+        backup_call(session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), err);
+    if (response == NULL) { return err->status; }
+    enum status st = STATUS_OK;
+    if (response->keyspace == NULL) {
+        st = err_set(err, STATUS_CORRUPT, "the node's answer names no keyspace");
+    } else if (policy->regions[0] != '\0') {
+        cli_note(cli, "waiting until keyspace %s is in %s", keyspace, policy->regions);
+        st = wait_until_inside(session, response->keyspace, policy->regions, err);
+    }
+    backup_call_free(response);
+    return st;
+}

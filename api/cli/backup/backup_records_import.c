@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// Records come in any order, so a batch is gathered and then sent shard by shard. The target's
+// split keys are only a hint: each response says where its shard really ends.
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "txn/command/command_records.h"
+
+enum { BATCH_SIZE = 2 << 20 };
+
+struct importing {
+    const struct session *session;
+    const struct backup_manifest *of;
+    struct backup_manifest target;
+    struct buf batch;
+    struct buf request;
+    struct buf start;  // of the range that is being sent
+    struct buf end;    // empty = unbounded
+    struct err *err;
+};
+
+static void set(struct buf *key, struct slice to) {
+    buf_reset(key);
+    text_add(key, to);
+}
+
+// Sends the request, and narrows the range to the shard that took it.
+static enum status send_request(struct importing *self) {
+    Lightcone__V1__RecordImportRequest request = LIGHTCONE__V1__RECORD_IMPORT_REQUEST__INIT;
+    request.keyspace_id = self->session->keyspace;
+    request.key = (ProtobufCBinaryData){self->start.size, self->start.data};
+    request.at = self->of->timestamp;
+    request.records = (ProtobufCBinaryData){self->request.size, self->request.data};
+    Lightcone__V1__RecordImportResponse *response =
+        backup_call(self->session, BACKUP_CALL("RecordImport", record_import, request), self->err);
+    if (response == NULL) { return self->err->status; }
+    const struct slice next = slice_make(response->next.data, response->next.len);
+    if (next.size > 0 && (self->end.size == 0 || slice_compare(next, buf_slice(&self->end)) < 0)) {
+        set(&self->end, next);
+    }
+    backup_call_free(response);
+    buf_reset(&self->request);
+    return STATUS_OK;
+}
+
+// Makes sure that every shard's time is above the backup's, even where nothing is pending:
+// receivers remember the positions of delivered effects.
+static enum status pass_backup_time(struct importing *self) {
+    enum status st = STATUS_OK;
+    do {
+        buf_reset(&self->end);
+        st = send_request(self);
+        set(&self->start, buf_slice(&self->end));
+    } while (st == STATUS_OK && self->start.size > 0);
+    return st;
+}
+
+static bool next_fact(struct codec_reader *r, struct command_record *record,
+                      struct command_fact *fact) {
+    return command_record_next(r, record) && command_fact_decode(record, fact) == STATUS_OK;
+}
+
+// Moves the range on to the next one that the batch has records for; false if there is none.
+static bool choose_range(struct importing *self) {
+    const struct slice done = buf_slice(&self->end);
+    struct slice start = SLICE_EMPTY;
+    struct command_record record;
+    struct codec_reader r;
+    bool found = false;
+    codec_reader_init(&r, buf_slice(&self->batch));
+    for (struct command_fact fact; next_fact(&r, &record, &fact);) {
+        if (command_fact_overlaps(&fact, done, SLICE_EMPTY) &&
+            (!found || slice_compare(fact.start, start) < 0)) {
+            start = fact.start;
+            found = true;
+        }
+    }
+    set(&self->start, slice_compare(start, done) > 0 ? start : done);
+    buf_reset(&self->end);
+    for (size_t i = 0; i < self->target.cut_count && self->end.size == 0; i++) {
+        const struct slice cut = bytes_slice(self->target.cuts[i]);
+        if (slice_compare(cut, buf_slice(&self->start)) > 0) { set(&self->end, cut); }
+    }
+    return found;
+}
+
+static enum status send_range(struct importing *self) {
+    struct command_record record;
+    struct codec_reader r;
+    struct codec_writer w;
+    enum status st = STATUS_OK;
+    uint32_t count = 0;
+    codec_reader_init(&r, buf_slice(&self->batch));
+    codec_writer_init(&w, &self->request);
+    for (struct command_fact fact; st == STATUS_OK && next_fact(&r, &record, &fact);) {
+        if (!command_fact_overlaps(&fact, buf_slice(&self->start), buf_slice(&self->end))) {
+            continue;
+        }
+        command_record_encode(&w, &record);
+        if (w.status != STATUS_OK) { return err_set(self->err, w.status, "out of memory"); }
+        if (++count == COMMAND_RECORDS_MAX || self->request.size >= COMMAND_RECORDS_SIZE) {
+            st = send_request(self);
+            count = 0;
+        }
+    }
+    return st == STATUS_OK && count > 0 ? send_request(self) : st;
+}
+
+static enum status send_batch(struct importing *self) {
+    enum status st = STATUS_OK;
+    buf_reset(&self->end);
+    while (st == STATUS_OK && choose_range(self)) {
+        st = send_range(self);
+        if (self->end.size == 0) { break; }
+    }
+    buf_reset(&self->batch);
+    return st;
+}
+
+static enum status add(struct importing *self, const struct backup_row *row) {
+    struct command_record record = {.key = row->key, .value = row->value};
+    struct command_fact fact;
+    if (command_fact_decode(&record, &fact) != STATUS_OK) {
+        return err_set(self->err, STATUS_CORRUPT, "a record of the backup does not decode");
+    }
+    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
+    if (fact.topic != 0) {
+        const char *name =
+            backup_definition_topic(self->of->definition, fact.topic & ~COMMAND_TOPIC_DEAD);
+        const uint32_t id =
+            name != NULL ? backup_definition_topic_id(self->target.definition, name) : 0;
+        if (id == 0) {
+            return err_set(self->err, STATUS_NOT_FOUND, "the topic of a saved message is missing");
+        }
+        fact.topic = id | (fact.topic & COMMAND_TOPIC_DEAD);
+        record.key = command_fact_key(&fact, key);
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &self->batch);
+    command_record_encode(&w, &record);
+    if (w.status != STATUS_OK) { return err_set(self->err, w.status, "out of memory"); }
+    return self->batch.size >= BATCH_SIZE ? send_batch(self) : STATUS_OK;
+}
+
+static enum status import(struct importing *self, struct cli *cli, struct backup_source *records) {
+    struct progress progress;
+    enum status st = backup_describe(self->session, &self->target, self->err);
+    if (st == STATUS_OK && backup_definition_topic(self->of->definition, 1) != NULL) {
+        st = pass_backup_time(self);
+    }
+    progress_init(&progress, cli, "records");
+    for (uint64_t count = 0; st == STATUS_OK; count++) {
+        struct backup_row row;
+        st = records->next(records, &row, self->err);
+        if (st != STATUS_OK || row.key.size == 0) { break; }
+        if (!row.gone) { st = add(self, &row); }
+        progress_show(&progress, count, 0);
+    }
+    progress_end(&progress);
+    return st == STATUS_OK ? send_batch(self) : st;
+}
+
+enum status backup_records_import(struct cli *cli, const struct session *session,
+                                  const struct backup_manifest *of, struct backup_source *records,
+                                  struct err *err) {
+    if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS)) {
+        cli_warn(cli, "warning: outbox messages and transaction outcomes are not restored "
+                      "below cluster version 11");
+        return STATUS_OK;
+    }
+    if (of->records.inexact) {
+        cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);
+    }
+    struct importing self = {session, of, .err = err};
+    struct buf *const bufs[] = {&self.batch, &self.request, &self.start, &self.end, NULL};
+    for (size_t i = 0; bufs[i] != NULL; i++) {
+        buf_init(bufs[i], TEXT_BUF_MAX);
+    }
+    const enum status st = import(&self, cli, records);
+    for (size_t i = 0; bufs[i] != NULL; i++) {
+        buf_deinit(bufs[i]);
+    }
+    backup_manifest_deinit(&self.target);
+    if (st == STATUS_CLOCK_AHEAD) { err_wrap(err, "correct the clocks, or give --rows-only"); }
+    return st;
+}

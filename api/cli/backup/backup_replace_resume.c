@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides what an order does about an earlier restore of its keyspace.
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_replace.h"
+#include "api/cli/backup/backup_report.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/cluster_version.h"
+
+enum state { RESUMABLE, ABORTABLE, FINISHED, ENDED };
+
+// A restore counts as resumable unless the cluster shows otherwise.
+static enum state state_of(const struct session *target, const char *into,
+                           const struct backup_staging *staging) {
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
+    struct err err;
+    uint32_t id = 0;
+    if (backup_keyspace_id(target, staging->name, &id, &err) != STATUS_OK || id == staging->id ||
+        backup_keyspace_id(target, into, &id, &err) != STATUS_OK) {
+        return RESUMABLE;
+    }
+    if (id == staging->id) { return FINISHED; }
+    if (id == 0 || target->cluster_version < CLUSTER_VERSION_FENCE) { return ENDED; }
+    request.keyspace_id = id;
+    if (retain_fence(target, &request, &fence, &err) != STATUS_OK) { return RESUMABLE; }
+    const bool ours = fence->restore == staging->id;
+    const bool finishes = fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH;
+    const bool fenced = fence->fenced;
+    backup_call_free(fence);
+    if (ours && fenced) { return finishes ? RESUMABLE : ABORTABLE; }
+    return ours && finishes ? FINISHED : ENDED;
+}
+
+enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *order,
+                                  const struct session *target,
+                                  const struct backup_staging *staging, const struct err *err) {
+    const enum state state =
+        backup_is_unavailable(err->status) || err->status == STATUS_UNKNOWN_OUTCOME
+            ? RESUMABLE
+            : state_of(target, order->into, staging);
+    if (state == FINISHED || state == ENDED) {
+        const char *message =
+            state == FINISHED
+                ? "another process has finished this restore"
+                : "another process has ended this restore, or deleted its staging keyspace";
+        return cli_fail(cli, &(struct cli_error){err->status, .message = message});
+    }
+    if (state == RESUMABLE && !staging->sealed) { return backup_report_failure(cli, order, err); }
+    struct buf hint;
+    buf_init(&hint, TEXT_BUF_MAX);
+    if (state == RESUMABLE) {
+        text_addf(&hint, "lightcone backup restore --into %s --resume; ", order->into);
+    }
+    text_addf(&hint, "lightcone backup restore --into %s --abort", order->into);
+    const enum cli_exit exit = cli_fail_err(cli, err, text_string(&hint));
+    buf_deinit(&hint);
+    return exit;
+}
+
+// Plans to discard a staging keyspace that is not sealed, and to release the pin of an undo.
+static enum status abandon(const struct backup_restore *order, const struct session *target,
+                           struct backup_staging *staging, struct err *err) {
+    struct backup_plan *plan = &staging->plan;
+    struct backup_unfinished undo = {order->into, .order = *order};
+    *plan = (struct backup_plan){.target = target->keyspace, .flags = BACKUP_PLAN_ABANDONED};
+    if (staging->id == 0) {
+        return err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s", order->into);
+    }
+    if (target->keyspace == 0) { return STATUS_OK; }
+    const enum status st = backup_staging_find_live(target, &undo, err);
+    if (undo.staging == staging->id) {
+        plan->pinned = target->keyspace;
+        plan->timestamp = undo.timestamp;
+    }
+    return st;
+}
+
+static enum status check(const struct backup_restore *order, uint64_t timestamp,
+                         const struct backup_plan *plan, struct err *err) {
+    char text[TEXT_SIZE];
+    if (!order->resume || (timestamp != 0 && timestamp != plan->timestamp)) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "the restore of %.63s to %s is unfinished",
+                       order->into, text_format_timestamp(plan->timestamp, text));
+    }
+    if (order->of != NULL && backup_staging_source(order->of) != plan->source) {
+        return err_set(err, STATUS_ALREADY_EXISTS,
+                       "a restore of %.63s from another source is unfinished", order->into);
+    }
+    if ((order->include_locks && (plan->flags & BACKUP_PLAN_INCLUDE_LOCKS) == 0) ||
+        (order->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
+        (order->replicas != 0 && order->replicas != plan->replicas)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "--include-locks, --effects and --replicas cannot change during a restore");
+    }
+    return STATUS_OK;
+}
+
+static enum cli_exit take_over(struct cli *cli, const struct backup_restore *order,
+                               uint64_t timestamp, const struct session *target,
+                               struct backup_staging *staging) {
+    struct err err = {0};
+    if (!staging->sealed && abandon(order, target, staging, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "lightcone keyspace list");
+    }
+    if (!order->abort && check(order, timestamp, &staging->plan, &err) != STATUS_OK) {
+        return backup_replace_fail(cli, order, target, staging, &err);
+    }
+    return backup_replace(cli, order, target, staging);
+}
+
+bool backup_replace_take_over(struct cli *cli, const struct backup_restore *order,
+                              uint64_t timestamp, enum cli_exit *out_exit) {
+    struct backup_staging staging = {0};
+    struct session target;
+    struct err err = {0};
+    if (!order->abort && (!order->replace || order->swap)) { return false; }
+    *out_exit = session_open(cli, &(struct session_options){0}, &target);
+    if (*out_exit != CLI_OK) { return true; }
+    target.notice = &(struct session_notice){cli, order->into, .advice = BACKUP_RESTORE_LOST_SHARD};
+    enum status st = backup_keyspace_id(&target, order->into, &target.keyspace, &err);
+    if (st == STATUS_OK) { st = backup_staging_find(&target, order->into, &staging, &err); }
+    target.notice = NULL;
+    const bool handled = st != STATUS_OK || staging.sealed || order->abort;
+    if (st != STATUS_OK) {
+        *out_exit =
+            cli_fail_err(cli, &err, backup_is_unavailable(st) ? BACKUP_RESTORE_LOST_SHARD : NULL);
+    } else if (handled) {
+        *out_exit = take_over(cli, order, timestamp, &target, &staging);
+    }
+    session_close(&target);
+    return handled;
+}

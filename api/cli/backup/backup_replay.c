@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// All changes of a transaction have one timestamp, so any time cuts between transactions.
+#include "api/cli/backup/backup_replay.h"
+
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/format/backup_segment.h"
+#include "api/cli/backup/format/backup_sort.h"
+#include "api/cli/base/text.h"
+#include "dataplane/base/mutant.h"
+
+enum { SORT_MEMORY_SIZE = 32 << 20 };
+
+// --- The time
+
+struct fence_search {
+    uint64_t at;
+    uint64_t before;  // the last time before the fences that contain `at`
+};
+
+static enum status note_fence(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                              struct err *err) {
+    struct fence_search *self = ctx;
+    (void)err;
+    if (kind == BACKUP_ENTRY_FENCE && row->version != 0 && row->version <= self->before &&
+        self->at < row->expires_at && !MUTANT(LOG_FENCE_IGNORED)) {
+        self->before = row->version - 1;
+    }
+    return STATUS_OK;
+}
+
+// Moves *at back until no in-place restore is in progress, or to the backup.
+static enum status leave_fences(const struct backup_log *log, uint64_t start, uint64_t *at,
+                                struct err *err) {
+    while (*at > start) {
+        struct fence_search search = {*at, *at};
+        const struct backup_segment *segment = backup_log_next(log, NULL, *at - 1);
+        const enum status st = backup_segment_read(log, segment, note_fence, &search, err);
+        if (st != STATUS_OK || search.before == *at) { return st; }
+        *at = search.before > start ? search.before : start;
+    }
+    return STATUS_OK;
+}
+
+static enum status choose_time(const struct backup_log *log, const struct backup_manifest *backup,
+                               uint64_t until, uint64_t *out, struct err *err) {
+    char time[TEXT_SIZE];
+    const uint64_t reach = backup_log_reach(log, backup->timestamp);
+    *out = until < reach ? until : reach;
+    const enum status st = leave_fences(log, backup->timestamp, out, err);
+    if (st != STATUS_OK || *out == until || (until == BACKUP_LATEST && reach >= log->end)) {
+        return st;
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "keyspace %s: %s; the closest earlier time that can be restored is --until %s",
+                   backup->keyspace,
+                   until <= reach     ? "an in-place restore was in progress at that time"
+                   : reach < log->end ? "the log has a gap"
+                   : log->count > 0   ? "the log ends before that time"
+                                      : "there is no log, which `backup follow` writes",
+                   text_format_timestamp(*out, time));
+}
+
+enum status backup_replay_check(const struct backup_manifest *backup, uint64_t until,
+                                struct err *err) {
+    struct backup_log log;
+    enum status st = backup_log_open(&log, backup, err);
+    if (st == STATUS_OK) { st = choose_time(&log, backup, until, &until, err); }
+    backup_log_deinit(&log);
+    return st;
+}
+
+// --- The changes
+
+struct replaying {
+    struct backup_manifest *state;
+    uint64_t after;  // earlier changes have been taken
+    struct backup_sort *rows;
+    struct backup_sort *records;
+};
+
+// Settings are saved at the end of a segment. Of later ones only the topics count: an effect may
+// need one that was created during the segment.
+static enum status take_settings(struct backup_manifest *state, const struct backup_row *row) {
+    json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
+    json_t *definition = NULL;
+    json_int_t retention_ms = 0;
+    json_int_t ttl_ms = 0;
+    const bool valid = json_unpack(settings, "{s:o,s:I,s:I}", "definition", &definition,
+                                   "retention_ms", &retention_ms, "ttl_ms", &ttl_ms) == 0;
+    if (valid && row->version <= state->timestamp) {
+        json_decref(state->definition);
+        state->definition = json_incref(definition);
+        state->retention_ms = (uint64_t)retention_ms;
+        state->ttl_ms = (uint64_t)ttl_ms;
+    } else if (valid) {
+        (void)json_object_set(state->definition, "topics", json_object_get(definition, "topics"));
+    }
+    json_decref(settings);
+    return valid ? STATUS_OK : STATUS_CORRUPT;
+}
+
+static enum status take(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                        struct err *err) {
+    struct replaying *self = ctx;
+    if (kind == BACKUP_ENTRY_SETTINGS) { return take_settings(self->state, row); }
+    if (kind == BACKUP_ENTRY_FENCE || row->version <= self->after ||
+        row->version > self->state->timestamp) {
+        return STATUS_OK;
+    }
+    if (kind == BACKUP_ENTRY_RECORD) { return backup_sort_add(self->records, row, err); }
+    self->state->ending_rows += row->expires_at != 0;
+    return backup_sort_add(self->rows, row, err);
+}
+
+static enum status take_saved_records(struct replaying *self, struct backup_source *records,
+                                      struct err *err) {
+    struct backup_row row;
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && (st = records->next(records, &row, err)) == STATUS_OK &&
+           row.key.size > 0) {
+        st = backup_sort_add(self->records, &row, err);
+    }
+    records->close(records);
+    return st;
+}
+
+enum status backup_replay_open(const struct backup_shelf *shelf,
+                               const struct backup_manifest *backup, uint64_t until,
+                               struct backup_replay *out, struct err *err) {
+    struct replaying self = {&out->state, backup->timestamp,
+                             backup_sort_create(backup, SORT_MEMORY_SIZE),
+                             backup_sort_create(backup, SORT_MEMORY_SIZE)};
+    struct backup_log log = {0};
+    struct backup_source *saved = NULL;
+    out->state = *backup;
+    out->state.definition = json_copy(backup->definition);
+    enum status st = backup_log_open(&log, backup, err);
+    if (st == STATUS_OK) { st = choose_time(&log, backup, until, &out->state.timestamp, err); }
+    if (st == STATUS_OK) { st = backup_source_open(shelf, backup, &saved, err); }
+    if (st == STATUS_OK) {
+        st = take_saved_records(&self, backup_records_open(shelf, backup), err);
+    }
+    for (const struct backup_segment *it = NULL;
+         st == STATUS_OK && self.after < out->state.timestamp; self.after = it->to) {
+        it = backup_log_next(&log, it, self.after);
+        st = backup_segment_read(&log, it, take, &self, err);
+        out->state.state.rows = 0;  // no longer known
+    }
+    out->rows = backup_sort_finish(self.rows, saved, out->state.timestamp);
+    out->records = backup_sort_finish(self.records, NULL, out->state.timestamp);
+    backup_log_deinit(&log);
+    return st;
+}
+
+void backup_replay_close(struct backup_replay *self) {
+    self->rows->close(self->rows);
+    self->records->close(self->records);
+    json_decref(self->state.definition);
+}
+
+// `backup follow` ends a gap with a new backup. Any other gap is a lost file.
+enum status backup_replay_verify(const struct backup_shelf *shelf,
+                                 const struct backup_manifest *backup, struct err *err) {
+    char time[TEXT_SIZE];
+    struct backup_log log = {0};
+    uint64_t after = backup->timestamp;
+    const uint64_t next = backup_next_timestamp(shelf, backup);
+    enum status st = backup_log_open(&log, backup, err);
+    for (const struct backup_segment *it = NULL;
+         st == STATUS_OK && after < next && (it = backup_log_next(&log, it, after)) != NULL;
+         after = it->to) {
+        st = backup_segment_read(&log, it, NULL, NULL, err);
+    }
+    for (size_t i = 0; i < log.count && st == STATUS_OK; i++) {
+        if (after < log.segments[i].from && log.segments[i].from < next) {
+            st = err_set(err, STATUS_CORRUPT, "backup %s: the log has a gap after %s", backup->id,
+                         text_format_timestamp(after, time));
+        }
+    }
+    backup_log_deinit(&log);
+    return st;
+}

@@ -1,0 +1,397 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rows go into a keyspace with a name of its own, which no client uses and which follows from
+// the order. So a restore that broke off is found again, and keeps nothing else: it compares what
+// is there with the source, and writes from the first row that differs.
+//
+// Only the cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
+#include "api/cli/backup/backup_restore.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_replace.h"
+#include "api/cli/backup/backup_report.h"
+#include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/bulk/bulk.h"
+#include "api/cli/session/admin_json.h"
+#include "api/cli/session/operation.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    OUTSTANDING = 8192,
+    RETRY_MS = 120000,
+    CUTS_MAX = 4095,
+    CUTS_SIZE_MAX = 900 << 10,
+};
+
+struct restoring {
+    struct cli *cli;
+    const struct backup_restore *order;
+    struct session session;           // of the keyspace that is filled
+    struct session target;            // the same client; keyspace 0 = none has the name
+    struct backup_manifest replaced;  // describes the target
+    bool foreign;                     // the source is another keyspace than the target
+    bool in_place;
+    struct backup_report report;
+    char name[BACKUP_NAME_SIZE];
+    struct backup_row row;  // at which the source stands
+    struct digest written;  // the rows before it
+    uint64_t ending;        // those of them that have an end
+    uint64_t ended;         // and those that are not there for that reason
+    struct err err;
+};
+
+// --- The keyspace
+
+// Takes every n-th cut where a new keyspace cannot have them all.
+static size_t choose_cuts(const struct backup_manifest *of, ProtobufCBinaryData *out) {
+    size_t size = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < of->cut_count; i++) {
+        size += of->cuts[i]->size;
+    }
+    const size_t stride = 1 + of->cut_count / (CUTS_MAX + 1) + 2 * (size / CUTS_SIZE_MAX);
+    for (size_t i = stride - 1; i < of->cut_count; i += stride) {
+        out[count++] = (ProtobufCBinaryData){of->cuts[i]->size, of->cuts[i]->data};
+    }
+    return count;
+}
+
+static const json_t *placement(const struct restoring *self) {
+    if (self->order->ignore_policy) { return NULL; }
+    return self->target.keyspace != 0 ? self->replaced.definition : self->order->of->definition;
+}
+
+static enum status create(struct restoring *self) {
+    Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
+    request.name = self->name;
+    request.replicas = self->order->replicas;
+    request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
+    request.n_splits = choose_cuts(self->order->of, request.splits);
+    const enum status st =
+        backup_definition_create(self->cli, &self->session, placement(self), request, &self->err);
+    mem_free(request.splits);
+    return st;
+}
+
+static enum status check_name(struct restoring *self) {
+    const char *into = self->order->into;
+    const size_t size = strspn(into, "abcdefghijklmnopqrstuvwxyz0123456789_-");
+    if (size == 0 || size >= BACKUP_NAME_SIZE || into[size] != '\0') {
+        return err_set(&self->err, STATUS_INVALID_ARGUMENT,
+                       "--into: a name has 1 to 63 small letters, digits, '_' and '-'");
+    }
+    if (self->session.cluster_version < CLUSTER_VERSION_8) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "this needs version 8 of the cluster: run `lightcone cluster upgrade`");
+    }
+    if (self->session.cluster_version < CLUSTER_VERSION_10 &&
+        backup_manifest_has_ends(self->order->of)) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "the backup has keys that end, which needs version 10 of the cluster: run "
+                       "`lightcone cluster upgrade`");
+    }
+    return STATUS_OK;
+}
+
+static const char *regions_of(const struct backup_manifest *keyspace) {
+    const char *regions =
+        backup_json_text(json_object_get(keyspace->definition, "policy"), "regions");
+    return regions[0] != '\0' ? regions : "any";
+}
+
+static enum status find_target(struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    self->target = self->session;
+    enum status st =
+        backup_keyspace_id(&self->session, order->into, &self->target.keyspace, &self->err);
+    if (st != STATUS_OK || self->target.keyspace == 0) { return st; }
+    if (!order->replace) {
+        return err_set(&self->err, STATUS_ALREADY_EXISTS,
+                       "keyspace %s exists: choose another name, or give --replace", order->into);
+    }
+    st = backup_describe(&self->target, &self->replaced, &self->err);
+    if (st == STATUS_OK) { st = backup_origin_ask(&self->target, cluster_id, &self->err); }
+    if (st != STATUS_OK) { return st; }
+    self->in_place = !order->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
+    self->foreign =
+        order->of->keyspace_id != self->target.keyspace || backup_is_foreign(order->of, cluster_id);
+    const char *saved = regions_of(order->of);
+    if (self->foreign && !order->ignore_policy && strcmp(saved, "any") != 0 &&
+        strcmp(saved, regions_of(&self->replaced)) != 0) {
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "the source has --regions %.60s, and the target %.60s: "
+                       "alter the target, or give --ignore-policy",
+                       saved, regions_of(&self->replaced));
+    }
+    if (!self->in_place && !order->swap) {
+        cli_warn(
+            self->cli,
+            "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
+            "locks stay behind, and commits in flight may be lost");
+    }
+    return STATUS_OK;
+}
+
+static enum status open_keyspace(struct restoring *self) {
+    backup_staging_name(self->order, self->name);
+    enum status st = create(self);
+    const bool existed = st == STATUS_ALREADY_EXISTS;
+    if (st != STATUS_OK && !existed) { return st; }
+    st = lc_keyspace(self->session.client, self->name, &self->session.keyspace, &self->err);
+    if (st != STATUS_OK) { return st; }
+    if (existed && !self->order->resume) {
+        return err_set(&self->err, STATUS_ALREADY_EXISTS,
+                       "this restore has begun before: give --resume, or delete keyspace %s",
+                       self->name);
+    }
+    if (self->in_place) { lc_set_restore(self->session.client, self->session.keyspace, 0); }
+    return existed ? backup_staging_check_policy(&self->session, placement(self), &self->err) : st;
+}
+
+// --- The rows
+
+static enum status step(struct restoring *self) {
+    if (self->row.key.size > 0) { backup_row_digest(&self->written, &self->row); }
+    self->ending += self->row.expires_at != 0;
+    enum status st = STATUS_OK;
+    do {
+        st = self->order->rows->next(self->order->rows, &self->row, &self->err);
+    } while (st == STATUS_OK && !self->in_place &&
+             backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}));
+    return st;
+}
+
+// Tells whether an answer of the cluster has come from the end of the source's row or later.
+static bool has_ended(const struct restoring *self) {
+    return self->row.expires_at != 0 &&
+           self->row.expires_at <= lc_session_token(self->session.client);
+}
+
+// Reads the key, so that has_ended knows the time of its shard.
+static enum status ask_time(struct restoring *self) {
+    if (self->row.expires_at == 0 || has_ended(self)) { return STATUS_OK; }
+    const struct lc_read read = {self->session.keyspace, &self->row.key, .key_count = 1};
+    struct lc_reply reply;
+    const enum status st = lc_read_wait(self->session.client, &read, RETRY_MS, &reply);
+    if (st != STATUS_OK) {
+        (void)err_set(&self->err, st, "%.*s", (int)reply.result.message.size,
+                      (const char *)reply.result.message.data);
+    }
+    lc_reply_free(&reply);
+    return st;
+}
+
+// Moves the source from its beginning to the first row that the keyspace should have and has not.
+// *out_equal: there is none, and the keyspace has no other rows.
+static enum status compare(struct restoring *self, bool *out_equal) {
+    struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+    struct backup_row row = {0};
+    enum status st = step(self);
+    if (st == STATUS_OK) { st = there->next(there, &row, &self->err); }
+    while (st == STATUS_OK && self->row.key.size > 0) {
+        if (backup_rows_equal(&row, &self->row)) {
+            st = there->next(there, &row, &self->err);
+        } else {
+            st = ask_time(self);
+            if (!has_ended(self)) { break; }
+            self->ended++;
+        }
+        if (st == STATUS_OK) { st = step(self); }
+    }
+    *out_equal = self->row.key.size == 0 && row.key.size == 0;
+    there->close(there);
+    return st;
+}
+
+static enum status pass_what_is_there(struct restoring *self) {
+    bool equal = false;
+    const enum status st = compare(self, &equal);
+    if (self->written.rows > self->ended) {
+        cli_warn(self->cli, "%" PRIu64 " rows are there already", self->written.rows - self->ended);
+    }
+    return st;
+}
+
+// Returns false when the pipeline has failed.
+static bool put(struct restoring *self, struct pipeline *pipeline, struct backup_pace *pace) {
+    const struct backup_row *row = &self->row;
+    // The keyspace gets its ttl with its name, or else before it is sealed.
+    const struct lifetime end = {row->expires_at != 0 || self->in_place ? LIFETIME_UNTIL
+                                                                        : LIFETIME_DEFAULT,
+                                 row->expires_at};
+    if (has_ended(self)) { return true; }
+    backup_pace(pace, row);
+    return pipeline_put(
+        pipeline, &(struct pipeline_row){row->key, row->value, .type = row->type, .lifetime = end});
+}
+
+static enum status write_rest(struct restoring *self, struct pipeline *pipeline) {
+    struct backup_pace pace = {.rate = self->order->rate};
+    struct progress progress;
+    enum status st = STATUS_OK;
+    progress_init(&progress, self->cli, "rows");
+    while (st == STATUS_OK && self->row.key.size > 0 && put(self, pipeline, &pace)) {
+        const uint64_t all = self->order->of->state.rows;
+        progress_show(&progress, self->written.rows,
+                      all > 0 ? (uint32_t)(self->written.rows * 1000 / all) : 0);
+        st = step(self);
+    }
+    progress_end(&progress);
+    struct pipeline_failure failure;
+    if (!pipeline_finish(pipeline, &failure) && st == STATUS_OK) {
+        self->err = failure.err;
+        st = failure.err.status;
+    }
+    pipeline_destroy(pipeline);
+    return st;
+}
+
+// A digest cannot leave out the rows that have ended meanwhile, so such a source is read again.
+static enum status read_back(struct restoring *self) {
+    enum status st = STATUS_OK;
+    bool equal = false;
+    if (self->ending > 0) {
+        self->order->rows->rewind(self->order->rows);
+        digest_init(&self->written);
+        backup_locks_reset(&self->report.locks);
+        self->ending = self->ended = 0;
+        st = compare(self, &equal);
+    } else {
+        struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+        struct digest found;
+        st = backup_source_drain(self->cli, there, &found, &self->err);
+        equal = backup_digests_equal(&found, &self->written);
+    }
+    if (st != STATUS_OK || equal) { return st; }
+    return err_set(&self->err, STATUS_CORRUPT, "keyspace %s has other rows than were restored",
+                   self->name);
+}
+
+// --- The end
+
+// A keyspace that is replaced keeps its own grants and topic settings. If it is the source and
+// stays in place, its outbox and outcomes are newer than the saved ones.
+static enum status add_contents(struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    enum status st =
+        backup_definition_add_topics(&self->session, order->of->definition, true, &self->err);
+    if (st == STATUS_OK) {
+        st = backup_definition_add_topics(&self->session, self->replaced.definition, true,
+                                          &self->err);
+    }
+    if (st == STATUS_OK && order->records != NULL && (self->foreign || !self->in_place)) {
+        st =
+            backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
+    }
+    if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
+    return backup_definition_add_grants(&self->session, order->of->definition, &self->err);
+}
+
+// Tells whether the keyspace has its name, though the answer that says so was lost.
+static bool has_name(struct restoring *self) {
+    uint32_t id = 0;
+    struct err err;
+    return backup_keyspace_id(&self->session, self->order->into, &id, &err) == STATUS_OK &&
+           id == self->session.keyspace;
+}
+
+// In place, the keyspace ends as the copy of the replaced rows, so it gets their settings.
+static enum status give_settings_and_name(struct restoring *self) {
+    const struct backup_manifest *settings = self->in_place ? &self->replaced : self->order->of;
+    char by[OPERATION_BY_SIZE];
+    Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
+    operation_name_operator(by);
+    request.keyspace = self->name;
+    if (!self->in_place) {
+        request.name = (char *)self->order->into;
+        request.replace = self->target.keyspace != 0;
+    }
+    request.by = by;
+    request.retention_ms = settings->retention_ms;
+    request.keep_all = request.retention_ms == 0;
+    request.ttl_ms = settings->ttl_ms;
+    Lightcone__V1__KeyspaceAlterResponse *response = backup_call(
+        &self->session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), &self->err);
+    for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
+        cli_warn(self->cli, "warning: %s", response->warnings[i]);
+    }
+    backup_call_free(response);
+    return self->err.status == STATUS_NOT_FOUND && has_name(self) ? STATUS_OK : self->err.status;
+}
+
+static struct backup_plan plan_of(const struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    const struct backup_manifest *of = order->of;
+    return (struct backup_plan){
+        .timestamp = of->timestamp,
+        .target = self->target.keyspace,
+        .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
+        .flags = (uint8_t)(order->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
+                           order->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                           self->foreign * BACKUP_PLAN_FOREIGN +
+                           order->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
+                           order->all * BACKUP_PLAN_ALL + order->latest * BACKUP_PLAN_LATEST),
+        .replicas = (uint8_t)order->replicas,
+        .retention_ms = of->retention_ms,
+        .ttl_ms = of->ttl_ms,
+        .rows = self->written.rows,
+        .rows_expired = self->ended,
+        .bytes = self->written.bytes,
+        .source = backup_staging_source(of)};
+}
+
+static enum cli_exit restore(struct restoring *self) {
+    const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
+    struct pipeline *pipeline = NULL;
+    enum status st = check_name(self);
+    if (st == STATUS_OK) { st = find_target(self); }
+    if (st == STATUS_OK && self->order->resume) {
+        st = backup_resume_check(self->cli, &self->target, self->order, &self->err);
+    }
+    if (st == STATUS_OK) { st = open_keyspace(self); }
+    if (self->session.keyspace == 0) { return cli_fail_err(self->cli, &self->err, NULL); }
+    if (st == STATUS_OK && self->order->replace && !self->in_place) {
+        st = backup_resume_record(&self->session, plan_of(self), &self->err);
+    }
+    // A new keyspace loses no row on a guess.
+    self->report.locks.include_unmarked = self->order->include_locks || self->target.keyspace == 0;
+    if (st == STATUS_OK) { st = pass_what_is_there(self); }
+    if (st == STATUS_OK) {
+        st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
+    }
+    if (st == STATUS_OK) { st = write_rest(self, pipeline); }
+    if (st == STATUS_OK) { st = read_back(self); }
+    if (st == STATUS_OK) { st = add_contents(self); }
+    if (st == STATUS_OK) { st = give_settings_and_name(self); }
+    struct backup_staging staging = {self->session.keyspace, .plan = plan_of(self)};
+    memcpy(staging.name, self->name, sizeof(staging.name));
+    if (st != STATUS_OK) {
+        return backup_replace_fail(self->cli, self->order, &self->target, &staging, &self->err);
+    }
+    if (self->in_place) { return backup_replace(self->cli, self->order, &self->target, &staging); }
+    backup_report_print(self->cli, self->order, &staging.plan, &self->report);
+    return CLI_OK;
+}
+
+enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order) {
+    struct restoring self = {
+        .cli = cli, .order = order, .report.locks.timestamp = order->of->timestamp};
+    enum cli_exit exit = CLI_OK;
+    if (backup_replace_take_over(cli, order, order->of->timestamp, &exit)) { return exit; }
+    exit = session_open(cli, &(struct session_options){0}, &self.session);
+    if (exit != CLI_OK) { return exit; }
+    exit = restore(&self);
+    backup_locks_reset(&self.report.locks);
+    backup_manifest_deinit(&self.replaced);
+    session_close(&self.session);
+    return exit;
+}

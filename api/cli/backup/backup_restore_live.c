@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// `backup restore --from live`. The pin's id is its timestamp, so that a later run finds it.
+#include "api/cli/backup/backup_staging.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "api/client/lightcone_stream.h"
+#include "dataplane/hlc/hlc.h"
+
+#include <string.h>
+
+enum { HISTORY_WAIT_MS = 30000, LEAD_US_MAX = 60000000 };
+
+static enum status is_empty(const struct session *session, struct backup_manifest *snapshot,
+                            bool *out, struct err *err) {
+    struct backup_source *rows = backup_live_open(session, snapshot, SLICE_EMPTY);
+    struct backup_row row = {0};
+    const enum status st = rows->next(rows, &row, err);
+    *out = row.key.size == 0;
+    rows->close(rows);
+    return st;
+}
+
+static void note_gc(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    uint64_t *highest = ctx;
+    if (shard->gc > *highest) { *highest = shard->gc; }
+}
+
+// Returns whether the retained history shows a change up to `at`; false if it cannot be read.
+static bool was_written(const struct session *source, uint64_t at) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    struct lc_watch_options options = {.keyspace = source->keyspace, .after = 1};
+    struct lc_changes changes = {0};
+    struct err err;
+    request.keyspace_id = source->keyspace;
+    enum status st = retain_walk(source, request, note_gc, &options.after, &err);
+    struct lc_watch *watch = lc_watch_open(source->client, &options);
+    const uint64_t end_ns = progress_now_ns() + HISTORY_WAIT_MS * UINT64_C(1000000);
+    while (st == STATUS_OK && changes.count == 0 && changes.resolved < at &&
+           progress_now_ns() < end_ns) {
+        st = lc_watch_next(watch, HISTORY_WAIT_MS, &changes, &err);
+    }
+    const bool found = st == STATUS_OK && changes.count > 0 && changes.items[0].row.version <= at;
+    lc_watch_close(watch);
+    return found;
+}
+
+// A time before the creation of a keyspace reads as empty.
+static enum status check_existed(const struct session *source, struct backup_manifest *moment,
+                                 struct err *err) {
+    char text[TEXT_SIZE];
+    bool empty = false;
+    const enum status st = is_empty(source, moment, &empty, err);
+    if (st != STATUS_OK || !empty || was_written(source, moment->timestamp)) { return st; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "keyspace %s had no rows at %s, and may not have existed: "
+                   "choose a later time, or give --allow-empty",
+                   moment->keyspace, text_format_timestamp(moment->timestamp, text));
+}
+
+// A read of the future would wait for it. This machine's clock may be a little ahead.
+static enum status pin_past(const struct session *source, struct backup_manifest *moment,
+                            struct err *err) {
+    char texts[2][TEXT_SIZE];
+    const enum status st = backup_pin(source, moment, err);
+    if (st != STATUS_OK ||
+        moment->timestamp <= hlc_add_us((struct hlc_ts){moment->pinned_at}, LEAD_US_MAX).v) {
+        return st;
+    }
+    return err_set(err, STATUS_CLOCK_AHEAD, "%s is in the future: the cluster's time is %s",
+                   text_format_timestamp(moment->timestamp, texts[0]),
+                   text_format_timestamp(moment->pinned_at, texts[1]));
+}
+
+static bool may_be_resumed(const struct session *session, const struct backup_restore *order) {
+    char name[BACKUP_NAME_SIZE];
+    uint32_t id = 0;
+    backup_staging_name(order, name);
+    return lc_keyspace(session->client, name, &id, &(struct err){0}) != STATUS_NOT_FOUND;
+}
+
+static enum cli_exit restore(struct cli *cli, const struct session *source,
+                             struct backup_restore order, uint64_t at) {
+    struct backup_manifest moment = {.timestamp = at, .pin = at};
+    struct err err = {0};
+    enum status st = backup_describe(source, &moment, &err);
+    if (st == STATUS_OK) { st = pin_past(source, &moment, &err); }
+    // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
+    const char *time = args_text(&cli->args, "at");
+    if (st == STATUS_OK && !order.allow_empty && time != NULL && strcmp(time, "now") == 0) {
+        st = is_empty(source, NULL, &order.allow_empty, &err);
+    }
+    if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
+    order.of = &moment;
+    order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
+    const enum cli_exit exit =
+        st == STATUS_OK
+            ? backup_restore(cli, &order)
+            : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
+    order.rows->close(order.rows);
+    if (exit == CLI_OK || !may_be_resumed(source, &order)) {
+        (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
+    }
+    backup_manifest_deinit(&moment);
+    return exit;
+}
+
+enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *order,
+                                  const char *source, uint64_t at, bool adopt) {
+    struct backup_unfinished found = {source, *order, .timestamp = at};
+    struct session session;
+    struct err err = {0};
+    enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = source}, &session);
+    if (exit != CLI_OK) { return exit; }
+    enum status st = adopt ? backup_staging_find_live(&session, &found, &err) : STATUS_OK;
+    if (st == STATUS_OK && found.timestamp == 0) {
+        st = err_set(&err, STATUS_NOT_FOUND,
+                     "found no unfinished restore of %.63s; if one was still "
+                     "reading its source, repeat its command with --resume",
+                     order->into);
+    }
+    found.order.allow_empty |= found.staging != 0;  // the first run has checked
+    exit = st == STATUS_OK ? restore(cli, &session, found.order, found.timestamp)
+                           : cli_fail_err(cli, &err, NULL);
+    session_close(&session);
+    return exit;
+}

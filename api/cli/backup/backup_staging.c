@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_staging.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/session/operation.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/cluster_version.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PREFIX "restoring-%.40s-"
+enum { HASH_DIGITS = 8, NAME_KEPT = 40 };
+enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, OPTIONS_END = 64 };
+
+static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp) {
+    return (uint32_t)hash64(slice_from_string(into), hash64(slice_from_string(source), timestamp));
+}
+
+// The name is all that an unsealed keyspace stores, so the options of a replace are added to it.
+void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]) {
+    uint32_t number = hash_of(order->into, order->of->keyspace, order->of->timestamp);
+    if (order->replace) {
+        number += (uint32_t)(order->swap * SWAP + order->include_locks * INCLUDE_LOCKS +
+                             order->keep_effects * KEEP_EFFECTS) +
+                  order->replicas * REPLICAS;
+    }
+    (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, order->into, number);
+}
+
+static Lightcone__V1__KeyspaceListResponse *list_keyspaces(const struct session *session,
+                                                           struct err *err) {
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    return backup_call(session, BACKUP_CALL("KeyspaceList", keyspace_list, request), err);
+}
+
+enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
+                               struct err *err) {
+    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
+    if (list == NULL) { return err->status; }
+    *out = 0;
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        if (strcmp(list->keyspaces[i]->name, name) == 0) { *out = list->keyspaces[i]->id; }
+    }
+    backup_call_free(list);
+    return STATUS_OK;
+}
+
+static bool is_named_for(const char *name, const char *target) {
+    char prefix[BACKUP_NAME_SIZE];
+    const size_t size = (size_t)snprintf(prefix, sizeof(prefix), PREFIX, target);
+    return strncmp(name, prefix, size) == 0 && strlen(name + size) == HASH_DIGITS &&
+           strspn(name + size, "0123456789abcdef") == HASH_DIGITS;
+}
+
+uint32_t backup_staging_source(const struct backup_manifest *of) {
+    return (uint32_t)hash64(slice_from_string(of->cluster_id), of->keyspace_id);
+}
+
+json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
+    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
+    if (list == NULL) { return NULL; }
+    json_t *found = json_object();
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (is_named_for(it->name, target)) {
+            (void)json_object_set_new(found, it->name, json_integer(it->id));
+        }
+    }
+    backup_call_free(list);
+    return found;
+}
+
+// Sets *out if the keyspace is fenced by a restore, or is a sealed staging keyspace.
+static enum status look(const struct session *session, uint32_t keyspace,
+                        struct backup_staging *out, struct err *err) {
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
+    if (keyspace == 0 || session->cluster_version < CLUSTER_VERSION_FENCE) { return STATUS_OK; }
+    request.keyspace_id = keyspace;
+    enum status st = retain_fence(session, &request, &fence, err);
+    if (st != STATUS_OK) { return st; }
+    if (keyspace == session->keyspace ? fence->fenced : fence->restore == keyspace) {
+        out->id = fence->restore;
+        st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &out->plan, err);
+        out->sealed = out->plan.target != out->id;
+    }
+    backup_call_free(fence);
+    return st;
+}
+
+enum status backup_staging_find(const struct session *target, const char *name,
+                                struct backup_staging *out, struct err *err) {
+    *out = (struct backup_staging){0};
+    enum status st = look(target, target->keyspace, out, err);
+    if (st != STATUS_OK) { return st; }
+    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(target, err);
+    if (list == NULL) { return err->status; }
+    for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
+        if (!out->sealed && is_named_for(it->name, name)) {
+            struct backup_staging found = {.id = it->id};
+            st = look(target, it->id, &found, err);
+            // A truncated name may belong to another target.
+            const bool fits = found.sealed ? found.plan.target == target->keyspace
+                                           : out->id == 0 && strlen(name) < NAME_KEPT;
+            if (fits) { *out = found; }
+        }
+        if (it->id == out->id) { (void)snprintf(out->name, sizeof(out->name), "%s", it->name); }
+    }
+    backup_call_free(list);
+    return st;
+}
+
+// The pin of --from live has its timestamp as its id.
+static void match_pins(const Lightcone__V1__ShardRetainResponse *shard,
+                       const Lightcone__V1__Keyspace *staging, struct backup_unfinished *out) {
+    const uint32_t number = (uint32_t)strtoul(strrchr(staging->name, '-') + 1, NULL, 16);
+    struct backup_restore *order = &out->order;
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const uint32_t options = number - hash_of(order->into, out->source, shard->pins[i]->id);
+        if (options >= OPTIONS_END) { continue; }
+        out->staging = staging->id;
+        out->timestamp = shard->pins[i]->id;
+        order->swap |= (options & SWAP) != 0;
+        order->include_locks |= (options & INCLUDE_LOCKS) != 0;
+        order->keep_effects |= (options & KEEP_EFFECTS) != 0;
+        if (order->replicas == 0) { order->replicas = options / REPLICAS; }
+    }
+}
+
+enum status backup_staging_find_live(const struct session *source, struct backup_unfinished *out,
+                                     struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = source->keyspace;
+    Lightcone__V1__ShardRetainResponse *shard =
+        backup_call(source, BACKUP_CALL("ShardRetain", shard_retain, request), err);
+    if (shard == NULL) { return err->status; }
+    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(source, err);
+    for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
+        if (is_named_for(it->name, out->order.into)) { match_pins(shard, it, out); }
+    }
+    backup_call_free(list);
+    backup_call_free(shard);
+    return err->status;
+}
+
+enum status backup_staging_check_policy(const struct session *staging, const json_t *definition,
+                                        struct err *err) {
+    static const char *const fields[] = {"regions", "leaders", "survive"};
+    const json_t *wanted = json_object_get(definition, "policy");
+    json_t *present = NULL;
+    if (wanted == NULL) { return STATUS_OK; }
+    enum status st = backup_definition_read(staging, &present, err);
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && st == STATUS_OK; i++) {
+        const char *has = backup_json_text(json_object_get(present, "policy"), fields[i]);
+        if (strcmp(has, backup_json_text(wanted, fields[i])) == 0) { continue; }
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the staging keyspace has the policy --%s %.50s instead of %.50s: alter it, "
+                     "or give --ignore-policy",
+                     fields[i], has, backup_json_text(wanted, fields[i]));
+    }
+    json_decref(present);
+    return st;
+}
+
+enum status backup_staging_delete(const struct session *session,
+                                  const struct backup_staging *staging, const char *new_name,
+                                  struct err *err) {
+    Lightcone__V1__KeyspaceRetireRequest request = LIGHTCONE__V1__KEYSPACE_RETIRE_REQUEST__INIT;
+    char by[OPERATION_BY_SIZE];
+    operation_name_operator(by);
+    request.keyspace = (char *)staging->name;  // spares a copy that was undeleted meanwhile
+    request.keyspace_id = staging->id;
+    request.new_name = (char *)new_name;
+    request.by = by;
+    const enum status st =
+        backup_call_only(session, BACKUP_CALL("KeyspaceDelete", keyspace_retire, request), err);
+    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_store.h - where backups are kept: folders of files, in a directory or in an S3 bucket.
+// Invariants: a file appears complete and durable, or not at all. A read or a listing sees every
+//             change that finished before it began.
+// Ownership:  the caller closes a store. It writes one file and locks one folder at a time.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/e2e/backup_store_test.py, tests/e2e/backup_s3_test.py
+#pragma once
+
+#include "api/cli/backup/store/backup_cipher.h"
+#include "api/cli/base/cli.h"
+
+#define BACKUP_KEY_OPTION                                                       \
+    {                                                                           \
+        .name = "key-file", .kind = ARGS_TEXT, .placeholder = "FILE",           \
+        .help = "encryption key of the backups, from `openssl rand -base64 32`" \
+    }
+#define BACKUP_S3_OPTION                                                                         \
+    {                                                                                            \
+        .name = "s3-config", .kind = ARGS_TEXT, .placeholder = "FILE",                           \
+        .help = "for s3://BUCKET/PREFIX: NAME=VALUE lines to use instead of the AWS_* variables" \
+    }
+
+struct backup_path {
+    const char *folder;
+    const char *file;
+};
+
+struct backup_range {
+    uint64_t offset;
+    size_t size;
+};
+
+struct backup_store {
+    // After a successful `begin`, call `commit` or `abort`.
+    enum status (*begin)(struct backup_store *self, struct backup_path path, struct err *err);
+    enum status (*append)(struct backup_store *self, struct slice bytes, struct err *err);
+    enum status (*commit)(struct backup_store *self, struct err *err);
+    void (*abort)(struct backup_store *self);
+    // Appends the range to `out`; less of it only at the end of the file. NOT_FOUND.
+    enum status (*get)(struct backup_store *self, struct backup_path path,
+                       struct backup_range range, struct buf *out, struct err *err);
+    // Adds the entries of a folder, or of the store for "", to a JSON object. The value is false
+    // for a plain file. A missing folder is empty.
+    enum status (*list)(struct backup_store *self, const char *folder, json_t *names,
+                        struct err *err);
+    // Removes a file if it exists. With the file name "", removes the folder if it is empty.
+    enum status (*remove)(struct backup_store *self, struct backup_path path, struct err *err);
+    // Creates and locks a folder, until the next call or `close`. FAILED_PRECONDITION: another
+    // process has it. NULL in a store that has no locks, and needs no folders created.
+    enum status (*lock)(struct backup_store *self, const char *folder, struct err *err);
+    void (*close)(struct backup_store *self);
+
+    uint64_t object_size_max;
+    struct backup_key key;  // of all its backups; the store itself does not use it
+};
+
+// Opens a directory or a URL, with the two options above. `create` makes a missing directory.
+NODISCARD enum status backup_store_open(const struct args *args, const char *location, bool create,
+                                        struct backup_store **out, struct err *err);
+// Writes a whole file.
+NODISCARD enum status backup_store_put(struct backup_store *self, struct backup_path path,
+                                       struct slice bytes, struct err *err);
+NODISCARD enum status backup_store_has(struct backup_store *self, struct backup_path path,
+                                       bool *out, struct err *err);
+
+// The implementations. `location` is BUCKET/PREFIX, and `config` a file or NULL.
+NODISCARD enum status backup_store_directory(const char *path, bool create,
+                                             struct backup_store **out, struct err *err);
+NODISCARD enum status backup_store_s3(const char *location, const char *config,
+                                      struct backup_store **out, struct err *err);

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sorts the words of a line into options and operands. Keys and values may begin with a dash, so a
+// word is an option only when it has the shape of one. popt and getopt would read "-hello" as -h.
+#include "api/cli/base/args.h"
+
+#include "api/cli/base/suggest.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void args_init(struct args *self, struct args_table globals) {
+    ASSERT(globals.count <= ARGS_OPTIONS_MAX);
+    *self = (struct args){.tables = {{NULL, 0}, globals}};
+}
+
+void args_add_table(struct args *self, struct args_table command) {
+    ASSERT(command.count <= ARGS_OPTIONS_MAX);
+    ASSERT(self->tables[0].count == 0);
+    self->tables[0] = command;
+}
+
+void args_deinit(struct args *self) {
+    for (size_t i = 0; i < self->value_count; i++) {
+        mem_free(self->values[i].text);
+    }
+    for (size_t i = 0; i < self->operand_count; i++) {
+        mem_free(self->operands[i]);
+    }
+    mem_free(self->values);
+    mem_free(self->operands);
+    *self = (struct args){0};
+}
+
+// --- Tables
+
+static const struct args_option *find(const struct args *self, const char *name) {
+    for (int t = 0; t < ARGS_TABLES_MAX; t++) {
+        for (uint32_t i = 0; i < self->tables[t].count; i++) {
+            const struct args_option *option = &self->tables[t].options[i];
+            if (strcmp(option->name, name) == 0) { return option; }
+        }
+    }
+    return NULL;
+}
+
+// --- Values
+
+enum status args_parse_number(const char *text, uint64_t *out) {
+    if (text[0] < '0' || text[0] > '9') { return STATUS_INVALID_ARGUMENT; }
+    char *end = NULL;
+    unsigned long long number = strtoull(text, &end, 10);
+    if (number == ULLONG_MAX) { return STATUS_INVALID_ARGUMENT; }  // as good as an overflow
+    uint64_t unit = 1;
+    switch (*end) {
+    case 'k':
+        unit = 1000;
+        break;
+    case 'M':
+        unit = 1000000;
+        break;
+    case 'G':
+        unit = 1000000000;
+        break;
+    default:
+        break;
+    }
+    end += unit > 1 ? 1 : 0;
+    uint64_t product = 0;
+    if (*end != '\0' || __builtin_mul_overflow(number, unit, &product)) {
+        return STATUS_INVALID_ARGUMENT;
+    }
+    *out = product;
+    return STATUS_OK;
+}
+
+bool args_is_choice(const char *choices, const char *word) {
+    size_t size = strlen(word);
+    for (const char *at = choices; at != NULL; at = strchr(at, '|')) {
+        at += *at == '|' ? 1 : 0;
+        if (size > 0 && strcspn(at, "|") == size && strncmp(at, word, size) == 0) { return true; }
+    }
+    return false;
+}
+
+static enum status check(const struct args_option *option, const char *text, struct err *err) {
+    switch (option->kind) {
+    case ARGS_NUMBER: {
+        uint64_t number = 0;
+        if (args_parse_number(text, &number) != STATUS_OK || number < option->number_min ||
+            number > option->number_max) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "--%s: \"%.40s\" is no number from %llu to %llu", option->name, text,
+                           (unsigned long long)option->number_min,
+                           (unsigned long long)option->number_max);
+        }
+        return STATUS_OK;
+    }
+    case ARGS_CHOICE:
+        if (!args_is_choice(option->choices, text)) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "--%s: \"%.40s\" is none of %s",
+                           option->name, text, option->choices);
+        }
+        return STATUS_OK;
+    case ARGS_FLAG:
+    case ARGS_TEXT:
+    case ARGS_LIST:
+        return STATUS_OK;
+    }
+    return STATUS_OK;
+}
+
+static void keep_value(struct args *self, const struct args_option *option, const char *text) {
+    self->values = mem_realloc(self->values, (self->value_count + 1) * sizeof(*self->values));
+    self->values[self->value_count++] = (struct args_value){option, mem_strdup(text)};
+}
+
+static void keep_operand(struct args *self, const char *text) {
+    self->operands =
+        mem_realloc(self->operands, (self->operand_count + 1) * sizeof(*self->operands));
+    self->operands[self->operand_count++] = mem_strdup(text);
+}
+
+// --- Parsing
+
+static bool looks_like_option(const struct args *self, const char *word) {
+    if (word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1])) { return false; }
+    if (!self->takes_data || self->operand_count == 0 || strcmp(word, "-h") == 0) { return true; }
+    const char behind = word[strspn(word, "-_abcdefghijklmnopqrstuvwxyz")];
+    return word[1] == '-' && islower((unsigned char)word[2]) && (behind == '\0' || behind == '=');
+}
+
+// Returns the option that the word names, or NULL with the reason in err.
+static const struct args_option *option_named(const struct args *self, const char *word,
+                                              struct err *err) {
+    const bool is_long = word[1] == '-';
+    const char *begin = word + (is_long ? 2 : 1);
+    char name[SUGGEST_WORD_SIZE];
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(begin, "="), begin);
+    struct suggest suggest = {.typed = name};
+    for (int t = 0; t < ARGS_TABLES_MAX; t++) {
+        for (uint32_t i = 0; i < self->tables[t].count; i++) {
+            const struct args_option *option = &self->tables[t].options[i];
+            if (is_long ? strcmp(option->name, name) == 0
+                        : word[1] == option->letter && word[2] == '\0') {
+                return option;
+            }
+            suggest_offer(&suggest, "--", option->name);
+        }
+    }
+    (void)err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option%s%s", word, suggest.text,
+                  self->takes_data ? " (as a key or value it goes behind --)" : "");
+    return NULL;
+}
+
+// Takes the option at words[*at], and moves *at to its last word.
+static enum status take_option(struct args *self, int count, char **words, int *at,
+                               struct err *err) {
+    const char *word = words[*at];
+    const char *equals = strchr(word, '=');
+    const struct args_option *option = option_named(self, word, err);
+    if (option == NULL) { return STATUS_INVALID_ARGUMENT; }
+    const bool is_flag = option->kind == ARGS_FLAG;
+    if (is_flag ? equals != NULL : equals == NULL && *at + 1 == count) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: %s", word,
+                       is_flag ? "takes no value" : "wants a value");
+    }
+    const char *text = "";
+    if (!is_flag) { text = equals != NULL ? equals + 1 : words[++*at]; }
+    const enum status st = check(option, text, err);
+    if (st == STATUS_OK) { keep_value(self, option, text); }
+    return st;
+}
+
+enum status args_parse(struct args *self, int count, char **words, struct err *err) {
+    enum status st = STATUS_OK;
+    bool options_ended = false;
+    for (int at = 0; at < count && st == STATUS_OK; at++) {
+        if (!options_ended && strcmp(words[at], "--") == 0) {
+            options_ended = true;
+        } else if (!options_ended && looks_like_option(self, words[at])) {
+            st = take_option(self, count, words, &at, err);
+        } else {
+            keep_operand(self, words[at]);
+        }
+    }
+    return st;
+}
+
+// --- Asking
+
+const char *args_text_of(const struct args *self, const struct args_option *option) {
+    for (size_t i = self->value_count; i > 0; i--) {
+        if (self->values[i - 1].option == option) { return self->values[i - 1].text; }
+    }
+    return option->fallback;
+}
+
+static const char *last_value(const struct args *self, const char *name, enum args_kind kind) {
+    const struct args_option *option = find(self, name);
+    ASSERT(option != NULL);
+    ASSERT(option->kind == kind || (kind == ARGS_TEXT && option->kind == ARGS_CHOICE));
+    return args_text_of(self, option);
+}
+
+bool args_has(const struct args *self, const char *name) {
+    const struct args_option *option = find(self, name);
+    ASSERT(option != NULL);
+    for (size_t i = 0; i < self->value_count; i++) {
+        if (self->values[i].option == option) { return true; }
+    }
+    return false;
+}
+
+bool args_flag(const struct args *self, const char *name) {
+    return last_value(self, name, ARGS_FLAG) != NULL;
+}
+
+uint64_t args_number(const struct args *self, const char *name) {
+    const char *text = last_value(self, name, ARGS_NUMBER);
+    uint64_t number = 0;
+    if (text != NULL) {
+        enum status st = args_parse_number(text, &number);
+        ASSERT(st == STATUS_OK);
+    }
+    return number;
+}
+
+const char *args_text(const struct args *self, const char *name) {
+    return last_value(self, name, ARGS_TEXT);
+}
+
+const char *args_list(const struct args *self, const char *name, size_t i) {
+    const struct args_option *option = find(self, name);
+    ASSERT(option != NULL && option->kind == ARGS_LIST);
+    for (size_t k = 0; k < self->value_count; k++) {
+        if (self->values[k].option == option && i-- == 0) { return self->values[k].text; }
+    }
+    return NULL;
+}
+
+const char *args_operand(const struct args *self, size_t i) {
+    return i < self->operand_count ? self->operands[i] : NULL;
+}

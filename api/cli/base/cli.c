@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/base/cli.h"
+
+#include "api/cli/base/text.h"
+#include "dataplane/base/assert.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+enum { CLI_MESSAGE_SIZE = 512 };
+
+// stdio forgets why a write failed; the first reason is kept.
+static bool is_broken(struct cli *cli) {
+    if (ferror(cli->out) != 0 && cli->write_error == 0) { cli->write_error = errno; }
+    return cli->write_error != 0;
+}
+
+enum cli_exit cli_written(struct cli *cli) {
+    cli->cut_off = is_broken(cli);
+    return cli->cut_off ? CLI_FAILED : CLI_OK;
+}
+
+void cli_flush(struct cli *cli) {
+    errno = EIO;
+    (void)fflush(cli->out);
+    (void)is_broken(cli);
+}
+
+// A reader that went away (head) is nothing to complain about; a full disk is.
+enum cli_exit cli_check_written(struct cli *cli, enum cli_exit exit) {
+    cli_flush(cli);
+    if (cli->write_error == 0) { return exit; }
+    if (cli->write_error == EPIPE) { return cli->cut_off ? CLI_OK : exit; }
+    (void)fprintf(cli->err, "lightcone: writing the result: %s\n", strerror(cli->write_error));
+    return exit == CLI_OK ? CLI_FAILED : exit;
+}
+
+// --- Reporting
+
+enum cli_exit cli_exit_of(enum status st) {
+    if (st == STATUS_OK) { return CLI_OK; }
+    return st == STATUS_UNKNOWN_OUTCOME ? CLI_UNKNOWN : CLI_FAILED;
+}
+
+static void add_command_name(struct buf *out, const struct cli *cli) {
+    text_add_string(out, "lightcone");
+    if (cli->command != NULL) {
+        text_addf(out, " %s", cli->command->noun);
+        if (cli->command->verb != NULL) { text_addf(out, " %s", cli->command->verb); }
+    }
+}
+
+static void report_text(struct cli *cli, const struct cli_error *error, const char *message) {
+    bool colour = cli->err_terminal && cli->colour;
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_add_string(&text, colour ? "\033[31m" : "");
+    add_command_name(&text, cli);
+    text_add_string(&text, colour ? "\033[0m: " : ": ");
+    if (error->field != NULL && error->field[0] != '\0') {
+        text_escape(&text, slice_from_string(error->field), TEXT_LINE);
+        text_add_string(&text, ": ");
+    }
+    text_escape(&text, slice_from_string(message), TEXT_BLOCK);
+    char limit[24];
+    (void)snprintf(limit, sizeof(limit), "%" PRIu64, error->limit);
+    if (error->limit != 0 && strstr(message, limit) == NULL) {
+        text_addf(&text, " (limit %s)", limit);
+    }
+    text_add_string(&text, "\n");
+    if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
+    if (cli->quorum_lost &&
+        (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
+         error->status == STATUS_UNKNOWN_OUTCOME)) {
+        text_add_string(&text,
+                        "  note: the node reaches no quorum. If the others are permanently lost: "
+                        "lightcone help cluster unsafe-recover\n");
+    }
+    (void)fwrite(text.data, 1, text.size, cli->err);
+    buf_deinit(&text);
+}
+
+static void report_json(struct cli *cli, const struct cli_error *error, const char *message) {
+    json_t *body = json_object();
+    cli_json_string(body, "status",
+                    error->status_name != NULL ? error->status_name : status_name(error->status));
+    cli_json_bytes(body, "message", slice_from_string(message));
+    if (error->field != NULL && error->field[0] != '\0') {
+        cli_json_string(body, "field", error->field);
+    }
+    if (error->limit != 0) { cli_json_u64(body, "limit", error->limit); }
+    if (error->hint != NULL) { cli_json_string(body, "hint", error->hint); }
+    json_t *object = json_pack("{s:o}", "error", body);
+    (void)json_dumpf(object, cli->err, JSON_INDENT(2));
+    (void)fputc('\n', cli->err);
+    json_decref(object);
+}
+
+// A refusal of the caller has the same remedy in every command.
+static const char *hint_of(const struct cli_error *error) {
+    if (error->status == STATUS_UNAUTHENTICATED) {
+        return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN: lightcone cert show DIR; "
+               "lightcone whoami";
+    }
+    if (error->status == STATUS_PERMISSION_DENIED) {
+        return "lightcone whoami shows your grants; an admin gives one by lightcone grant add";
+    }
+    return error->hint;
+}
+
+enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error) {
+    struct cli_error hinted = *error;
+    hinted.hint = hint_of(error);
+    const char *message = error->message != NULL && error->message[0] != '\0'
+                              ? error->message
+                              : status_text(error->status);
+    cli_flush(cli);
+    if (cli->format == CLI_JSON) {
+        report_json(cli, &hinted, message);
+    } else {
+        report_text(cli, &hinted, message);
+    }
+    return error->status == STATUS_OK ? CLI_FAILED : cli_exit_of(error->status);
+}
+
+enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *hint) {
+    ASSERT(err->status != STATUS_OK);
+    return cli_fail(
+        cli, &(struct cli_error){.status = err->status, .message = err->message, .hint = hint});
+}
+
+enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
+    char message[CLI_MESSAGE_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(message, sizeof(message), format, arguments);
+    va_end(arguments);
+    char hint[128];
+    if (cli->command == NULL) {
+        (void)snprintf(hint, sizeof(hint), "lightcone help");
+    } else {
+        (void)snprintf(hint, sizeof(hint), "lightcone help %s%s%s", cli->command->noun,
+                       cli->command->verb == NULL ? "" : " ",
+                       cli->command->verb == NULL ? "" : cli->command->verb);
+    }
+    (void)cli_fail(cli, &(struct cli_error){
+                            .status = STATUS_INVALID_ARGUMENT, .message = message, .hint = hint});
+    return CLI_USAGE;
+}
+
+__attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const char *style,
+                                                      const char *format, va_list arguments) {
+    if (cli->quiet || cli->format == CLI_JSON) { return; }
+    char message[CLI_MESSAGE_SIZE];
+    (void)vsnprintf(message, sizeof(message), format, arguments);
+    bool colour = cli->err_terminal && cli->colour;
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, slice_from_string(message), TEXT_BLOCK);
+    cli_flush(cli);
+    (void)fprintf(cli->err, "%s%.*s%s\n", colour ? style : "", (int)text.size,
+                  (const char *)text.data, colour ? "\033[0m" : "");
+    buf_deinit(&text);
+}
+
+void cli_warn(struct cli *cli, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    say(cli, "\033[33m", format, arguments);
+    va_end(arguments);
+}
+
+void cli_note(struct cli *cli, const char *format, ...) {
+    if (!cli->out_terminal && !cli->verbose) { return; }
+    va_list arguments;
+    va_start(arguments, format);
+    say(cli, "\033[2m", format, arguments);
+    va_end(arguments);
+}
+
+// --- Output
+
+struct table_style cli_style(const struct cli *cli) {
+    return (struct table_style){
+        .width = cli->out_terminal ? cli->width : 0,
+        .colour = cli->out_terminal && cli->colour,
+    };
+}
+
+void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator) {
+    const bool asked = cli->out_terminal || cli->escapes;
+    const bool needed = !asked && bytes.size > 0 &&
+                        (memchr(bytes.data, '\n', bytes.size) != NULL ||
+                         memchr(bytes.data, separator, bytes.size) != NULL);
+    if (asked || needed) {
+        text_escape(line, bytes, TEXT_LINE);
+    } else {
+        text_add(line, bytes);
+    }
+    cli->escaped_count += needed;
+    text_add(line, slice_make(&separator, 1));
+}
+
+void cli_print_json(struct cli *cli, json_t *value) {
+    (void)json_dumpf(value, cli->out, JSON_INDENT(2) | JSON_ENCODE_ANY | JSON_REAL_PRECISION(9));
+    (void)fputc('\n', cli->out);
+    json_decref(value);
+}
+
+void cli_json_u64(json_t *object, const char *name, uint64_t v) {
+    (void)json_object_set_new(object, name, json_integer((json_int_t)v));
+    if (v < UINT64_C(1) << 53) { return; }
+    char exact_name[64];
+    (void)snprintf(exact_name, sizeof(exact_name), "%s_string", name);
+    (void)json_object_set_new(object, exact_name, json_sprintf("%" PRIu64, v));
+}
+
+void cli_json_string(json_t *object, const char *name, const char *text) {
+    (void)json_object_set_new(object, name, text == NULL ? json_null() : json_string(text));
+}
+
+void cli_json_bool(json_t *object, const char *name, bool v) {
+    (void)json_object_set_new(object, name, json_boolean(v));
+}
+
+void cli_json_bytes(json_t *object, const char *name, struct slice bytes) {
+    const char *data = bytes.size > 0 ? (const char *)bytes.data : "";
+    if (utf8_is_valid(bytes)) {
+        (void)json_object_set_new(object, name, json_stringn(data, bytes.size));
+        return;
+    }
+    char encoded_name[64];
+    (void)snprintf(encoded_name, sizeof(encoded_name), "%s_base64", name);
+    struct buf encoded;
+    buf_init(&encoded, TEXT_BUF_MAX);
+    text_base64(&encoded, bytes);
+    (void)json_object_set_new(object, encoded_name,
+                              json_stringn((const char *)encoded.data, encoded.size));
+    buf_deinit(&encoded);
+}
+
+void cli_json_timestamp(json_t *object, const char *name, uint64_t timestamp) {
+    char text[TEXT_SIZE];
+    char text_name[64];
+    (void)snprintf(text, sizeof(text), "%" PRIu64, timestamp);
+    cli_json_string(object, name, text);
+    (void)snprintf(text_name, sizeof(text_name), "%s_text", name);
+    cli_json_string(object, text_name,
+                    timestamp == 0 ? NULL : text_format_timestamp(timestamp, text));
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// cli.h - one run of the `lightcone` command: streams, what the line asked for, how to report.
+// Invariants: results go to out, everything else to err; with --format json, out carries one JSON
+//             value (of watch: one a line) and nothing else; the exit code says what became of the
+//             request.
+// Ownership:  streams are borrowed; the rest belongs to cli_run.
+// Thread:     one, from start to end.
+// See:        api/cli/README.md; tests/unit/api/cli/cli_test.c
+#pragma once
+
+#include "api/cli/base/args.h"
+#include "api/cli/base/table.h"
+#include "dataplane/base/err.h"
+
+#include <jansson.h>
+
+#include <stdio.h>
+
+enum cli_exit {
+    CLI_OK = 0,
+    CLI_FAILED = 1,
+    CLI_USAGE = 2,
+    CLI_UNKNOWN = 3,  // a commit may have happened or not
+};
+
+enum cli_format { CLI_TABLE, CLI_JSON };
+
+struct cli;
+
+// A command: `noun verb`, or `noun` alone when verb is NULL. Constants, one a file.
+struct cli_command {
+    const char *noun;
+    const char *verb;
+    const char *operands;  // "KEYSPACE KEY", as shown in help
+    const char *summary;   // one line, no full stop
+    const char *details;   // sentences, wrapped by the help; may be NULL
+    const char *examples;  // lines; an explanation follows "  # "
+    uint32_t operand_min;
+    uint32_t operand_max;
+    bool takes_data;  // operands are KEYSPACE, KEY, then values: they may begin with a dash
+    struct args_table options;
+    enum cli_exit (*run)(struct cli *cli);
+};
+
+struct cli {
+    // Set by the caller of cli_run.
+    FILE *in;
+    FILE *out;
+    FILE *err;
+    bool in_terminal;
+    bool out_terminal;
+    bool err_terminal;
+    bool colour;     // allowed at all (NO_COLOR)
+    uint32_t width;  // of the terminal; 0 = unknown
+    // Set by cli_run.
+    const struct cli_command *command;
+    struct args args;
+    enum cli_format format;
+    bool quiet;
+    bool verbose;  // set by commands that have --verbose
+    uint32_t timeout_ms;
+    const char *address;     // as given; NULL = not given
+    const char *certs;       // likewise
+    bool cut_off;            // the command has stopped because out is broken
+    bool quorum_lost;        // the node that was asked hears no majority, and no catalogue leader
+    bool escapes;            // --escape
+    uint64_t escaped_count;  // fields for a pipe that held a separator
+    int write_error;         // errno of the first write to out that failed; 0 = none did
+};
+
+// --- For commands
+
+// What went wrong, as people and programs want to know it. Only status or message is needed.
+struct cli_error {
+    enum status status;
+    const char *status_name;  // as the server spelt it; NULL = the name of status
+    const char *field;        // NULL or empty = none
+    uint64_t limit;           // 0 = none
+    const char *message;      // NULL or empty = the text of status
+    const char *hint;         // what to do next; NULL = none
+};
+
+// Reports on err (a JSON object with --format json) and returns the exit code that fits.
+enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error);
+// The same from a status and its err.
+enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *hint);
+// A wrong line: reports with a pointer to the help; CLI_USAGE.
+enum cli_exit cli_usage(struct cli *cli, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+// Prints on err what a script's log should hold too. Silent with --quiet and with --format json.
+void cli_warn(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+// Prints a remark on err, as cli_warn does, but only when out is a terminal or with --verbose.
+void cli_note(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+enum cli_exit cli_exit_of(enum status st);
+
+// How tables are to look on out.
+struct table_style cli_style(const struct cli *cli);
+// Prints and drops the value.
+void cli_print_json(struct cli *cli, json_t *value);
+
+// Returns CLI_FAILED once a write to out has failed; the caller returns it, and cli_run reports it.
+// Call it right after a write.
+NODISCARD enum cli_exit cli_written(struct cli *cli);
+// Flushes out. cli_run reports a failure.
+void cli_flush(struct cli *cli);
+// Flushes out, reports a failed write, and returns the final exit code.
+enum cli_exit cli_check_written(struct cli *cli, enum cli_exit exit);
+// Appends a key or value to a line of out, and `separator`: a tab or a newline. The bytes are
+// escaped for a terminal, with --escape, and when they hold a newline or their separator.
+void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator);
+
+// --- JSON members
+
+// Beyond 2^53, which many readers round, also "name_string".
+void cli_json_u64(json_t *object, const char *name, uint64_t v);
+// NULL is null.
+void cli_json_string(json_t *object, const char *name, const char *text);
+void cli_json_bool(json_t *object, const char *name, bool v);
+// "name" when the bytes are text, else "name_base64".
+void cli_json_bytes(json_t *object, const char *name, struct slice bytes);
+// "name" as a decimal string (64 bits do not fit a double), "name_text" as a time.
+void cli_json_timestamp(json_t *object, const char *name, uint64_t timestamp);

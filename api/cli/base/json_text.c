@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Jansson judges and converts all that is not plain. Plain strings bypass it, for speed.
+#include "api/cli/base/json_text.h"
+
+#include "api/cli/base/text.h"
+
+#include <jansson.h>
+
+#include <string.h>
+
+enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL };
+
+// Returns the place of the first quote, backslash or control character from `at` on.
+static size_t pass_plain(struct slice text, size_t at) {
+    for (uint64_t found[2]; at + sizeof(found) <= text.size; at += sizeof(found)) {
+        uint8_t __attribute__((vector_size(sizeof(found)))) bytes;
+        memcpy(&bytes, text.data + at, sizeof(bytes));
+        const int8_t __attribute__((vector_size(sizeof(found)))) special =
+            (bytes == '"') | (bytes == '\\') | (bytes < ' ');
+        memcpy(found, &special, sizeof(found));
+        if ((found[0] | found[1]) != 0) { break; }
+    }
+    while (at < text.size && text.data[at] != '"' && text.data[at] != '\\' &&
+           text.data[at] >= ' ') {
+        at++;
+    }
+    return at;
+}
+
+static size_t scalar_span(struct slice text) {
+    for (size_t at = 1; at < text.size; at++) {
+        if (strchr(" \t\r\n,]}", text.data[at]) != NULL) { return at; }
+    }
+    return 0;
+}
+
+size_t json_text_span(struct slice text) {
+    if (text.size == 0 || strchr("\"{[", text.data[0]) == NULL) { return scalar_span(text); }
+    size_t depth = 0;
+    uint8_t before = ',';
+    for (size_t at = 0; at < text.size; at++) {
+        const uint8_t c = text.data[at];
+        if (c == '"') {
+            at = pass_plain(text, at + 1);
+            while (at < text.size && text.data[at] == '\\') {
+                at = pass_plain(text, at + 2);
+            }
+            if (at >= text.size) { return 0; }
+            if (text.data[at] != '"') { return at + 1; }
+        } else if (c == '{' || c == '[') {
+            if (strchr(",:[", before) == NULL) { return at + 1; }
+            depth++;
+        } else if (c == '}' || c == ']') {
+            depth--;
+        }
+        if (depth == 0) { return at + 1; }
+        if (!json_text_is_blank(c)) { before = c; }
+    }
+    return 0;
+}
+
+enum status json_text_check(struct slice text, struct err *err) {
+    json_error_t error;
+    json_t *value = json_loadb((const char *)text.data, text.size, FLAGS, &error);
+    if (value == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON: %s (column %d)", error.text,
+                       error.column);
+    }
+    json_decref(value);
+    return STATUS_OK;
+}
+
+static bool unquote_plain(struct buf *out, struct slice string) {
+    for (size_t at = 1; at < string.size;) {
+        const size_t end = pass_plain(string, at);
+        text_add(out, slice_make(string.data + at, end - at));
+        if (end + 1 >= string.size) {
+            return end < string.size && string.data[end] == '"' && utf8_is_valid(string);
+        }
+        const uint8_t next = string.data[end + 1];
+        if (string.data[end] != '\\' || (next != '"' && next != '\\' && next != 'n')) { break; }
+        text_add(out, next == 'n' ? SLICE_LITERAL("\n") : slice_make(&next, 1));
+        at = end + 2;
+    }
+    return false;
+}
+
+bool json_text_unquote(struct buf *out, struct slice string) {
+    const size_t before = out->size;
+    if (string.size == 0 || string.data[0] != '"') { return false; }
+    if (unquote_plain(out, string)) { return true; }
+    out->size = before;
+    json_t *value = json_loadb((const char *)string.data, string.size, FLAGS, NULL);
+    if (value == NULL) { return false; }
+    text_add(out, slice_make(json_string_value(value), json_string_length(value)));
+    json_decref(value);
+    return true;
+}
+
+static int add_dumped(const char *text, size_t size, void *ctx) {
+    text_add(ctx, slice_make(text, size));
+    return 0;
+}
+
+void json_text_quote(struct buf *out, struct slice text) {
+    if (pass_plain(text, 0) == text.size) {
+        text_add_string(out, "\"");
+        text_add(out, text);
+        text_add_string(out, "\"");
+        return;
+    }
+    json_t *value = json_stringn((const char *)text.data, text.size);
+    (void)json_dump_callback(value, add_dumped, out, JSON_ENCODE_ANY);
+    json_decref(value);
+}

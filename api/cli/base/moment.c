@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// A timestamp counts 4096 a microsecond. Between 2001 and 2096 the number of digits therefore tells
+// it from a Unix time, and tells the units of those apart.
+#include "api/cli/base/moment.h"
+
+#include "api/cli/base/text.h"
+#include "dataplane/hlc/hlc.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#define DIGITS    "0123456789"
+#define SECOND_US UINT64_C(1000000)
+#define SINCE_S   UINT64_C(1000000000)
+#define UNTIL_S   UINT64_C(4000000000)
+
+// Takes ".123" from the front of *text; digits below a microsecond are dropped.
+static uint64_t take_fraction(const char **text) {
+    const size_t count = **text == '.' || **text == ',' ? strspn(*text + 1, DIGITS) : 0;
+    uint64_t us = 0;
+    for (size_t i = 1; i <= 6; i++) {
+        us = 10 * us + (i <= count ? (uint64_t)((*text)[i] - '0') : 0);
+    }
+    *text += count > 0 ? count + 1 : 0;
+    return us;
+}
+
+// Each of these returns microseconds since 1970, or 0.
+
+static uint64_t from_unix(const char *text) {
+    static const char *const units[] = {"s", "ms", "us", "ns"};
+    const char *unit = text + strspn(text, DIGITS);
+    const uint64_t number = strtoull(text, NULL, 10);
+    const uint64_t fraction = number < UNTIL_S ? take_fraction(&unit) : 0;
+    for (uint64_t i = 0, rate = 1; i < sizeof(units) / sizeof(units[0]); i++, rate *= 1000) {
+        if (number / rate >= SINCE_S && number / rate < UNTIL_S &&
+            (*unit == '\0' || strcmp(unit, units[i]) == 0)) {
+            return number / rate * SECOND_US + number % rate * SECOND_US / rate + fraction;
+        }
+    }
+    return 0;
+}
+
+// "1h30m" before now.
+static uint64_t from_age(const char *text, uint64_t now_us) {
+    do {
+        char part[TEXT_SIZE];
+        uint64_t us = 0;
+        size_t size = strspn(text, DIGITS);
+        size += strcspn(text + size, DIGITS);
+        (void)snprintf(part, sizeof(part), "%.*s", (int)size, text);
+        if (text_parse_duration(part, &us) != STATUS_OK || us >= now_us) { return 0; }
+        now_us -= us;
+        text += size;
+    } while (*text != '\0');
+    return now_us;
+}
+
+static uint64_t from_calendar(const char *text, const char **why) {
+    struct tm given = {0};
+    struct tm zone = {0};
+    const char *at = strptime(text, "%Y-%m-%d", &given);
+    if (at != NULL && *at != '\0') {
+        at = strchr("Tt ", *at) != NULL ? strptime(at + 1, "%H:%M", &given) : NULL;
+    }
+    if (at != NULL && *at == ':') { at = strptime(at, ":%S", &given); }
+    if (at == NULL) { return 0; }
+    const uint64_t fraction = take_fraction(&at);
+    at += strspn(at, " ");
+    *why = "it needs a time of day and a zone, as in 2026-11-20T12:00:00Z or "
+           "2026-11-20T13:00:00+01:00";
+    if (strcasecmp(at, "z") != 0 && strcmp(at, "UTC") != 0) {
+        at = strptime(at, "%z", &zone);
+        if (at == NULL || *at != '\0' || labs(zone.tm_gmtoff) >= 24L * 3600) { return 0; }
+    }
+    const int day = given.tm_mday;
+    const time_t seconds = timegm(&given) - zone.tm_gmtoff;
+    *why = "there is no such day between 1970 and 2096";
+    return given.tm_mday == day && seconds > 0 && (uint64_t)seconds < UNTIL_S
+               ? (uint64_t)seconds * SECOND_US + fraction
+               : 0;
+}
+
+enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struct err *err) {
+    const char *why =
+        "write 2026-11-20T13:00:00+01:00, a Unix time as 1795176000s, or an age as -5m";
+    struct hlc_ts own = HLC_ZERO;
+    // 0 and 1 name the beginning of all history.
+    if (hlc_parse(slice_from_string(text), &own) == STATUS_OK &&
+        (strchr(text, 'T') != NULL || own.v <= 1 || hlc_wall_us(own) >= SINCE_S * SECOND_US)) {
+        *out = own.v;
+        return STATUS_OK;
+    }
+    uint64_t us = now_us;
+    if (text[0] == '-') {
+        us = from_age(text + 1, now_us);
+    } else if (strchr(text, '-') != NULL) {
+        us = from_calendar(text, &why);
+    } else if (strcmp(text, "now") != 0) {
+        us = from_unix(text[0] == '@' ? text + 1 : text);
+    }
+    if (us == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is no timestamp: %s", text, why);
+    }
+    *out = hlc_from_wall(us).v;
+    return STATUS_OK;
+}

@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "bulk",
+    srcs = [
+        "batch.c",
+        "bulk.c",
+        "pipeline.c",
+    ],
+    hdrs = [
+        "batch.h",
+        "bulk.h",
+        "pipeline.h",
+    ],
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/base",
+        "//api/cli/session",
+        "//api/client",
+        "//dataplane/base",
+        "//deploy/bazel/sys:pthread",
+        "//deploy/bazel/sys:uthash",
+    ],
+)

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/bulk/batch.h"
+
+#include "api/cli/base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+// The bytes move while they grow, so a row is kept with its place in them.
+struct kept {
+    struct pipeline_row row;
+    size_t at;
+};
+
+void batch_init(struct batch *self) {
+    *self = (struct batch){0};
+    buf_init(&self->bytes, TEXT_BUF_MAX);
+    buf_init(&self->rows, TEXT_BUF_MAX);
+}
+
+void batch_deinit(struct batch *self) {
+    buf_deinit(&self->bytes);
+    buf_deinit(&self->rows);
+}
+
+void batch_add(struct batch *self, const struct pipeline_row *row) {
+    const struct kept kept = {*row, self->bytes.size};
+    text_add(&self->rows, slice_make(&kept, sizeof(kept)));
+    text_add(&self->bytes, row->key);
+    text_add(&self->bytes, row->value);
+    self->repeats |= row->repeats;
+    self->count++;
+}
+
+struct pipeline_row batch_row(const struct batch *self, uint32_t i) {
+    struct kept kept;
+    memcpy(&kept, self->rows.data + i * sizeof(kept), sizeof(kept));
+    kept.row.key.data = self->bytes.data + kept.at;
+    kept.row.value.data = kept.row.key.data + kept.row.key.size;
+    return kept.row;
+}
+
+void batch_split(struct batch *self, struct batch *out) {
+    for (uint32_t i = self->count / 2; i < self->count; i++) {
+        const struct pipeline_row row = batch_row(self, i);
+        batch_add(out, &row);
+    }
+    self->count -= out->count;
+    self->rows.size -= out->rows.size;
+    self->bytes.size -= out->bytes.size;
+}
+
+// Equal keys keep their order, which is that of their addresses.
+static int by_key(const void *left, const void *right) {
+    const struct slice a = ((const struct lc_mutation *)left)->key;
+    const struct slice b = ((const struct lc_mutation *)right)->key;
+    const int order = slice_compare(a, b);
+    return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
+}
+
+uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct pipeline_row row = batch_row(self, i);
+        const bool removes = deletes || row.deletes;
+        out[i] = removes || row.type != 0
+                     ? (struct lc_mutation){removes ? LC_DELETE : LC_ASSIGN, row.key, row.value,
+                                            .merge = {.type = row.type}}
+                     : lifetime_put(row.lifetime, row.key, row.value);
+    }
+    qsort(out, self->count, sizeof(*out), by_key);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (i + 1 == self->count || !slice_equal(out[i].key, out[i + 1].key)) {
+            out[count++] = out[i];
+        }
+    }
+    return count;
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/bulk/bulk.h"
+
+#include "api/cli/base/progress.h"
+#include "api/cli/session/admin_json.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000, LOOK_TIMEOUT_MS = 1000 };
+
+static int by_bytes(const void *a, const void *b) {
+    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+// Returns the borders within a keyspace, ascending. They view the map.
+static struct slice *cuts_of(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
+                             size_t *out_count) {
+    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
+    *out_count = 0;
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
+        if (range.keyspace == keyspace && range.start.size > 0) {
+            cuts[(*out_count)++] = range.start;
+        }
+    }
+    qsort(cuts, *out_count, sizeof(*cuts), by_bytes);
+    return cuts;
+}
+
+// A commit across a new border would take two phases.
+static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    struct lc_admin_call call = {.method = "MapGet",
+                                 .request = &request.base,
+                                 .response = &lightcone__v1__map_get_response__descriptor,
+                                 .timeout_ms = LOOK_TIMEOUT_MS};
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    if (lc_admin(options->client, &call, &message, &err) != STATUS_OK) { return; }
+    Lightcone__V1__MapGetResponse *map = (void *)message;
+    size_t count = 0;
+    struct slice *cuts = cuts_of(map, options->keyspace, &count);
+    for (size_t i = 0; i < count; i++) {
+        pipeline_cut(pipeline, cuts[i]);
+    }
+    mem_free(cuts);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+}
+
+enum status bulk_create(const struct cli *cli, const struct session *session,
+                        struct pipeline_options options, struct pipeline **out, struct err *err) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
+    if (st != STATUS_OK) { return st; }
+    struct slice *cuts = cuts_of(map, session->keyspace, &options.cut_count);
+    options.look = look;
+    options.cuts = cuts;
+    options.client = session->client;
+    options.keyspace = session->keyspace;
+    options.timeout_ms = cli->timeout_ms;
+    *out = pipeline_create(&options);
+    mem_free(cuts);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return STATUS_OK;
+}
+
+enum cli_exit bulk_open(struct cli *cli, const struct session *session,
+                        struct pipeline_options options, struct pipeline **out) {
+    struct err err = {0};
+    return bulk_create(cli, session, options, out, &err) == STATUS_OK
+               ? CLI_OK
+               : cli_fail_err(cli, &err, NULL);
+}
+
+enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipeline_stats *out) {
+    struct pipeline_failure failure;
+    const bool ok = pipeline_finish(pipeline, &failure);
+    *out = pipeline_stats(pipeline);
+    pipeline_destroy(pipeline);
+    if (ok) { return CLI_OK; }
+    char message[ERR_MESSAGE_SIZE + 64];
+    if (failure.tag != 0) { err_wrap(&failure.err, "row of line %" PRIu64, failure.tag); }
+    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows are done",
+                   failure.err.message, out->rows);
+    const enum cli_exit exit = cli_fail(
+        cli, &(struct cli_error){failure.err.status, .message = message,
+                                 .hint = "run it again: rows that are done already do no harm"});
+    return failure.outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
+}
+
+struct deleting {
+    struct pipeline *pipeline;
+    struct progress progress;
+};
+
+static enum cli_exit delete_row(void *ctx, const struct lc_row *row) {
+    struct deleting *self = ctx;
+    progress_show(&self->progress, pipeline_stats(self->pipeline).rows, 0);
+    return pipeline_put(self->pipeline, &(struct pipeline_row){.key = row->key}) ? CLI_OK
+                                                                                 : CLI_FAILED;
+}
+
+enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const struct range *range,
+                          uint64_t *out_count) {
+    struct deleting self = {0};
+    const struct pipeline_options options = {
+        .deletes = true, .outstanding_max = DELETE_OUTSTANDING, .retry_ms = DELETE_RETRY_MS};
+    enum cli_exit exit = bulk_open(cli, session, options, &self.pipeline);
+    if (exit != CLI_OK) { return exit; }
+    progress_init(&self.progress, cli, "keys deleted");
+    exit = range_walk(cli, session, range,
+                      &(struct range_walk){.keys_only = true, .row = delete_row, .ctx = &self});
+    progress_end(&self.progress);
+    struct pipeline_stats stats;
+    const enum cli_exit closed = bulk_close(cli, self.pipeline, &stats);
+    *out_count = stats.rows;
+    if (closed != CLI_OK) { return closed; }
+    if (exit != CLI_OK) { cli_warn(cli, "%" PRIu64 " keys were deleted before that", stats.rows); }
+    return exit;
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// bulk.h - a pipeline into the keyspace of a session, and deletions that no one commit can hold.
+// Invariants: an exit code other than CLI_OK has been reported, with how many rows were changed.
+// Ownership:  the caller owns the pipeline.
+// Thread:     one.
+// See:        api/cli/README.md "Import and export"; tests/e2e/everyday_test.py
+#pragma once
+
+#include "api/cli/bulk/pipeline.h"
+#include "api/cli/session/range.h"
+
+// Fills in client, keyspace, cuts, look and time-out of the options.
+NODISCARD enum cli_exit bulk_open(struct cli *cli, const struct session *session,
+                                  struct pipeline_options options, struct pipeline **out);
+// The same, but leaves the report to the caller.
+NODISCARD enum status bulk_create(const struct cli *cli, const struct session *session,
+                                  struct pipeline_options options, struct pipeline **out,
+                                  struct err *err);
+// Finishes and destroys the pipeline.
+NODISCARD enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline,
+                                   struct pipeline_stats *out);
+// Deletes the keys that a scan of the range finds, in many commits.
+NODISCARD enum cli_exit bulk_delete(struct cli *cli, const struct session *session,
+                                    const struct range *range, uint64_t *out_count);

@@ -1,0 +1,363 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each shard has a lane, whose newest commit gathers rows. All commits stand in one list, oldest
+// first. The sender takes the first that is due: full, or old enough, or to be sent again. One that
+// repeats a key waits until it is the oldest of its lane's trunk: a shard that splits gets a second
+// lane, and commits from before may still hold its keys.
+//
+// The window is small on purpose: other clients' requests queue behind what it holds.
+#include "api/cli/bulk/pipeline.h"
+
+#include "api/cli/base/progress.h"
+#include "api/cli/bulk/batch.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <utlist.h>
+
+#include <pthread.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    COMMIT_ROWS_MAX = 1024,
+    COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
+    COMMITS_A_WINDOW = 4,
+    FLYING_SIZE_MAX = 4 << 20,
+    HELD_SIZE_MAX = 32 << 20,
+    HELD_WINDOWS_MAX = 16,
+    LINGER_NS = 20000000,
+    PAUSE_NS = 100000000,
+    LOOK_MS = 3000,
+};
+
+struct lane {
+    struct bytes *start;
+    struct commit *open;
+    struct lane *trunk;  // the lane that had its keys at the start
+    uint64_t walk;       // of a trunk: the latest walk of the list that has met a commit of it
+};
+
+struct commit {
+    struct commit *prev;
+    struct commit *next;
+    struct pipeline *pipeline;
+    struct lane *lane;
+    struct batch batch;
+    uint8_t txn[LC_TXN_ID_SIZE];
+    uint64_t due_ns;
+    uint64_t begin_ns;  // of its first attempt; 0 = not in the window yet
+    bool flying;
+    bool maybe_applied;
+};
+
+struct amount {
+    size_t rows;
+    size_t size;
+};
+
+struct pipeline {
+    struct pipeline_options options;
+    uint32_t commit_rows_max;
+    pthread_t sender;
+    struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
+    uint64_t look_ns;                               // the caller's
+    pthread_mutex_t mu;                             // guards all below
+    pthread_cond_t work;                            // wakes the sender
+    pthread_cond_t room;                            // wakes the caller
+    struct lane **lanes;                            // by their keys
+    size_t lane_count;
+    struct commit *commits;
+    uint64_t walks;
+    struct amount held;
+    struct amount window;
+    bool waits;  // the caller does, for room or for the end
+    bool finishing;
+    struct pipeline_stats stats;
+    struct pipeline_failure failure;
+};
+
+// --- Commits, with mu held
+
+static struct commit *commit_create(struct pipeline *self, struct lane *lane) {
+    struct commit *commit = mem_alloc(sizeof(*commit));
+    *commit = (struct commit){.pipeline = self, .lane = lane};
+    batch_init(&commit->batch);
+    return commit;
+}
+
+static void subtract(struct amount *amount, const struct batch *batch) {
+    amount->rows -= batch->count;
+    amount->size -= batch->bytes.size;
+}
+
+static void release(struct pipeline *self, struct commit *commit) {
+    if (commit->lane->open == commit) { commit->lane->open = NULL; }
+    if (commit->begin_ns != 0) { subtract(&self->window, &commit->batch); }
+    subtract(&self->held, &commit->batch);
+    DL_DELETE(self->commits, commit);
+    batch_deinit(&commit->batch);
+    mem_free(commit);
+    (void)pthread_cond_signal(&self->room);
+}
+
+// Halves a commit that was refused, until it fits the node's limit or is the one wrong row.
+static void halve(struct pipeline *self, struct commit *commit) {
+    struct commit *second = commit_create(self, commit->lane);
+    subtract(&self->window, &commit->batch);
+    commit->begin_ns = 0;
+    commit->due_ns = 0;
+    batch_split(&commit->batch, &second->batch);
+    DL_APPEND_ELEM(self->commits, commit, second);
+}
+
+static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
+    if (!self->stats.failed) {
+        const struct slice text = result->message.size > 0
+                                      ? result->message
+                                      : slice_from_string(status_text(result->status));
+        self->failure =
+            (struct pipeline_failure){LC_ABORTED, .tag = batch_row(&commit->batch, 0).tag};
+        (void)err_set(&self->failure.err, result->status, "%.*s", (int)text.size,
+                      (const char *)text.data);
+    }
+    self->stats.failed = true;
+    if (commit->maybe_applied) { self->failure.outcome = LC_UNKNOWN; }
+    release(self, commit);
+}
+
+// A commit in the window is not given up for another one's failure: it has its own time.
+static void settle(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
+    const bool passes = result->outcome == LC_UNKNOWN || status_is_retryable(result->status) ||
+                        result->status == STATUS_DEADLINE_EXCEEDED;
+    commit->flying = false;
+    commit->maybe_applied |= result->outcome == LC_UNKNOWN;
+    commit->due_ns = progress_now_ns() + PAUSE_NS;
+    if (result->outcome == LC_COMMITTED) {
+        self->stats.rows += commit->batch.count;
+        self->stats.bytes += commit->batch.bytes.size;
+        release(self, commit);
+    } else if (passes &&
+               commit->due_ns < commit->begin_ns + self->options.retry_ms * UINT64_C(1000000)) {
+        self->stats.retries++;
+    } else if (result->status == STATUS_INVALID_ARGUMENT && commit->batch.count > 1 &&
+               !commit->maybe_applied) {
+        halve(self, commit);
+    } else {
+        fail(self, commit, result);
+    }
+}
+
+// --- The sender
+
+static void done(void *ctx, const struct lc_result *result) {
+    struct commit *commit = ctx;
+    struct pipeline *self = commit->pipeline;
+    (void)pthread_mutex_lock(&self->mu);
+    settle(self, commit, result);
+    (void)pthread_cond_signal(&self->work);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static bool fits_window(const struct pipeline *self, const struct batch *batch) {
+    return self->window.rows + batch->count <= self->options.outstanding_max &&
+           self->window.size < FLYING_SIZE_MAX;
+}
+
+// Returns the commit to send now, or NULL. Lowers *wake_ns to when another one is due.
+static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
+    struct commit *commit = NULL;
+    struct commit *next = NULL;
+    bool full = false;
+    self->walks++;
+    DL_FOREACH_SAFE(self->commits, commit, next) {
+        const bool is_oldest = commit->lane->trunk->walk != self->walks;
+        const bool is_new = commit->begin_ns == 0;
+        commit->lane->trunk->walk = self->walks;
+        if (is_new && self->stats.failed) {
+            release(self, commit);
+            continue;
+        }
+        if (commit->flying || (is_new && commit->batch.repeats && !is_oldest)) { continue; }
+        full = full || (is_new && !fits_window(self, &commit->batch));
+        if (is_new && full) { continue; }
+        if (commit->due_ns <= now || (is_new && self->waits)) { return commit; }
+        if (commit->due_ns < *wake_ns) { *wake_ns = commit->due_ns; }
+    }
+    return NULL;
+}
+
+// Gives mu up while it sends.
+static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
+    if (commit->begin_ns == 0) {
+        if (commit->lane->open == commit) { commit->lane->open = NULL; }
+        commit->begin_ns = now;
+        self->window.rows += commit->batch.count;
+        self->window.size += commit->batch.bytes.size;
+        lc_txn_id_make(commit->txn);
+    }
+    commit->flying = true;
+    (void)pthread_mutex_unlock(&self->mu);
+    const struct lc_commit body = {
+        .keyspace = self->options.keyspace,
+        .txn = commit->txn,
+        .mutations = self->mutations,
+        .mutation_count = batch_mutations(&commit->batch, self->options.deletes, self->mutations)};
+    const struct lc_call call = {
+        .timeout_ms = self->options.timeout_ms, .done = done, .ctx = commit};
+    const enum status st = self->options.commit(self->options.client, &body, &call);
+    if (st != STATUS_OK) { done(commit, &(struct lc_result){.outcome = LC_ABORTED, .status = st}); }
+    (void)pthread_mutex_lock(&self->mu);
+}
+
+static void *run_sender(void *ctx) {
+    struct pipeline *self = ctx;
+    (void)pthread_mutex_lock(&self->mu);
+    for (;;) {
+        const uint64_t now = progress_now_ns();
+        uint64_t wake_ns = INT64_MAX;
+        struct commit *commit = choose(self, now, &wake_ns);
+        if (commit != NULL) {
+            send(self, commit, now);
+            continue;
+        }
+        if (self->finishing && self->commits == NULL) { break; }
+        const struct timespec at = {(time_t)(wake_ns / 1000000000), (long)(wake_ns % 1000000000)};
+        (void)pthread_cond_clockwait(&self->work, &self->mu, CLOCK_MONOTONIC, &at);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return NULL;
+}
+
+// --- Lanes
+
+static size_t place_of(const struct pipeline *self, struct slice key) {
+    size_t low = 0;
+    for (size_t high = self->lane_count - 1; low < high;) {
+        const size_t middle = high - (high - low) / 2;
+        if (slice_compare(key, bytes_slice(self->lanes[middle]->start)) < 0) {
+            high = middle - 1;
+        } else {
+            low = middle;
+        }
+    }
+    return low;
+}
+
+// Without a trunk the lane is its own.
+static void add_lane(struct pipeline *self, size_t place, struct slice start, struct lane *trunk) {
+    struct lane *lane = mem_alloc(sizeof(*lane));
+    *lane = (struct lane){bytes_copy(start), .trunk = trunk != NULL ? trunk : lane};
+    self->lanes = mem_realloc(self->lanes, (self->lane_count + 1) * sizeof(struct lane *));
+    memmove(self->lanes + place + 1, self->lanes + place,
+            (self->lane_count++ - place) * sizeof(struct lane *));
+    self->lanes[place] = lane;
+}
+
+void pipeline_cut(struct pipeline *self, struct slice key) {
+    (void)pthread_mutex_lock(&self->mu);
+    const size_t place = place_of(self, key);
+    struct lane *left = self->lanes[place];
+    if (!slice_equal(bytes_slice(left->start), key)) {
+        left->open = NULL;
+        add_lane(self, place + 1, key, left->trunk);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static uint64_t next_look_ns(void) {
+    return progress_now_ns() + LOOK_MS * UINT64_C(1000000);
+}
+
+static void look_on_time(struct pipeline *self) {
+    if (self->options.look == NULL || progress_now_ns() < self->look_ns) { return; }
+    self->options.look(self, &self->options);
+    self->look_ns = next_look_ns();
+}
+
+// --- The caller
+
+struct pipeline *pipeline_create(const struct pipeline_options *options) {
+    ASSERT(options->outstanding_max > 0 && options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
+    struct pipeline *self = mem_alloc(sizeof(*self));
+    self->options = *options;
+    self->look_ns = next_look_ns();
+    if (options->commit == NULL) { self->options.commit = lc_commit; }
+    self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
+    if (self->commit_rows_max > COMMIT_ROWS_MAX) { self->commit_rows_max = COMMIT_ROWS_MAX; }
+    add_lane(self, 0, SLICE_EMPTY, NULL);
+    for (size_t i = 0; i < options->cut_count; i++) {
+        add_lane(self, i + 1, options->cuts[i], NULL);
+    }
+    (void)pthread_mutex_init(&self->mu, NULL);
+    (void)pthread_cond_init(&self->work, NULL);
+    (void)pthread_cond_init(&self->room, NULL);
+    if (pthread_create(&self->sender, NULL, run_sender, self) != 0) {
+        FATAL("cannot start a thread");
+    }
+    return self;
+}
+
+void pipeline_destroy(struct pipeline *self) {
+    ASSERT(self->finishing && self->commits == NULL);
+    for (size_t i = 0; i < self->lane_count; i++) {
+        bytes_unref(self->lanes[i]->start);
+        mem_free(self->lanes[i]);
+    }
+    (void)pthread_cond_destroy(&self->work);
+    (void)pthread_cond_destroy(&self->room);
+    (void)pthread_mutex_destroy(&self->mu);
+    mem_free(self->lanes);
+    mem_free(self);
+}
+
+static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
+    if (lane->open == NULL) {
+        lane->open = commit_create(self, lane);
+        lane->open->due_ns = progress_now_ns() + LINGER_NS;
+        DL_APPEND(self->commits, lane->open);
+        (void)pthread_cond_signal(&self->work);
+    }
+    struct batch *batch = &lane->open->batch;
+    batch_add(batch, row);
+    self->held.rows++;
+    self->held.size += row->key.size + row->value.size;
+    if (batch->count < self->commit_rows_max && batch->bytes.size < COMMIT_SIZE_MAX) { return; }
+    lane->open->due_ns = 0;
+    lane->open = NULL;
+    (void)pthread_cond_signal(&self->work);
+}
+
+bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
+    const size_t rows_max = (size_t)HELD_WINDOWS_MAX * self->options.outstanding_max;
+    look_on_time(self);
+    (void)pthread_mutex_lock(&self->mu);
+    while (!self->stats.failed &&
+           (self->held.rows >= rows_max || self->held.size >= HELD_SIZE_MAX)) {
+        self->waits = true;
+        (void)pthread_cond_signal(&self->work);
+        (void)pthread_cond_wait(&self->room, &self->mu);
+    }
+    self->waits = false;
+    const bool taken = !self->stats.failed;
+    if (taken) { gather(self, self->lanes[place_of(self, row->key)], row); }
+    (void)pthread_mutex_unlock(&self->mu);
+    return taken;
+}
+
+bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure) {
+    (void)pthread_mutex_lock(&self->mu);
+    self->waits = true;
+    self->finishing = true;
+    (void)pthread_cond_signal(&self->work);
+    (void)pthread_mutex_unlock(&self->mu);
+    (void)pthread_join(self->sender, NULL);
+    *out_failure = self->failure;
+    return !self->stats.failed;
+}
+
+struct pipeline_stats pipeline_stats(struct pipeline *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    const struct pipeline_stats stats = self->stats;
+    (void)pthread_mutex_unlock(&self->mu);
+    return stats;
+}

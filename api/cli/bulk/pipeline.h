@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// pipeline.h - writes many rows: gathers them into commits of one shard each, keeps several in
+//              flight, and sends each again until its outcome is known.
+// Invariants: I1 of two rows of a key the later one stands. I2 a commit that may have been applied
+//             is repeated only under its id. I3 after the first failure no new commit is sent.
+//             I4 a row is sent whether or not another one follows it.
+// Ownership:  rows and cuts are copied.
+// Thread:     the caller's one; a thread of the pipeline sends; replies come on the client's.
+// See:        api/cli/README.md "Import and export"; tests/unit/api/cli/pipeline_test.c
+#pragma once
+
+#include "api/cli/session/lifetime.h"
+#include "api/client/lightcone.h"
+
+enum { PIPELINE_OUTSTANDING_MAX = 16384 };
+
+struct pipeline;
+
+struct pipeline_options {
+    struct lc_client *client;
+    uint32_t keyspace;
+    const struct slice *cuts;  // the borders between shards, ascending; wrong ones cost only speed
+    size_t cut_count;
+    bool deletes;              // the keys, instead of writing values
+    uint32_t outstanding_max;  // rows in flight, 1 to PIPELINE_OUTSTANDING_MAX
+    uint32_t timeout_ms;       // of one attempt
+    uint32_t retry_ms;         // a commit is given up so long after its first attempt
+    // Looks for shards that have split, every few seconds, within pipeline_put. May be NULL.
+    void (*look)(struct pipeline *pipeline, const struct pipeline_options *options);
+    // Stands in for lc_commit in tests; NULL = lc_commit.
+    enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
+                          const struct lc_call *call);
+};
+
+struct pipeline_row {
+    struct slice key;
+    struct slice value;
+    uint64_t tag;              // comes back in a failure
+    enum lc_merge_type type;   // 0 = a plain value
+    bool repeats;              // an earlier row may have had this key
+    struct lifetime lifetime;  // of a plain value
+    bool deletes;              // this key
+};
+
+struct pipeline_stats {
+    uint64_t rows;   // committed
+    uint64_t bytes;  // of their keys and values
+    uint64_t retries;
+    bool failed;
+};
+
+struct pipeline_failure {
+    enum lc_outcome outcome;  // LC_UNKNOWN when that of any commit is
+    uint64_t tag;             // of the first row of the commit that failed first
+    struct err err;
+};
+
+struct pipeline *pipeline_create(const struct pipeline_options *options);
+// Only after pipeline_finish.
+void pipeline_destroy(struct pipeline *self);
+
+// Adds a border between shards, unless it is known.
+void pipeline_cut(struct pipeline *self, struct slice key);
+// Waits for room. False when the pipeline has failed.
+bool pipeline_put(struct pipeline *self, const struct pipeline_row *row);
+// Waits until all rows are written. False when the pipeline has failed; *out_failure says why.
+bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure);
+struct pipeline_stats pipeline_stats(struct pipeline *self);

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// dev_relay.h - the process of `dev relay` that stands between the nodes of a cluster with
+// distance.
+// Invariants: a relay that runs has a wire for each node of the saved state, so it is stopped
+//             before nodes are added; a cluster without distance has none.
+// Ownership:  the files relay.pid and relay.log of the cluster's directory.
+// Thread:     one; starting and stopping need the lock of the directory.
+// See:        api/cli/README.md "The development cluster"; tests/e2e/dev_distance_test.py
+#pragma once
+
+#include "api/cli/dev/dev_cluster.h"
+
+// Names "pid" or "log" of the relay.
+void dev_relay_path(const struct dev_cluster *cluster, const char *name, char out[DEV_FILE_SIZE]);
+enum dev_state dev_relay_state(const struct dev_cluster *cluster, struct dev_process *out_process);
+// Starts it, unless it runs or the cluster has no distance, and waits until it listens.
+// UNAVAILABLE names a port that is in use.
+NODISCARD enum status dev_relay_start(const struct dev_cluster *cluster, struct err *err);
+// Ends it and waits for that. DEADLINE_EXCEEDED: it still runs.
+NODISCARD enum status dev_relay_stop(const struct dev_cluster *cluster, struct err *err);

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// A quote counts only at the start of a field. TSV has two dialects: spreadsheets quote as in CSV,
+// other programs never do. "a" may be either, so it is refused until the file has shown its
+// dialect.
+#include "api/cli/formats/csv.h"
+
+#include "api/cli/base/text.h"
+
+#include <string.h>
+
+enum { RECORDS_SAMPLED = 50, SAMPLE_SIZE_MAX = 64 << 10 };
+
+struct slice csv_field(const struct csv_record *self, size_t i) {
+    const size_t start = i == 0 ? 0 : self->ends[i - 1];
+    return self->ends[i] == start ? SLICE_EMPTY
+                                  : slice_make(self->text.data + start, self->ends[i] - start);
+}
+
+static bool ends_field(const struct csv_dialect *dialect, int c) {
+    return c == dialect->delimiter || c == '\n' || c == '\r' || c == EOF;
+}
+
+static void copy(const struct input *input, size_t start, size_t end, struct buf *out) {
+    text_add(out, slice_make(input_view(input).data + start, end - start));
+}
+
+// Returns the place behind the quote that closes the field at `at`; 0 when none does.
+static size_t read_quoted(struct input *input, size_t at, struct buf *out) {
+    for (size_t start = ++at; at < input->size_max / 2 && input_byte(input, at) != EOF; at++) {
+        if (input_byte(input, at) != '"') { continue; }
+        copy(input, start, at, out);
+        start = ++at;
+        if (input_byte(input, at) != '"') { return at; }
+    }
+    return 0;
+}
+
+static bool holds(const struct buf *text, size_t from, char c) {
+    return text->size > from && memchr(text->data + from, c, text->size - from) != NULL;
+}
+
+static enum status read_field(struct input *input, struct csv_dialect *dialect, size_t *at,
+                              struct buf *out, struct err *err) {
+    const size_t before = out->size;
+    if (dialect->quotes != ROWS_QUOTES_NONE && input_byte(input, *at) == '"') {
+        const size_t end = read_quoted(input, *at, out);
+        const bool whole = end != 0 && ends_field(dialect, input_byte(input, end));
+        // A newline beside a tab may also be two rows, each with a stray quote.
+        if (dialect->quotes == ROWS_QUOTES_AUTO &&
+            (!whole ||
+             !(holds(out, before, '"') || holds(out, before, '\t') != holds(out, before, '\n')))) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "a field begins with a quote, which either wraps it, as spreadsheets do "
+                           "(--quotes csv), or belongs to its text (--quotes none)");
+        }
+        if (!whole) {
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "%s; a quote within quotes is written \"\", and --quotes none takes quotes as text",
+                end == 0 ? "a quote is not closed" : "text follows a closing quote");
+        }
+        dialect->quotes = ROWS_QUOTES_CSV;
+        *at = end;
+        return STATUS_OK;
+    }
+    const size_t start = *at;
+    size_t end = start;
+    while (!ends_field(dialect, input_byte(input, end))) {
+        end++;
+    }
+    copy(input, start, end, out);
+    *at = end;
+    if (dialect->quotes == ROWS_QUOTES_AUTO && holds(out, before, '"')) {
+        dialect->quotes = ROWS_QUOTES_NONE;
+    }
+    return STATUS_OK;
+}
+
+enum status csv_read(struct input *input, struct csv_dialect *dialect, size_t *at,
+                     struct csv_record *out, struct err *err) {
+    buf_reset(&out->text);
+    out->count = 0;
+    if (input_byte(input, *at) == EOF) { return STATUS_OK; }
+    for (;;) {
+        if (out->count == CSV_FIELDS_MAX) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "more than %d fields", CSV_FIELDS_MAX);
+        }
+        const enum status st = read_field(input, dialect, at, &out->text, err);
+        if (st != STATUS_OK) { return st; }
+        out->ends[out->count++] = (uint32_t)out->text.size;
+        const int end = input_byte(input, *at);
+        *at += end != EOF;
+        *at += end == '\r' && input_byte(input, *at) == '\n';
+        if (end != dialect->delimiter) { return STATUS_OK; }
+        *at += dialect->spaced && input_byte(input, *at) == ' ';
+    }
+}
+
+// Returns how many records in a row, up to `wanted`, have the same number of two or more fields.
+static size_t count_even(struct input *input, char delimiter, struct csv_record *record,
+                         size_t wanted) {
+    struct csv_dialect dialect = {delimiter, ROWS_QUOTES_CSV, true};
+    size_t even = 0;
+    size_t fields = 0;
+    for (size_t at = 0; even < wanted && at < SAMPLE_SIZE_MAX;) {
+        if (csv_read(input, &dialect, &at, record, NULL) != STATUS_OK || record->count == 0) {
+            break;
+        }
+        if (record->text.size == 0) { continue; }
+        if (record->count < 2 || (even > 0 && record->count != fields)) { break; }
+        fields = record->count;
+        even++;
+    }
+    return even;
+}
+
+// Looks beyond the first record only when that holds two candidates, so a live feed is not held up.
+enum status csv_find_delimiter(struct input *input, struct csv_record *scratch, char *out,
+                               struct err *err) {
+    static const char signs[] = ",;\t|";
+    static const char *const names[] = {"','", "';'", "tab", "'|'"};
+    size_t best = 0;
+    size_t rival = 0;
+    for (size_t wanted = 1; wanted <= RECORDS_SAMPLED; wanted *= RECORDS_SAMPLED) {
+        size_t most = 0;
+        for (size_t i = 0; signs[i] != '\0'; i++) {
+            const size_t even = count_even(input, signs[i], scratch, wanted);
+            if (even > 0 && even >= most) { rival = i; }
+            if (even > most) {
+                best = i;
+                most = even;
+            }
+        }
+        *out = signs[best];
+        if (rival == best) { return STATUS_OK; }
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the columns can be cut in two ways: --delimiter %s or --delimiter %s",
+                   names[best], names[rival]);
+}

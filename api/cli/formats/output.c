@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/formats/output.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static const int signals[OUTPUT_SIGNAL_COUNT] = {SIGINT, SIGTERM, SIGHUP};
+static char unfinished[PATH_MAX + 16];
+
+bool output_sync_folder(const char *path) {
+    char *copy = mem_strdup(path);
+    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP);
+    if (fd >= 0) { (void)close(fd); }
+    mem_free(copy);
+    return synced;
+}
+
+static void on_signal(int number) {
+    (void)unlink(unfinished);
+    (void)raise(number);
+}
+
+// Leaves a signal alone that is ignored (nohup) or has a handler (the shell).
+static void catch_signals(struct output *self) {
+    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
+        (void)sigaction(signals[i], NULL, &self->before[i]);
+        if (self->before[i].sa_handler == SIG_DFL) { (void)sigaction(signals[i], &action, NULL); }
+    }
+}
+
+// Such a name may lead to a regular file, which the caller's shell holds open.
+static bool names_descriptor(const char *path) {
+    return strstr(path, "/dev/std") == path || strstr(path, "/dev/fd/") == path ||
+           strstr(path, "/proc/") == path;
+}
+
+int output_open(struct output *self, const char *path) {
+    struct stat old;
+    const bool exists = stat(path, &old) == 0;
+    self->target[0] = '\0';
+    if (path[0] == '\0' || (exists && (!S_ISREG(old.st_mode) || names_descriptor(path)))) {
+        self->file = fopen(path, "we");
+        return self->file != NULL ? 0 : errno;
+    }
+    (void)snprintf(self->target, sizeof(self->target), "%s", path);
+    if (exists && (access(path, W_OK) != 0 || realpath(path, self->target) == NULL)) {
+        return errno;
+    }
+    (void)snprintf(unfinished, sizeof(unfinished), "%s.part-XXXXXX", self->target);
+    const int fd = mkostemp(unfinished, O_CLOEXEC);
+    if (fd < 0) { return errno; }
+    const mode_t mask = umask(0);
+    (void)umask(mask);
+    if (exists) { (void)!fchown(fd, old.st_uid, old.st_gid); }
+    (void)fchmod(fd, exists ? old.st_mode & 0777 : 0666 & ~mask);
+    self->file = fdopen(fd, "w");
+    if (self->file == NULL) { FATAL("out of memory for a stream"); }
+    catch_signals(self);
+    return 0;
+}
+
+int output_close(struct output *self, bool keep) {
+    if (self->target[0] == '\0') { return fclose(self->file) == 0 ? 0 : errno; }
+    int error = keep && (fflush(self->file) != 0 || fsync(fileno(self->file)) != 0) ? errno : 0;
+    if (fclose(self->file) != 0 && error == 0) { error = errno; }
+    if (keep && error == 0 &&
+        (rename(unfinished, self->target) != 0 || !output_sync_folder(self->target))) {
+        error = errno;
+    }
+    if (!keep || error != 0) { (void)unlink(unfinished); }
+    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
+        (void)sigaction(signals[i], &self->before[i], NULL);
+    }
+    return error;
+}

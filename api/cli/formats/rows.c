@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// The limits are checked here, although the server checks them too, because here the line of the
+// file is known.
+#include "api/cli/formats/rows.h"
+
+#include "api/cli/base/json_text.h"
+#include "api/cli/base/text.h"
+#include "api/cli/formats/rows_internal.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+// A value in JSON may take six bytes a byte (\u0000), and its key stands beside it.
+enum { ROWS_LINE_SIZE_MAX = 6 * (ROWS_VALUE_SIZE_MAX + ROWS_KEY_SIZE_MAX) + 256 };
+
+static const char *const rows_names[ROWS_FORMAT_COUNT] = {"auto", "jsonl", "debian",
+                                                          "json", "csv",   "tsv"};
+
+const char *rows_format_name(enum rows_format format) {
+    return rows_names[format];
+}
+
+enum status rows_parse_format(const char *text, enum rows_format *out_format) {
+    for (int i = 0; i < ROWS_FORMAT_COUNT; i++) {
+        if (strcmp(text, rows_names[i]) == 0) {
+            *out_format = (enum rows_format)i;
+            return STATUS_OK;
+        }
+    }
+    return STATUS_INVALID_ARGUMENT;
+}
+
+void rows_init(struct rows *self, FILE *file, enum rows_format format) {
+    *self = (struct rows){.format = format};
+    lines_init(&self->lines, file, ROWS_LINE_SIZE_MAX);
+    buf_init(&self->key, TEXT_BUF_MAX);
+    buf_init(&self->value, TEXT_BUF_MAX);
+    buf_init(&self->scratch, TEXT_BUF_MAX);
+    keyset_init(&self->packages);
+}
+
+void rows_deinit(struct rows *self) {
+    lines_deinit(&self->lines);
+    buf_deinit(&self->key);
+    buf_deinit(&self->value);
+    buf_deinit(&self->scratch);
+    keyset_deinit(&self->packages);
+    rows__free_table(self->table);
+}
+
+// Returns whether the lines from `at` on are fields of Debian's, up to one named Package.
+static bool is_debian(struct input *input, size_t at) {
+    for (;; at++) {
+        const size_t start = at;
+        while (isalnum(input_byte(input, at)) || input_byte(input, at) == '-') {
+            at++;
+        }
+        const int next = input_byte(input, at);
+        if (at > start ? next != ':' : !isblank(next)) { return false; }
+        if (text_is_named(slice_make(input_view(input).data + start, at - start), "Package")) {
+            return true;
+        }
+        while (input_byte(input, at) != input->newline && input_byte(input, at) != EOF) {
+            at++;
+        }
+    }
+}
+
+// Returns ROWS_AUTO for a file without content.
+static enum rows_format detect(struct rows *self) {
+    struct input *input = &self->lines.input;
+    size_t at = 0;
+    while (json_text_is_blank(input_byte(input, at))) {
+        at++;
+    }
+    const int first = input_byte(input, at);
+    if (first == EOF) { return ROWS_AUTO; }
+    if (self->options.delimiter != 0 || self->options.no_header) { return ROWS_CSV; }
+    if (first == '{' || first == '[') { return ROWS_JSONL; }
+    return is_debian(input, at) ? ROWS_DEBIAN : ROWS_CSV;
+}
+
+static enum status read_row(struct rows *self, struct rows_row *row, struct err *err) {
+    const struct rows_options *options = &self->options;
+    if (self->format == ROWS_AUTO) { self->format = detect(self); }
+    if (self->format == ROWS_AUTO) { return STATUS_OK; }
+    if (self->format == ROWS_CSV || self->format == ROWS_TSV) {
+        return rows__next_table(self, row, err);
+    }
+    const bool picks = options->key_column != NULL || options->value_column != NULL;
+    if (options->delimiter != 0 || options->no_header || options->quotes != ROWS_QUOTES_AUTO ||
+        (picks && self->format == ROWS_DEBIAN)) {
+        row->line = self->lines.input.line;
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the options for tables do not go with the format %s",
+                       rows_names[self->format]);
+    }
+    return self->format == ROWS_DEBIAN ? rows__next_debian(self, row, err)
+                                       : rows__next_json(self, row, err);
+}
+
+static enum status check(const struct rows *self, struct err *err) {
+    if (self->key.size == 0 || self->key.size > ROWS_KEY_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a key of %zu bytes; keys have 1 to %d",
+                       self->key.size, ROWS_KEY_SIZE_MAX);
+    }
+    if (self->value.size > ROWS_VALUE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a value of %zu bytes; values have at most %d",
+                       self->value.size, ROWS_VALUE_SIZE_MAX);
+    }
+    return STATUS_OK;
+}
+
+enum status rows_next(struct rows *self, struct rows_row *out_row, bool *out_end, struct err *err) {
+    struct rows_row row = {0};
+    enum status st = STATUS_OK;
+    for (bool end = false;
+         st == STATUS_OK && !end && self->lines.input.line <= self->options.skip_lines;) {
+        struct slice skipped;
+        st = lines_next(&self->lines, &skipped, &end, err);
+    }
+    buf_reset(&self->key);
+    buf_reset(&self->value);
+    if (st == STATUS_OK) { st = read_row(self, &row, err); }
+    // A reader takes a failure of the input for its end: the row may be cut short.
+    if (self->lines.input.failure.status != STATUS_OK) {
+        return input_status(&self->lines.input, err);
+    }
+    if (st == STATUS_OK && row.line != 0) { st = check(self, err); }
+    if (st != STATUS_OK) {
+        err_wrap(err, "line %" PRIu64, row.line);
+        return st;
+    }
+    row.key = buf_slice(&self->key);
+    row.value = buf_slice(&self->value);
+    self->count += row.line != 0;
+    *out_end = row.line == 0;
+    *out_row = row;
+    return STATUS_OK;
+}
+
+bool rows_are_puts(const struct rows *self) {
+    return self->format == ROWS_JSONL && self->options.key_column == NULL;
+}
+
+void rows_describe(const struct rows *self, struct buf *out) {
+    static const char *const kinds[ROWS_FORMAT_COUNT] = {
+        "an empty file", "JSON lines", "a Debian package index", "a JSON array", "CSV", "TSV"};
+    const struct input *input = &self->lines.input;
+    text_addf(out, "%s (%s%s%s)", kinds[self->format], input->gzip != NULL ? "gzip, " : "",
+              input->encoding != NULL ? input->encoding : "UTF-8",
+              input->has_mark ? " with a byte order mark" : "");
+    if (self->table != NULL) {
+        rows__describe_table(self->table, out);
+    } else if (self->options.key_column != NULL) {
+        text_addf(out, "; key: %s; value: %s", self->options.key_column,
+                  self->options.value_column != NULL ? self->options.value_column
+                                                     : "the whole object");
+    }
+}

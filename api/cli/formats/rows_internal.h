@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// rows_internal.h - the readers behind rows_next.
+// Invariants: a reader leaves the row in self->key and self->value, unchecked against the limits.
+//             It sets row->line, also for an error; 0 = the file has ended.
+// Ownership:  as of rows.h.
+// Thread:     as of rows.h.
+// See:        api/cli/formats/rows.h
+#pragma once
+
+#include "api/cli/formats/rows.h"
+
+#define ROWS_NOT_UTF8 "is not UTF-8; name its encoding, as in --encoding windows-1252"
+
+enum status rows__next_json(struct rows *self, struct rows_row *row, struct err *err);
+enum status rows__next_debian(struct rows *self, struct rows_row *row, struct err *err);
+enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err);
+void rows__describe_table(const struct rows_table *table, struct buf *out);
+// NULL is allowed.
+void rows__free_table(struct rows_table *table);

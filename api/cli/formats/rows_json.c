@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads objects that follow each other or stand in an array, on any lines. An object is a put,
+// {"key", "value"}, or with a key column a record that is stored whole.
+//
+// Bytes that are not UTF-8 travel in base64 under another name ("key_base64"), so text stays
+// readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
+#include "api/cli/base/json_text.h"
+#include "api/cli/base/moment.h"
+#include "api/cli/base/text.h"
+#include "api/cli/formats/rows_internal.h"
+
+#include <ctype.h>
+#include <string.h>
+
+enum member { KEY, KEY_BASE64, VALUE, VALUE_BASE64, TYPE, EXPIRES_AT, MEMBER_COUNT };
+static const char *const put_names[MEMBER_COUNT] = {"key",          "key_base64", "value",
+                                                    "value_base64", "type",       "expires_at"};
+
+// The members that make a row, as their text; empty = absent.
+struct object {
+    const char *const *names;
+    struct slice members[MEMBER_COUNT];
+    struct slice other;  // the name of the first other member
+    bool has_id;
+};
+
+const char *rows_type_name(uint32_t type) {
+    static const char *const names[] = {NULL,       "counter", "grow_counter",
+                                        "grow_set", "set",     "register"};
+    return type < sizeof(names) / sizeof(names[0]) ? names[type] : NULL;
+}
+
+// --- One object
+
+static struct slice cut(struct slice *rest, size_t size) {
+    const struct slice front = slice_make(rest->data, size);
+    while (size < rest->size && json_text_is_blank(rest->data[size])) {
+        size++;
+    }
+    *rest = slice_make(rest->data + size, rest->size - size);
+    return front;
+}
+
+static bool pass(struct slice *rest, uint8_t sign) {
+    return rest->size > 0 && rest->data[0] == sign && cut(rest, 1).size == 1;
+}
+
+// Checks a member, and leaves the text of a key or value in its buffer. False for a second one.
+static bool take_member(struct rows *self, struct slice name, struct slice text,
+                        struct object *out) {
+    struct buf *to = &self->scratch;
+    buf_reset(to);
+    if (text.size == 0 || !json_text_unquote(to, name)) { return false; }
+    size_t i = 0;
+    while (i < MEMBER_COUNT && (out->names[i] == NULL ||
+                                !slice_equal(buf_slice(to), slice_from_string(out->names[i])))) {
+        i++;
+    }
+    out->has_id |= slice_equal(buf_slice(to), SLICE_LITERAL("id"));
+    if (i < MEMBER_COUNT) {
+        if (out->members[i].size > 0) { return false; }
+        out->members[i] = text;
+    } else if (out->other.size == 0) {
+        out->other = name;
+    }
+    if (i < TYPE) { to = i < VALUE ? &self->key : &self->value; }
+    buf_reset(to);
+    if (text.data[0] == '"') { return json_text_unquote(to, text); }
+    text_add(to, text);
+    return json_text_check(text, NULL) == STATUS_OK;
+}
+
+static bool take_members(struct rows *self, struct slice rest, struct object *out) {
+    if (!pass(&rest, '{')) { return false; }
+    if (pass(&rest, '}')) { return true; }
+    do {
+        const struct slice name = cut(&rest, json_text_span(rest));
+        if (!pass(&rest, ':') || !take_member(self, name, cut(&rest, json_text_span(rest)), out)) {
+            return false;
+        }
+    } while (pass(&rest, ','));
+    return pass(&rest, '}');
+}
+
+static enum status parse(struct rows *self, struct slice text, struct object *out,
+                         struct err *err) {
+    if (take_members(self, text, out)) { return STATUS_OK; }
+    if (!utf8_is_valid(text)) { return err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8); }
+    if (json_text_check(text, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON object%s",
+                   text.data[0] == '{' ? " with each member once" : "");
+}
+
+static enum status check_member(const struct object *object, enum member member, struct err *err) {
+    const char *name = object->names[member];
+    const struct slice text = object->members[member];
+    if (text.size == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the object has no member \"%.60s\"", name);
+    }
+    const uint8_t first = text.data[0];
+    if (member == VALUE && first == 'n') {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "\"%.60s\" is null, which may mean no row or the text null; leave the "
+                       "row out, or write \"null\"",
+                       name);
+    }
+    const bool fits =
+        first == '"' || member == VALUE || (member == KEY && (isdigit(first) || first == '-'));
+    return fits ? STATUS_OK : err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is no string", name);
+}
+
+// Wants exactly one of a member and its form in base64.
+static enum status finish_bytes(struct rows *self, const struct object *object, enum member plain,
+                                struct err *err) {
+    const enum member encoded = plain + 1;
+    const bool is_plain = object->members[plain].size > 0;
+    if (is_plain == (object->members[encoded].size > 0)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "wants either \"%s\" or \"%s\"",
+                       put_names[plain], put_names[encoded]);
+    }
+    const enum status st = check_member(object, is_plain ? plain : encoded, err);
+    if (st != STATUS_OK || is_plain) { return st; }
+    struct buf *bytes = plain == KEY ? &self->key : &self->value;
+    const struct buf digits = *bytes;
+    *bytes = self->scratch;
+    self->scratch = digits;
+    buf_reset(bytes);
+    if (text_unbase64(bytes, buf_slice(&digits)) == STATUS_OK) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" is no base64", put_names[encoded]);
+}
+
+// Takes a time that means the same whenever the file is read, so no age. Null is no end.
+static enum status finish_end(struct slice member, struct rows_row *row, struct err *err) {
+    if (member.size == 0 || slice_equal(member, SLICE_LITERAL("null"))) { return STATUS_OK; }
+    if (row->type != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a %s cannot have \"expires_at\"",
+                       rows_type_name(row->type));
+    }
+    if (member.data[0] == '"') { member = slice_make(member.data + 1, member.size - 2); }
+    char text[TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%.*s", (int)member.size, (const char *)member.data);
+    row->names_end = true;
+    if (strcmp(text, "never") == 0 ||
+        (member.size < sizeof(text) && moment_parse(text, 0, &row->expires_at, NULL) == STATUS_OK &&
+         row->expires_at != 1)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "\"expires_at\" is no time: write \"2030-01-01T00:00:00Z\", a Unix time, or "
+                   "\"never\"");
+}
+
+static enum status finish_put(struct rows *self, const struct object *object, struct rows_row *row,
+                              struct err *err) {
+    const struct slice type = object->members[TYPE];
+    for (uint8_t i = 1; type.size > 2 && rows_type_name(i) != NULL; i++) {
+        if (slice_equal(slice_make(type.data + 1, type.size - 2),
+                        slice_from_string(rows_type_name(i)))) {
+            row->type = i;
+        }
+    }
+    const bool odd_type = type.size > 0 && row->type == 0;
+    const struct slice unknown = odd_type ? type : object->other;
+    if (unknown.size > 0) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "unknown %s %.*s: either a row {\"key\": ..., \"value\": ...} is "
+            "misspelt, or the whole object is the value, and --key-column NAME names its key",
+            odd_type ? "type" : "member", (int)(unknown.size < 40 ? unknown.size : 40),
+            (const char *)unknown.data);
+    }
+    enum status st = finish_end(object->members[EXPIRES_AT], row, err);
+    if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
+    return st == STATUS_OK ? finish_bytes(self, object, VALUE, err) : st;
+}
+
+static enum status read_record(struct rows *self, struct slice text, struct err *err) {
+    const char *const names[MEMBER_COUNT] = {
+        [KEY] = self->options.key_column,
+        [VALUE] = self->options.value_column,
+        [EXPIRES_AT] = self->options.value_column != NULL ? put_names[EXPIRES_AT] : NULL};
+    struct object object = {.names = names};
+    enum status st = parse(self, text, &object, err);
+    if (st == STATUS_OK) { st = check_member(&object, KEY, err); }
+    if (st != STATUS_OK) { return st; }
+    self->ends_left_out += object.members[EXPIRES_AT].size > 0;
+    if (names[VALUE] != NULL && strcmp(names[VALUE], names[KEY]) != 0) {
+        return check_member(&object, VALUE, err);
+    }
+    buf_reset(&self->value);
+    text_add(&self->value, names[VALUE] == NULL ? text : buf_slice(&self->key));
+    return STATUS_OK;
+}
+
+// The first object decides whether the file holds puts or records.
+static enum status read_object(struct rows *self, struct slice text, struct rows_row *row,
+                               struct err *err) {
+    if (self->options.key_column != NULL) { return read_record(self, text, err); }
+    struct object object = {.names = put_names};
+    const enum status st = parse(self, text, &object, err);
+    if (st != STATUS_OK) { return st; }
+    const bool by_id = self->count == 0 && object.has_id &&
+                       object.members[KEY].size + object.members[KEY_BASE64].size == 0;
+    if (!by_id && self->options.value_column == NULL) {
+        return finish_put(self, &object, row, err);
+    }
+    self->options.key_column = by_id ? "id" : "key";
+    return read_record(self, text, err);
+}
+
+// --- Between objects
+
+// Passes blanks, and the byte order marks of files that were joined. Returns the next byte.
+static int next_sign(struct input *input) {
+    for (;;) {
+        const int c = input_byte(input, 0);
+        const bool is_mark =
+            c == 0xEF && input_byte(input, 1) == 0xBB && input_byte(input, 2) == 0xBF;
+        if (!is_mark && !json_text_is_blank(c)) { return c; }
+        input_take(input, is_mark ? 3 : 1);
+    }
+}
+
+// Moves to the next object, or to the end of the file. Lines may end with a comma, as in an array.
+static enum status seek(struct rows *self, struct err *err) {
+    struct input *input = &self->lines.input;
+    for (bool behind_object = self->in_array;; behind_object = false) {
+        const int c = next_sign(input);
+        if (c == (self->in_array ? ']' : '[')) {
+            self->in_array = !self->in_array;
+            self->format = ROWS_JSON;
+        } else if (c == EOF && self->in_array) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "the file is cut short: its array has no ]");
+        } else if (!behind_object) {
+            if (c != ',' || self->in_array || self->count == 0) { return STATUS_OK; }
+        } else if (c != ',') {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON: a comma or ] is missing");
+        }
+        input_take(input, 1);
+    }
+}
+
+enum status rows__next_json(struct rows *self, struct rows_row *row, struct err *err) {
+    struct input *input = &self->lines.input;
+    const enum status st = seek(self, err);
+    if (st == STATUS_OK && input_byte(input, 0) == EOF) { return STATUS_OK; }
+    row->line = input->line;
+    if (st != STATUS_OK) { return st; }
+    size_t size = 0;
+    while ((size = json_text_span(input_view(input))) == 0 && input_more(input)) {}
+    struct slice text = input_view(input);
+    if (size > 0) { text.size = size; }
+    input_take(input, text.size);
+    return read_object(self, text, row, err);
+}
+
+// --- Writing
+
+static void write_member(struct buf *out, const char *lead, struct slice bytes) {
+    text_add_string(out, lead);
+    if (utf8_is_valid(bytes)) {
+        text_add_string(out, "\":");
+        json_text_quote(out, bytes);
+        return;
+    }
+    text_add_string(out, "_base64\":\"");
+    text_base64(out, bytes);
+    text_add_string(out, "\"");
+}
+
+void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
+    write_member(out, "{\"key", row->key);
+    write_member(out, ",\"value", row->value);
+    if (rows_type_name(row->type) != NULL) {
+        text_addf(out, ",\"type\":\"%s\"", rows_type_name(row->type));
+    }
+    if (row->expires_at != 0) {
+        char text[TEXT_SIZE];
+        text_addf(out, ",\"expires_at\":\"%s\"", text_format_timestamp(row->expires_at, text));
+    }
+    text_add_string(out, "}");
+}

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes rows of the records of CSV and TSV. A first line counts as the header only when it names
+// the key column: nothing else tells it from a row.
+#include "api/cli/base/json_text.h"
+#include "api/cli/base/text.h"
+#include "api/cli/formats/csv.h"
+#include "api/cli/formats/rows_internal.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+#define NO_COLUMN SIZE_MAX
+
+struct rows_table {
+    struct csv_dialect dialect;
+    struct csv_record names;  // empty for a column that a spreadsheet has left beside the table
+    struct csv_record record;
+    size_t key;
+    size_t value;  // NO_COLUMN = all other columns
+    size_t other_count;
+};
+
+void rows__free_table(struct rows_table *table) {
+    if (table == NULL) { return; }
+    buf_deinit(&table->names.text);
+    buf_deinit(&table->record.text);
+    mem_free(table);
+}
+
+static struct slice name_of(const struct rows_table *table, size_t column) {
+    return text_trim(csv_field(&table->names, column));
+}
+
+void rows__describe_table(const struct rows_table *table, struct buf *out) {
+    if (table->names.count == 0) { return; }
+    if (table->dialect.delimiter != '\t') {
+        text_addf(out, ", delimiter '%c%s'", table->dialect.delimiter,
+                  table->dialect.spaced ? " " : "");
+    }
+    text_add_string(out, "; key: ");
+    text_escape(out, name_of(table, table->key), TEXT_LINE);
+    text_add_string(out, "; value: ");
+    if (table->value != NO_COLUMN) {
+        text_escape(out, name_of(table, table->value), TEXT_LINE);
+    } else if (table->other_count > 0) {
+        text_addf(out, "a JSON object of %zu columns", table->other_count);
+    } else {
+        text_add_string(out, "empty");
+    }
+}
+
+// Reads the next record that is not blank.
+static enum status read_record(struct rows *self, struct csv_record *out, struct rows_row *row,
+                               struct err *err) {
+    struct input *input = &self->lines.input;
+    do {
+        size_t size = 0;
+        row->line = input->line;
+        const enum status st = csv_read(input, &self->table->dialect, &size, out, err);
+        if (st != STATUS_OK) { return st; }
+        if (!utf8_is_valid(slice_make(input_view(input).data, size))) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8);
+        }
+        input_take(input, size);
+    } while (out->count > 0 && text_trim(buf_slice(&out->text)).size == 0);
+    if (out->count == 0) { row->line = 0; }
+    return STATUS_OK;
+}
+
+// --- The header
+
+// Prefers the exact name to one in another case.
+static size_t find_column(const struct rows_table *table, const char *wanted) {
+    size_t found = NO_COLUMN;
+    for (size_t i = 0; i < table->names.count; i++) {
+        const struct slice name = name_of(table, i);
+        if (slice_equal(name, slice_from_string(wanted))) { return i; }
+        if (found == NO_COLUMN && text_is_named(name, wanted)) { found = i; }
+    }
+    return found;
+}
+
+static enum status no_column(struct rows *self, const char *wanted, struct err *err) {
+    struct buf *list = &self->scratch;
+    buf_reset(list);
+    for (size_t i = 0; i < self->table->names.count; i++) {
+        text_add_string(list, i > 0 ? ", " : "");
+        text_escape(list, name_of(self->table, i), TEXT_LINE);
+    }
+    if (wanted != NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "no column \"%.40s\" among: %.90s (--skip-lines N passes a title)", wanted,
+                       text_string(list));
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "no column is named key or id (%.60s). Is this line the header "
+                   "(--key-column NAME), a row (--no-header) or a title (--skip-lines N)?",
+                   text_string(list));
+}
+
+static enum status choose_columns(struct rows *self, struct err *err) {
+    struct rows_table *table = self->table;
+    const char *key = self->options.key_column;
+    const char *value = self->options.value_column;
+    table->key = find_column(table, key != NULL ? key : "key");
+    if (key == NULL && table->key == NO_COLUMN) {
+        table->key = self->options.no_header ? 0 : find_column(table, "id");
+    }
+    if (table->key == NO_COLUMN) { return no_column(self, key, err); }
+    const size_t picked = value != NULL ? find_column(table, value) : NO_COLUMN;
+    if (value != NULL && picked == NO_COLUMN) { return no_column(self, value, err); }
+    for (size_t i = 0; i < table->names.count; i++) {
+        const struct slice name = name_of(table, i);
+        const bool used = name.size > 0 && (value == NULL || i == picked || i == table->key);
+        for (size_t k = i + 1; used && k < table->names.count; k++) {
+            if (!slice_equal(name, name_of(table, k))) { continue; }
+            return err_set(err, STATUS_INVALID_ARGUMENT, "columns %zu and %zu have the same name",
+                           i + 1, k + 1);
+        }
+        if (used && i != table->key) { table->value = table->other_count++ == 0 ? i : NO_COLUMN; }
+    }
+    if (value != NULL) { table->value = picked; }
+    return STATUS_OK;
+}
+
+// Names by its number each column without a name that is filled in the first row, as the index of
+// pandas is; without a header, all.
+static void number_columns(struct rows *self) {
+    struct rows_table *table = self->table;
+    struct csv_record *names = mem_alloc(sizeof(*names));
+    const bool all = self->options.no_header;
+    buf_init(&names->text, TEXT_BUF_MAX);
+    for (size_t i = 0; i < (all ? table->record.count : table->names.count); i++) {
+        const struct slice name = all ? SLICE_EMPTY : name_of(table, i);
+        const bool filled =
+            i < table->record.count && text_trim(csv_field(&table->record, i)).size > 0;
+        text_add(&names->text, name);
+        if (all || (name.size == 0 && filled)) { text_addf(&names->text, "%zu", i + 1); }
+        names->ends[names->count++] = (uint32_t)names->text.size;
+    }
+    buf_deinit(&table->names.text);
+    table->names = *names;
+    mem_free(names);
+}
+
+// Takes Excel's first line "sep=;", and returns its sign; 0 without that line.
+static char take_announced(struct input *input) {
+    for (size_t i = 0; i < strlen("sep="); i++) {
+        if (input_byte(input, i) != "sep="[i]) { return 0; }
+    }
+    const int sign = input_byte(input, 4);
+    if (sign >= 0x80 || (input_byte(input, 5) != '\r' && input_byte(input, 5) != '\n')) {
+        return 0;
+    }
+    input_take(input, 5);
+    return (char)sign;
+}
+
+static enum status find_dialect(struct rows *self, struct err *err) {
+    struct input *input = &self->lines.input;
+    struct csv_dialect *dialect = &self->table->dialect;
+    struct csv_record *first = &self->table->record;
+    *dialect = (struct csv_dialect){.delimiter = take_announced(input), .quotes = ROWS_QUOTES_NONE};
+    while (input_byte(input, 0) == '\r' || input_byte(input, 0) == '\n') {
+        input_take(input, 1);
+    }
+    if (self->format == ROWS_TSV) { dialect->delimiter = '\t'; }
+    if (self->options.delimiter != 0) { dialect->delimiter = self->options.delimiter; }
+    enum status st = dialect->delimiter != 0
+                         ? STATUS_OK
+                         : csv_find_delimiter(input, first, &dialect->delimiter, err);
+    size_t at = 0;
+    if (st == STATUS_OK) { st = csv_read(input, dialect, &at, first, err); }
+    if (st != STATUS_OK) { return st; }
+    // The header shows how the rows are written.
+    const bool has_header = !self->options.no_header && first->text.size > 0;
+    const bool quoted = has_header && memchr(first->text.data, '"', first->text.size) != NULL;
+    dialect->spaced = has_header && first->count > 1;
+    for (size_t i = 1; i < first->count; i++) {
+        dialect->spaced &= slice_has_prefix(csv_field(first, i), SLICE_LITERAL(" "));
+    }
+    self->format = dialect->delimiter == '\t' ? ROWS_TSV : ROWS_CSV;
+    dialect->quotes = self->options.quotes;
+    if (dialect->quotes == ROWS_QUOTES_AUTO && (self->format == ROWS_CSV || quoted)) {
+        dialect->quotes = ROWS_QUOTES_CSV;
+    }
+    return STATUS_OK;
+}
+
+// Reads the header and the first row.
+static enum status open_table(struct rows *self, struct rows_row *row, struct err *err) {
+    struct rows_table *table = self->table = mem_alloc(sizeof(*table));
+    table->value = NO_COLUMN;
+    buf_init(&table->names.text, TEXT_BUF_MAX);
+    buf_init(&table->record.text, TEXT_BUF_MAX);
+    row->line = self->lines.input.line;
+    enum status st = find_dialect(self, err);
+    if (st == STATUS_OK && !self->options.no_header) {
+        st = read_record(self, &table->names, row, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    const uint64_t header_line = row->line;
+    st = read_record(self, &table->record, row, err);
+    if (st == STATUS_OK) { number_columns(self); }
+    // A fault of the header comes first: it may be the cause of the row's.
+    if (table->names.count == 0 || choose_columns(self, err) == STATUS_OK) { return st; }
+    row->line = header_line;
+    return STATUS_INVALID_ARGUMENT;
+}
+
+// --- Rows
+
+static enum status check_fields(const struct rows *self, struct err *err) {
+    const struct rows_table *table = self->table;
+    const struct csv_record *record = &table->record;
+    bool repeats = !self->options.no_header && table->other_count > 0;
+    for (size_t i = 0; i < table->names.count || i < record->count; i++) {
+        const struct slice name =
+            i < table->names.count ? csv_field(&table->names, i) : SLICE_EMPTY;
+        struct slice field = i < record->count ? text_trim(csv_field(record, i)) : SLICE_EMPTY;
+        // An empty field too many may be the last one of a row that a stray delimiter has shifted.
+        if (i >= table->names.count ||
+            (i >= record->count && (name.size > 0 || i == table->key || i == table->value))) {
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT, "%zu fields where the first line has %zu%s",
+                record->count, table->names.count,
+                i >= table->names.count ? "; a field with a delimiter in it needs quotes" : "");
+        }
+        if (name.size == 0 && field.size > 0 && self->options.value_column == NULL) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "column %zu holds text, and has no name in the header", i + 1);
+        }
+        if (slice_has_prefix(field, SLICE_LITERAL("\xEF\xBB\xBF"))) {
+            field = slice_make(field.data + 3, field.size - 3);
+        }
+        repeats = repeats && slice_equal(field, name);
+    }
+    return repeats ? err_set(err, STATUS_INVALID_ARGUMENT,
+                             "repeats the header; import joined files one by one")
+                   : STATUS_OK;
+}
+
+static void write_object(const struct rows_table *table, struct buf *out) {
+    for (size_t i = 0; i < table->names.count; i++) {
+        const struct slice name = csv_field(&table->names, i);
+        if (i == table->key || name.size == 0) { continue; }
+        text_add_string(out, out->size == 0 ? "{" : ",");
+        json_text_quote(out, name);
+        text_add_string(out, ":");
+        json_text_quote(out, csv_field(&table->record, i));
+    }
+    text_add_string(out, "}");
+}
+
+enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err) {
+    enum status st = self->table == NULL ? open_table(self, row, err)
+                                         : read_record(self, &self->table->record, row, err);
+    if (st == STATUS_OK && row->line != 0) { st = check_fields(self, err); }
+    if (st != STATUS_OK || row->line == 0) { return st; }
+    const struct rows_table *table = self->table;
+    text_add(&self->key, csv_field(&table->record, table->key));
+    if (table->value != NO_COLUMN) {
+        text_add(&self->value, csv_field(&table->record, table->value));
+    } else if (table->other_count > 0) {
+        write_object(table, &self->value);
+    }
+    return STATUS_OK;
+}

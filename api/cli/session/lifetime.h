@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// lifetime.h - when a key ends: as people ask for it, and as rows show it.
+// Invariants: a row without an end is printed without a word about ends. A pipe gets none in text
+//             unless --verbose asks, since scripts take the rest of a line for the value.
+// Ownership:  values; a mutation points to its key and value.
+// Thread:     one.
+// See:        docs/EXPIRY.md; tests/e2e/expiry_command_test.py
+#pragma once
+
+#include "api/cli/base/cli.h"
+#include "api/cli/base/text.h"
+#include "api/client/lightcone.h"
+
+struct lifetime {
+    enum { LIFETIME_DEFAULT, LIFETIME_FOR, LIFETIME_UNTIL } kind;
+    uint64_t amount;  // FOR: milliseconds; UNTIL: a timestamp, 0 = never
+};
+
+// Reads a duration, or "never", whose amount is 0. INVALID_ARGUMENT.
+NODISCARD enum status lifetime_parse_ttl(const char *text, struct lifetime *out, struct err *err);
+// Reads a point in time. INVALID_ARGUMENT.
+NODISCARD enum status lifetime_parse_end(const char *text, struct lifetime *out, struct err *err);
+// Reads --ttl; LIFETIME_DEFAULT without it.
+NODISCARD enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out);
+
+struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
+
+// Returns a keyspace's default as --ttl takes it.
+const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]);
+// Adds "expires_at" and "expires_at_text" unless the end is 0.
+void lifetime_json(json_t *object, uint64_t expires_at);
+// Returns whether lines of text show ends: on a terminal or with --verbose, never with --quiet.
+bool lifetime_is_shown(const struct cli *cli);
+// Puts the row's end in front of the newline that `line` ends with, if it has one to show.
+void lifetime_add_field(const struct cli *cli, struct buf *line, const struct lc_row *row);
+
+#define LIFETIME_TTL_OPTION(text) \
+    { .name = "ttl", .kind = ARGS_TEXT, .placeholder = "DURATION|never", .help = (text) }
+#define LIFETIME_VERBOSE_OPTION \
+    { .name = "verbose", .kind = ARGS_FLAG, .help = "say when rows end, also into a pipe" }

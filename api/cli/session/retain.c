@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each answer names the key at which the next shard begins, so a split cannot hide a shard.
+#include "api/cli/session/retain.h"
+
+#include "api/cli/base/text.h"
+#include "api/cli/session/fan_out.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+enum { ATTEMPTS = 3, FENCE_ATTEMPTS = 8 };
+
+enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetainRequest *request,
+                       uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
+                       struct err *err) {
+    const struct lc_admin_call call = {.method = "ShardRetain",
+                                       .request = &request->base,
+                                       .response =
+                                           &lightcone__v1__shard_retain_response__descriptor,
+                                       .timeout_ms = timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    const enum status st = lc_admin(client, &call, &response, err);
+    if (st == STATUS_OK) { *out = (Lightcone__V1__ShardRetainResponse *)(void *)response; }
+    return st;
+}
+
+struct walk {
+    const struct session *session;
+    Lightcone__V1__ShardRetainRequest request;
+    retain_visit_fn visit;
+    void *ctx;
+};
+
+static enum status walk_range(void *ctx, const struct fan_range *range, struct err *err) {
+    const struct walk *self = ctx;
+    Lightcone__V1__ShardRetainRequest request = self->request;
+    request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
+    Lightcone__V1__ShardRetainResponse *before = NULL;
+    enum status st = STATUS_OK;
+    do {
+        Lightcone__V1__ShardRetainResponse *shard = NULL;
+        for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
+            if (attempt > 0) { session_note_retry(self->session, err); }
+            st = retain_ask(self->session->client, &request, 0, &shard, err);
+            if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        }
+        lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
+        before = shard;
+        if (shard == NULL) { return st; }
+        (void)pthread_mutex_lock(range->lock);
+        if (self->visit != NULL) { self->visit(self->ctx, shard); }
+        (void)pthread_mutex_unlock(range->lock);
+        request.key = shard->next;
+    } while (fan_range_continues(range, slice_make(request.key.data, request.key.len)));
+    lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
+    return STATUS_OK;
+}
+
+enum status retain_walk(const struct session *session, Lightcone__V1__ShardRetainRequest request,
+                        retain_visit_fn visit, void *ctx, struct err *err) {
+    const struct session walked = {session->client, .keyspace = request.keyspace_id};
+    return fan_out(&walked, walk_range, &(struct walk){session, request, visit, ctx}, err);
+}
+
+void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    uint64_t *latest = ctx;
+    if (shard->timestamp > *latest) { *latest = shard->timestamp; }
+}
+
+enum status retain_release(const struct session *session, uint64_t id, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    request.release = id;
+    return retain_walk(session, request, NULL, NULL, err);
+}
+
+enum status retain_fence(const struct session *session,
+                         const Lightcone__V1__KeyspaceFenceRequest *request,
+                         Lightcone__V1__KeyspaceFenceResponse **out, struct err *err) {
+    const struct lc_admin_call call = {.method = "KeyspaceFence",
+                                       .request = &request->base,
+                                       .response =
+                                           &lightcone__v1__keyspace_fence_response__descriptor,
+                                       .only_reads = true};
+    ProtobufCMessage *response = NULL;
+    enum status st = lc_admin(session->client, &call, &response, err);
+    for (int attempt = 1; attempt < FENCE_ATTEMPTS; attempt++) {
+        if (!status_is_retryable(st) && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        session_note_retry(session, err);
+        (void)sleep(1);
+        st = lc_admin(session->client, &call, &response, err);
+    }
+    if (st == STATUS_OK) { *out = (Lightcone__V1__KeyspaceFenceResponse *)(void *)response; }
+    return st;
+}
+
+enum status retain_floor(const struct session *session, struct err *err) {
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *response = NULL;
+    request.keyspace_id = session->keyspace;
+    request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FLOOR;
+    const enum status st = retain_fence(session, &request, &response, err);
+    lightcone__v1__keyspace_fence_response__free_unpacked(response, NULL);
+    return st;
+}
+
+json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {
+    char id[TEXT_SIZE];
+    json_t *object = json_object();
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, pin->id);
+    cli_json_string(object, "id", id);
+    cli_json_timestamp(object, "at", pin->at);
+    cli_json_timestamp(object, "until", pin->until);
+    cli_json_string(object, "owner", pin->owner);
+    return object;
+}
+
+json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
+    json_t *object = json_object();
+    json_t *pins = json_array();
+    cli_json_u64(object, "retention_ms", shard->retention_ms);
+    cli_json_timestamp(object, "gc", shard->gc);
+    cli_json_u64(object, "versions_size", shard->versions_size);
+    cli_json_u64(object, "effects_size", shard->effects_size);
+    cli_json_u64(object, "outcomes_size", shard->outcomes_size);
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        (void)json_array_append_new(pins, retain_pin_json(shard->pins[i]));
+    }
+    (void)json_object_set_new(object, "pins", pins);
+    if (shard->swept_gc == 0) { return object; }
+    json_t *sweep = json_object();
+    cli_json_timestamp(sweep, "gc", shard->swept_gc);
+    cli_json_u64(sweep, "alive_size", shard->alive_size);
+    cli_json_u64(sweep, "history_size", shard->history_size);
+    cli_json_u64(sweep, "dead_size", shard->dead_size);
+    (void)json_object_set_new(object, "sweep", sweep);
+    return object;
+}
+
+void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard) {
+    char texts[3][TEXT_SIZE];
+    const uint64_t all = shard->versions_size + shard->effects_size + shard->outcomes_size;
+    (void)fprintf(cli->out,
+                  "on disk: versions %s, effects %s, outcomes of the last 24 hours %s (%" PRIu64
+                  " %%)\n",
+                  text_format_size(shard->versions_size, texts[0]),
+                  text_format_size(shard->effects_size, texts[1]),
+                  text_format_size(shard->outcomes_size, texts[2]),
+                  all > 0 ? shard->outcomes_size * 100 / all : 0);
+    if (shard->swept_gc != 0) {
+        (void)fprintf(cli->out, "versions at the last sweep: alive %s, history %s, garbage %s\n",
+                      text_format_size(shard->alive_size, texts[0]),
+                      text_format_size(shard->history_size, texts[1]),
+                      text_format_size(shard->dead_size, texts[2]));
+    }
+    (void)fprintf(cli->out, "retention %s; reads go back to %s\n",
+                  text_format_retention(shard->retention_ms, texts[0]),
+                  shard->gc != 0 ? text_format_timestamp(shard->gc, texts[1]) : "the beginning");
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Pin *pin = shard->pins[i];
+        (void)fprintf(cli->out, "pin %016" PRIx64 " (%s) keeps versions from %s on, until %s\n",
+                      pin->id, pin->owner,
+                      pin->at != 0 ? text_format_timestamp(pin->at, texts[0]) : "the beginning",
+                      text_format_timestamp(pin->until, texts[1]));
+    }
+}

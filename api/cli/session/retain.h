@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// retain.h - asks shards what they hold, sets and releases pins, and shows the answers.
+// Invariants: a walk meets every key of the keyspace, also while shards split.
+// Ownership:  the caller frees an answer of retain_ask; a visit borrows it.
+// Thread:     one.
+// See:        docs/BACKUP.md; tests/e2e/backup_test.py
+#pragma once
+
+#include "api/cli/session/session.h"
+
+// A time-out of 0 is the client's.
+NODISCARD enum status retain_ask(struct lc_client *client,
+                                 const Lightcone__V1__ShardRetainRequest *request,
+                                 uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
+                                 struct err *err);
+
+typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
+// Sends the request to each shard of its keyspace. Visits come one at a time, in any order and on
+// any thread. visit may be NULL.
+NODISCARD enum status retain_walk(const struct session *session,
+                                  Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
+                                  void *ctx, struct err *err);
+// A visitor that raises the uint64_t at ctx to the timestamp of each answer.
+void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
+NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
+
+// Calls KeyspaceFence, and retries while shards are unavailable. The caller frees the answer.
+NODISCARD enum status retain_fence(const struct session *session,
+                                   const Lightcone__V1__KeyspaceFenceRequest *request,
+                                   Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);
+// Makes every time up to now an error in the session's keyspace. FAILED_PRECONDITION: a pin or a
+// fence is in the way. NOT_SUPPORTED: a node runs an older release.
+NODISCARD enum status retain_floor(const struct session *session, struct err *err);
+
+json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
+json_t *retain_pin_json(const Lightcone__V1__Pin *pin);
+void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard);

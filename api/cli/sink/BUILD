@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "sink",
+    srcs = [
+        "sink_file.c",
+        "sink_kafka.c",
+        "sink_webhook.c",
+    ],
+    hdrs = ["sink.h"],
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/base",
+        "//api/cli/formats",
+        "//api/client",
+        "//dataplane/base",
+        "//deploy/bazel/sys:curl",
+        "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:openssl",
+        "//deploy/bazel/sys:rdkafka",
+    ],
+)
