@@ -7,7 +7,7 @@ exports_files(
         ".clang-format",
         "README.md",
         "WORKSPACE",
-    ] + glob(["docs/*.md"]),
+    ] + glob(["docs/**/*.md"]),
     visibility = ["//tests:__subpackages__"],
 )
 

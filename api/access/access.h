@@ -5,7 +5,7 @@
 //             an admin; until the first catalogue only root and nodes pass.
 // Ownership:  the server borrows the gate until it is destroyed.
 // Thread:     as marked; create and destroy: the owner.
-// See:        api/access/README.md; docs/USERS.md
+// See:        api/access/README.md; docs/how-to/access-control.md
 #pragma once
 
 #include "api/rpc/gate.h"

@@ -7,7 +7,7 @@
 // Ownership:  options are copied. Release locks and close observers before their client.
 // Thread:     the functions wait, so no callback may call them. Any thread may use a lock until its
 //             release; one thread at a time uses an observer. Each lock has a thread that keeps it.
-// See:        docs/LOCKS.md; tests/e2e/lock_test.py
+// See:        docs/how-to/locks.md; tests/e2e/lock_test.py
 #pragma once
 
 #include "api/client/lightcone.h"

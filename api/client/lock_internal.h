@@ -3,7 +3,7 @@
 // Invariants: times are those of lc__lock_now_ns. The timer of a held lock is set to its deadline.
 // Ownership:  a lock owns its key, its descriptors and its keeper; an observer its key and watch.
 // Thread:     `mu` guards the timer, `lost` and `cause`; `sent_ns` is the keeper's once that runs.
-// See:        api/client/lightcone_lock.h; docs/LOCKS.md "How it works"
+// See:        api/client/lightcone_lock.h; docs/how-to/locks.md "How it works"
 #pragma once
 
 #include "api/client/client_internal.h"

@@ -3,7 +3,7 @@
 // Invariants: files that are wrong change nothing.
 // Ownership:  holds the keeper, which the node borrows.
 // Thread:     the main thread.
-// See:        docs/TLS.md; tests/e2e/tls_test.py
+// See:        docs/how-to/tls.md; tests/e2e/tls_test.py
 #pragma once
 
 #include "dataplane/tls/tls_keeper.h"

@@ -7,7 +7,7 @@
 // Ownership:  borrows server, loop, gateway and clock, which outlive it; owns the requests.
 // Thread:     handlers decode on poller threads; the gateway is touched on the loop only, and so is
 //             data_turn. data_set_directory: any.
-// See:        api/data/README.md; docs/GUARANTEES.md; tests/unit/api/data
+// See:        api/data/README.md; docs/reference/guarantees.md; tests/unit/api/data
 #pragma once
 
 #include "api/data/directory.h"

@@ -5,7 +5,7 @@
 //             in the core, never both; at most one flush runs; a node without identity has no core.
 // Ownership:  the node owns everything it opens; options are copied.
 // Thread:     create, start, stop, destroy: the owner. What is marked "loop": the shard loop.
-// See:        api/node/README.md; docs/ARCHITECTURE.md "Threads"
+// See:        api/node/README.md; docs/internals/architecture.md "Threads"
 #pragma once
 
 #include "api/node/join.h"

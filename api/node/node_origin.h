@@ -4,7 +4,8 @@
 //             earlier boots only grows.
 // Ownership:  a plain struct, the caller's.
 // Thread:     pure.
-// See:        docs/protocols/replication.md "Directories"; tests/unit/api/node/node_origin_test.c
+// See:        docs/internals/protocols/replication.md "Directories";
+//             tests/unit/api/node/node_origin_test.c
 #pragma once
 
 #include "dataplane/hlc/hlc.h"

@@ -5,7 +5,8 @@
 //             shard are taken in their order.
 // Ownership:  values; keys are views.
 // Thread:     as in catalog.h.
-// See:        docs/protocols/splits.md; tests/unit/controlplane/catalog/catalog_range_test.c
+// See:        docs/internals/protocols/splits.md;
+//             tests/unit/controlplane/catalog/catalog_range_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -4,7 +4,8 @@
 //             exactly, and no id that the lost nodes may have given out is given again.
 // Ownership:  values, except where stated.
 // Thread:     as in catalog.h.
-// See:        docs/protocols/replication.md "Rebuilding a cluster"; tests/sim/rebuild_test.c
+// See:        docs/internals/protocols/replication.md "Rebuilding a cluster";
+//             tests/sim/rebuild_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -3,7 +3,7 @@
 // Invariants: once ready, it stays so; a node that reaches no other never becomes ready.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop.
-// See:        docs/MONITORING.md "Probes"; tests/e2e/probes_test.py
+// See:        docs/how-to/monitoring.md "Probes"; tests/e2e/probes_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

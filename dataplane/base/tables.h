@@ -3,7 +3,7 @@
 // Invariants: a table is walked in the order of insertion, the same on every run.
 // Ownership:  items belong to the caller.
 // Thread:     confined to the owner of a table.
-// See:        docs/dependencies.md
+// See:        docs/internals/dependencies.md
 #pragma once
 
 #include "dataplane/base/checksum.h"

@@ -3,7 +3,7 @@
 // Invariants: a policy that the operator gave stays; resting changes no share of CPU.
 // Ownership:  none; what is counted is the calling thread's.
 // Thread:     about the calling thread.
-// See:        dataplane/loop/README.md; docs/PERFORMANCE.md
+// See:        dataplane/loop/README.md; docs/reference/performance.md
 #pragma once
 
 #include <stdint.h>

@@ -5,7 +5,7 @@
 //             record's; index and term are > 0; timestamps are below HLC_MAX.
 // Ownership:  an entry holds one reference on owner; record and payload are views into owner.
 // Thread:     an entry is confined; the bytes behind it are immutable and may be shared.
-// See:        dataplane/port/README.md; docs/protocols/replication.md "Entries";
+// See:        dataplane/port/README.md; docs/internals/protocols/replication.md "Entries";
 //             tests/unit/dataplane/port/log_entry_test.c
 #pragma once
 

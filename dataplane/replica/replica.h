@@ -8,8 +8,8 @@
 // Ownership:  the table owns its replicas; proposal payloads are copied into the entry; callbacks
 //             are called exactly once.
 // Thread:     confined to the shard loop.
-// See:        dataplane/replica/README.md; docs/protocols/time.md; tests/unit/dataplane/replica;
-//             tests/sim
+// See:        dataplane/replica/README.md; docs/internals/protocols/time.md;
+//             tests/unit/dataplane/replica; tests/sim
 #pragma once
 
 #include "dataplane/port/env.h"

@@ -4,7 +4,8 @@
 //             never wait for large ones, and keep REPLICA_BRAKE_SMALL_RATE whatever the debt.
 // Ownership:  plain values; all zero is a brake that has seen no write.
 // Thread:     any one.
-// See:        docs/protocols/admission.md; tests/unit/dataplane/replica/replica_brake_test.c
+// See:        docs/internals/protocols/admission.md;
+//             tests/unit/dataplane/replica/replica_brake_test.c
 #pragma once
 
 #include <stdbool.h>

@@ -5,7 +5,8 @@
 //             catalogue is never held back.
 // Ownership:  the table copies the configuration.
 // Thread:     confined to the shard loop.
-// See:        docs/protocols/admission.md; tests/unit/dataplane/replica/replica_debt_test.c
+// See:        docs/internals/protocols/admission.md;
+//             tests/unit/dataplane/replica/replica_debt_test.c
 #pragma once
 
 #include "dataplane/replica/replica_brake.h"

@@ -151,8 +151,8 @@ static void act_role(struct replica *self, const struct raft_action *action) {
         replica__leads_changed(self, leads ? action->u.role.term : 0);
     }
     if (leads && !self->was_leader) {
-        // Above everything an earlier leader may have served or assigned (docs/protocols/time.md,
-        // "The ceiling").
+        // Above everything an earlier leader may have served or assigned
+        // (docs/internals/protocols/time.md, "The ceiling").
         if (!MUTANT(CEILING_FORGOTTEN) && !MUTANT(LATE_CLOCK)) {
             hlc_adopt(table->config.hlc, self->ceiling_log);
         }

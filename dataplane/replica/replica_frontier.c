@@ -5,7 +5,7 @@
 // Every entry carries the ceiling its leader claims and the closed timestamp it vouches for. A new
 // leader starts its clock at the
 // largest ceiling in its log, committed or not, so nothing it assigns can lie below anything an
-// earlier leader served (docs/protocols/time.md,
+// earlier leader served (docs/internals/protocols/time.md,
 // "The ceiling"). Rejected: a bound on clock skew, which would make truth depend on clocks.
 
 #include "dataplane/base/assert.h"
@@ -13,8 +13,8 @@
 #include "dataplane/replica/replica_internal.h"
 
 // A leader may serve and close only once an entry of its own term is applied
-// (docs/protocols/time.md, Leases, last sentence). It pauses while its SPLIT is in the log: other
-// nodes may apply that first, and take writes for the right half.
+// (docs/internals/protocols/time.md, Leases, last sentence). It pauses while its SPLIT is in the
+// log: other nodes may apply that first, and take writes for the right half.
 bool replica__ready(const struct replica *self) {
     if (MUTANT(SERVE_BEFORE_OWN_TERM)) { return raft_is_leader(self->raft); }
     if (self->applied < self->split_proposed && !MUTANT(SPLIT_SERVES)) { return false; }

@@ -4,7 +4,8 @@
 //             incarnation and a far later term, so no former member can speak to it.
 // Ownership:  as in replica_table.h.
 // Thread:     as in replica_table.h.
-// See:        docs/protocols/replication.md "Recovery without a majority"; tests/sim/fleet_test.c
+// See:        docs/internals/protocols/replication.md "Recovery without a majority";
+//             tests/sim/fleet_test.c
 #pragma once
 
 #include "dataplane/replica/replica_table.h"

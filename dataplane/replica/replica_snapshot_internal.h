@@ -7,7 +7,7 @@
 // Ownership:  the table owns both arrays; a place owns its export, its chunks and its header's
 //             bytes.
 // Thread:     confined to the shard loop.
-// See:        docs/protocols/replication.md "Snapshots"
+// See:        docs/internals/protocols/replication.md "Snapshots"
 #pragma once
 
 #include "dataplane/replica/replica_internal.h"

@@ -4,7 +4,8 @@
 //             it serves no read, takes no proposal and changes no members.
 // Ownership:  as in replica.h.
 // Thread:     confined to the shard loop.
-// See:        docs/protocols/splits.md; tests/unit/txn/participant/participant_split_test.c
+// See:        docs/internals/protocols/splits.md;
+//             tests/unit/txn/participant/participant_split_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

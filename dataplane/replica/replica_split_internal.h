@@ -3,7 +3,7 @@
 // Invariants: the right halves of a turn open after its entries are in the store.
 // Ownership:  the table owns the halves that wait.
 // Thread:     confined to the shard loop.
-// See:        docs/protocols/splits.md
+// See:        docs/internals/protocols/splits.md
 #pragma once
 
 #include "dataplane/replica/replica_internal.h"

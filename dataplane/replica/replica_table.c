@@ -3,8 +3,8 @@
 //
 // A turn works off the list of replicas that something happened to. Idle ones are reached by
 // nothing: their deadline is out of the heap,
-// and liveness comes from node-pair support (docs/protocols/time.md, Leases). Rejected: a tick per
-// replica, which is what makes 10 000 idle shards
+// and liveness comes from node-pair support (docs/internals/protocols/time.md, Leases). Rejected: a
+// tick per replica, which is what makes 10 000 idle shards
 // expensive elsewhere.
 
 #include "dataplane/replica/replica_table.h"

@@ -6,7 +6,7 @@
 //             an idle shard is touched by no timer.
 // Ownership:  the table owns its replicas; ports are borrowed and outlive it.
 // Thread:     confined to the shard loop.
-// See:        dataplane/replica/README.md; docs/ARCHITECTURE.md "Threads";
+// See:        dataplane/replica/README.md; docs/internals/architecture.md "Threads";
 //             tests/unit/dataplane/replica
 #pragma once
 

@@ -4,7 +4,7 @@
 //             the right half the same epoch.
 // Ownership:  values; keys are views.
 // Thread:     pure.
-// See:        docs/protocols/splits.md; tests/unit/txn/apply/apply_range_test.c
+// See:        docs/internals/protocols/splits.md; tests/unit/txn/apply/apply_range_test.c
 #pragma once
 
 #include "dataplane/shard/shard.h"

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Design note. Liveness is a property of a pair of nodes, not of a shard: one request and one
-// reply every interval serve all shards of both nodes (docs/protocols/time.md, Leases). The table
-// is a plain array, since a cluster has at most SUPPORT_PEERS_MAX nodes and a scan over a few cache
-// lines beats any index.
+// reply every interval serve all shards of both nodes (docs/internals/protocols/time.md, Leases).
+// The table is a plain array, since a cluster has at most SUPPORT_PEERS_MAX nodes and a scan over a
+// few cache lines beats any index.
 //
 // Why the two sides never disagree in the dangerous direction. The granter extends from the moment
 // it *received* the request, the holder counts from the moment it *sent* it, which is earlier, and
@@ -21,7 +21,7 @@
 // send time; within an epoch the latest send time wins, and a larger epoch replaces a smaller one.
 //
 // Durations. The granter chooses one for each grant, by the distance of the peer, and names it in
-// the reply. It is safe whatever was measured (docs/protocols/time.md, step 8).
+// the reply. It is safe whatever was measured (docs/internals/protocols/time.md, step 8).
 #include "dataplane/support/support.h"
 
 #include "dataplane/base/assert.h"

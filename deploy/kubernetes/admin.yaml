@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A pod in which `kubectl exec` runs the command as the user root. It needs the secret lightcone-root: see docs/KUBERNETES.md.
+# A pod in which `kubectl exec` runs the command as the user root. It needs the secret lightcone-root: see docs/how-to/kubernetes.md.
 apiVersion: v1
 kind: Pod
 metadata:

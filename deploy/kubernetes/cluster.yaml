@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three nodes with TLS, in any namespace. They need the secret lightcone-node: see docs/KUBERNETES.md.
+# Three nodes with TLS, in any namespace. They need the secret lightcone-node: see docs/how-to/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A small client on bare gRPC, as docs/WRITING-A-CLIENT.md describes it. README.md says how the stubs are made.
+# A small client on bare gRPC, as docs/how-to/write-a-client.md describes it. README.md says how the stubs are made.
 #
 # usage: ruby -I STUBS client.rb ADDRESS[,ADDRESS...] KEYSPACE add KEY AMOUNT
 #        ruby -I STUBS client.rb ADDRESS[,ADDRESS...] KEYSPACE append KEY TEXT

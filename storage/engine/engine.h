@@ -8,8 +8,8 @@
 //             on the same cursor.
 // Thread:     an engine may be used by several threads (RocksDB is thread-safe, the simulator has
 //             one thread); a cursor or batch is confined to one.
-// See:        storage/engine/README.md; docs/decisions/0001-one-column-family.md;
-//             docs/ARCHITECTURE.md "One picture"; tests/unit/storage/engine
+// See:        storage/engine/README.md; docs/internals/decisions/0001-one-column-family.md;
+//             docs/internals/architecture.md "One picture"; tests/unit/storage/engine
 #pragma once
 
 #include "dataplane/base/bytes.h"
@@ -21,7 +21,7 @@
 
 // One ordered key space per family; one store. RocksDB keeps them in one column family under a
 // prefix byte, because its C API cannot flush several column families atomically by hand, and
-// `data` runs without a WAL (docs/decisions/0001-one-column-family.md).
+// `data` runs without a WAL (docs/internals/decisions/0001-one-column-family.md).
 enum engine_family {
     ENGINE_LOCAL,    // applied index, transaction outcomes, identity: exact look-ups
     ENGINE_VERSION,  // MVCC versions: key ends with 8 bytes of inverted timestamp

@@ -19,8 +19,9 @@
 // reach the disk out of order, the store is refused and the replicas are rebuilt from their peers.
 // It excludes recycled WAL files (old records behind the end look like corruption).
 // It is fooled by a flipped length in the last block, which looks like an incomplete record: we
-// walk the files ourselves first (rocksdb_wal.c; docs/decisions/0006-damage-in-the-wal.md).
-// track_and_verify_wals_in_manifest adds that no closed WAL may be missing or shorter than synced.
+// walk the files ourselves first (rocksdb_wal.c;
+// docs/internals/decisions/0006-damage-in-the-wal.md). track_and_verify_wals_in_manifest adds that
+// no closed WAL may be missing or shorter than synced.
 // LIMIT: when whole records vanish from the end of the newest WAL after they were synced, nothing
 // here can know; only a disk that lies about fdatasync does that.
 #include "dataplane/base/assert.h"

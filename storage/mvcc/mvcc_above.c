@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Versions above a timestamp: what a read at that timestamp does not show, but may have to know of
-// (docs/protocols/transactions.md, "Reads"). A walk over encoded keys with the scan cursor; of each
-// key the newest versions come first, so it is over when the first one at or below the timestamp
-// comes.
+// (docs/internals/protocols/transactions.md, "Reads"). A walk over encoded keys with the scan
+// cursor; of each key the newest versions come first, so it is over when the first one at or below
+// the timestamp comes.
 #include "dataplane/base/assert.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"

@@ -5,7 +5,7 @@
 //             later one.
 // Ownership:  the caller owns the structs and the cursor.
 // Thread:     each struct is confined to one.
-// See:        docs/protocols/retention.md; tests/unit/storage/mvcc/mvcc_gc_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/storage/mvcc/mvcc_gc_test.c
 #pragma once
 
 #include "storage/mvcc/mvcc.h"

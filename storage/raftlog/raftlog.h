@@ -7,7 +7,7 @@
 // Ownership:  the caller owns the engine, which outlives the log; submitted entries are referenced
 //             until durable.
 // Thread:     all calls on the shard loop; the writer port runs raftlog_group_write elsewhere.
-// See:        storage/raftlog/README.md; docs/protocols/replication.md;
+// See:        storage/raftlog/README.md; docs/internals/protocols/replication.md;
 //             tests/unit/storage/raftlog/raftlog_test.c
 #pragma once
 

@@ -18,7 +18,7 @@ cluster_test(
     name = "alerts_test",
     data = [
         ":fixtures",
-        "//:docs/MONITORING.md",
+        "//:docs/how-to/monitoring.md",
         "//:docs/OPERATIONS.md",
         "//deploy:monitoring_files",
     ],

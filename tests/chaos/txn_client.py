@@ -6,7 +6,7 @@ a strong read, or one by one: the first strong, the others at its timestamp) and
 carries what was read: as reads at the snapshot, or as conditions on versions; or it is an interactive stream
 (txn_stream.py). Readers that accept the past ask any node,
 `any`, `bounded`, `at` or `session`; such a read, and one that grew over several calls, is told as stale. A strong read of
-several keys is told as `apart`: it may show a causal reverse (docs/GUARANTEES.md).
+several keys is told as `apart`: it may show a causal reverse (docs/reference/guarantees.md).
 
 A commit that got no answer, or UNKNOWN_OUTCOME, is in doubt: it is sent again under its id, or settled (TxnStatus), or left
 unknown, and settled when all is over (`settle`). ABORTED_RETRY is tried again under the same id. Any other typed reason

@@ -19,22 +19,22 @@ DATA = {
     "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "distance_test": ["//tests/bench:load"],
-    "drill_test": ["//:docs/DRILL.md"],
+    "drill_test": ["//:docs/how-to/disaster-drill.md"],
     "everyday_test": [
         "//:README.md",
-        "//:docs/COMMAND.md",
+        "//:docs/how-to/use-the-cli.md",
     ],
-    "expiry_command_test": ["//:docs/EXPIRY.md"],
+    "expiry_command_test": ["//:docs/how-to/ttl.md"],
     "found_test": [
-        "//:docs/BACKUP.md",
+        "//:docs/how-to/backup.md",
         "//:docs/OPERATIONS.md",
     ],
     "lock_faults_test": ["//tests/libraries:fixtures"],
-    "lock_test": ["//:docs/LOCKS.md"],
+    "lock_test": ["//:docs/how-to/locks.md"],
     "outbox_test": ["//tests/bench:load"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
-    "users_test": ["//:docs/USERS.md"],
+    "users_test": ["//:docs/how-to/access-control.md"],
 }
 
 TAGS = {

@@ -12,7 +12,7 @@ from terminal import Terminal
 class EverydayTest(CommandCase):
     def test_the_examples_of_the_manual(self):
         for page, section, last in (("README.md", "From a CSV file to a query", b'{"name":"Ada","city":"London"}'),
-                                    ("docs/COMMAND.md", "Keys and values", b"1 key deleted\n")):
+                                    ("docs/how-to/use-the-cli.md", "Keys and values", b"1 key deleted\n")):
             script = re.search(rf"(?s)## {section}\n.*?```sh\n(?:eval[^\n]*)?(.*?)```", (ROOT / page).read_text())[1]
             self.assertTrue(self.sh(script.replace("/tmp/", ""), says="1 of 3 replicas").endswith(last))
 

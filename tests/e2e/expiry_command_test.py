@@ -39,7 +39,7 @@ class ExpiryCase(CommandCase):
 
 class CommandTest(ExpiryCase):
     def test_the_example_of_the_manual(self):
-        script = re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/EXPIRY.md").read_text())[1]
+        script = re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/ttl.md").read_text())[1]
         self.assertTrue(self.sh(script, says="1 of 3 replicas").decode().endswith(script.rsplit("# ", 1)[1]))
         self.keyspace = "sessions"
         self.assertEqual([self.lives()[key] for key in ("7f3a", "settings")], [7200, 0])

@@ -75,7 +75,7 @@ class LockTest(CommandCase):
         return self.node.data_service.Read(pb.ReadRequest(keyspace=self.keyspace, keys=[b"k"]), timeout=60).rows[0]
 
     def test_the_manual(self):
-        script = "".join(re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/LOCKS.md").read_text()))
+        script = "".join(re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/locks.md").read_text()))
         self.assertRegex(self.sh(script, says="1 of 3 replicas").decode(),
                          r"(?s)running with token \d{19}\nin five minutes or not at all\non one machine of many\n.*"
                          r"done[0-9a-f]{32}\t10.0.0.7:8080\n10.0.0.7:8080\n\Z")

@@ -16,8 +16,8 @@ filegroup(
 
 DATA = [
     ":fixtures",
-    "//:docs/GO-LIVE.md",
-    "//:docs/FAULTS.md",
+    "//:docs/how-to/production-checklist.md",
+    "//:docs/reference/fault-model.md",
     "//:docs/OPERATIONS.md",
 ]
 

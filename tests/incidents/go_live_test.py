@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of docs/GO-LIVE.md show what the page says, on a cluster with TLS and one user."""
+"""The commands of docs/how-to/production-checklist.md show what the page says, on a cluster with TLS and one user."""
 import unittest
 
 from cluster import ROOT, cli, get
@@ -16,7 +16,7 @@ class GoLiveTest(unittest.TestCase):
                 cli("--certs", str(cluster.root), *line.split(), address=one.rpc)
             (cluster.path / "certs").mkdir()
             cluster.pki.client("app").rename(cluster.path / "certs/app")
-            book = Reader((ROOT / "docs/GO-LIVE.md").read_text(), cluster.path)
+            book = Reader((ROOT / "docs/how-to/production-checklist.md").read_text(), cluster.path)
             book.variables.update(LIGHTCONE_ADDRESS=cluster.addresses, LIGHTCONE_CERTS=str(cluster.root), NODE=one.rpc)
             for words in ("--check", "node skew", "cert show", "grant list", "cluster settings", "kv put", "node list", "keyspace alter", "op why"):
                 book.look(words)

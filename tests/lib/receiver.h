@@ -3,7 +3,7 @@
 // Invariants: position or id are kept in one step with the work, and for ever.
 // Ownership:  values.
 // Thread:     one.
-// See:        docs/protocols/outbox.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "dataplane/base/mutant.h"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/examples/client.rb, which follows docs/WRITING-A-CLIENT.md, behind the relay; and the standard error details as Ruby reads them."""
+"""docs/examples/client.rb, which follows docs/how-to/write-a-client.md, behind the relay; and the standard error details as Ruby reads them."""
 import json
 import tempfile
 import unittest

@@ -6,7 +6,7 @@
 // Three nodes, one shard. Each step of a node is one atomic step here; between two steps of one
 // node any number of steps of others may pass, so every pause, delay and loss is some order of
 // steps. README.md beside this file says what is left out and why that hides nothing;
-// docs/protocols/time.md leads from the rules to the code. `tests/model/run` checks the model in
+// docs/internals/protocols/time.md leads from the rules to the code. `tests/model/run` checks the model in
 // several scopes, and that each mutant fails.
 //
 // A mutant is one of these names, given as -DNAME:

@@ -8,7 +8,7 @@
 // was sent arrives at any later time, any number of times, or never; so nothing is ever taken out
 // of the network. What was answered may be heard at any later time, by any coordinator, recoverer
 // or client, or by none. README.md beside this file says why that hides nothing;
-// docs/protocols/transactions.md has the rules, by the numbers that are named here.
+// docs/internals/protocols/transactions.md has the rules, by the numbers that are named here.
 // `tests/model/run` checks the model in several scopes, and that each mutant fails.
 //
 // A mutant is one of these names, given as -DNAME:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fence of an in-place restore (docs/protocols/restore.md). README.md has the
+// The fence of an in-place restore (docs/internals/protocols/restore.md). README.md has the
 // rules. Two keys share shard 0 until a split moves key 1 to shard 1.
 #ifndef RUNS
 #define RUNS 3  // the original command, and two that resume or abort it

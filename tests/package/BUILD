@@ -38,7 +38,7 @@ cluster_test(
     name = "manifests_test",
     data = [
         ":fixtures",
-        "//:docs/KUBERNETES.md",
+        "//:docs/how-to/kubernetes.md",
         "//dataplane/base:release_header",
         "//deploy:kubernetes_files",
     ],
@@ -50,7 +50,7 @@ cluster_test(
     name = "bazel_test",
     data = [
         ":fixtures",
-        "//:docs/INSTALL.md",
+        "//:docs/how-to/install.md",
     ],
     tags = [
         "cpu:3",
@@ -63,7 +63,7 @@ cluster_test(
     name = "kubernetes_test",
     data = [
         ":fixtures",
-        "//:docs/KUBERNETES.md",
+        "//:docs/how-to/kubernetes.md",
         "//dataplane/base:release_header",
         "//deploy:kubernetes_files",
     ],
@@ -83,8 +83,8 @@ cluster_test(
     data = [
         "secure_test.py",
         ":fixtures",
-        "//:docs/INSTALL.md",
-        "//:docs/TLS.md",
+        "//:docs/how-to/install.md",
+        "//:docs/how-to/tls.md",
         "//dataplane/base:release_header",
         "//tests/alerts:fixtures",
     ],
@@ -100,7 +100,7 @@ cluster_test(
     args = ["Upgrade"],
     data = [
         ":fixtures",
-        "//:docs/INSTALL.md",
+        "//:docs/how-to/install.md",
         "//dataplane/base:release_header",
         "//tests/upgrade:former_files",
     ],

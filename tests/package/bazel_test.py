@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Bazel project of docs/INSTALL.md builds outside the checkout against the last commit, by its git address."""
+"""The Bazel project of docs/how-to/install.md builds outside the checkout against the last commit, by its git address."""
 import os
 import pathlib
 import re

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stand-in for Kubernetes and kubectl that knows the commands of docs/KUBERNETES.md, and no others."""
+"""A stand-in for Kubernetes and kubectl that knows the commands of docs/how-to/kubernetes.md, and no others."""
 import pathlib
 import re
 import shlex

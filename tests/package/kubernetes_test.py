@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/KUBERNETES.md, followed without an engine. The tests are the steps of one story, in the order of their names."""
+"""docs/how-to/kubernetes.md, followed without an engine. The tests are the steps of one story, in the order of their names."""
 import pathlib
 import re
 import signal

@@ -80,5 +80,5 @@ class Manifests(unittest.TestCase):
         self.assertLess(2 * MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["maxUnavailable"], SET["replicas"])
 
     def test_all_files_name_this_release(self):
-        for name in ("deploy/container/Containerfile", *CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/KUBERNETES.md"):
+        for name in ("deploy/container/Containerfile", *CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/how-to/kubernetes.md"):
             self.assertEqual(set(re.findall(r"(?:lightcone:|VERSION=)(\d+\.[\d.]*\d)", (CHECKOUT / name).read_text())), {VERSION}, name)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three installed nodes leave the trusted room, as docs/TLS.md says. The tests are the steps of one story, in the order of their names."""
+"""Three installed nodes leave the trusted room, as docs/how-to/tls.md says. The tests are the steps of one story, in the order of their names."""
 import contextlib
 import re
 import unittest
@@ -18,8 +18,8 @@ DENIED = "PERMISSION_DENIED"
 
 
 def commands(section):
-    """Returns the lines of the first block in a section of docs/TLS.md."""
-    return re.search(rf"(?s)\n## {section}\n.*?```sh\n(.*?)```", (CHECKOUT / "docs/TLS.md").read_text())[1].splitlines()
+    """Returns the lines of the first block in a section of docs/how-to/tls.md."""
+    return re.search(rf"(?s)\n## {section}\n.*?```sh\n(.*?)```", (CHECKOUT / "docs/how-to/tls.md").read_text())[1].splitlines()
 
 
 class Secure(unittest.TestCase):

@@ -4,7 +4,7 @@
 //             counts of the archive is what counts of each replica.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md "Retention"; docs/protocols/retention.md
+// See:        tests/sim/README.md "Retention"; docs/internals/protocols/retention.md
 #pragma once
 
 #include "tests/sim/node.h"

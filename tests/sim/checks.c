@@ -465,8 +465,8 @@ static bool has_others(const struct sim_checks *self, const struct raft_membersh
 }
 
 // A node whose disk hangs gives its leaderships away, or loses them with the support it no longer
-// asks for (docs/protocols/time.md, Leases). The time in which it slept does not count, nor that in
-// which nobody else could have led.
+// asks for (docs/internals/protocols/time.md, Leases). The time in which it slept does not count,
+// nor that in which nobody else could have led.
 static void check_disk(struct sim_checks *self, struct sim_node *node) {
     const struct sim_plan *plan = &self->world->plan;
     const uint64_t now = self->world->now_ns;

@@ -3,7 +3,7 @@
 // Invariants: the receiver, which compares positions, accepts every committed effect and no other.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md; docs/protocols/outbox.md
+// See:        tests/sim/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "tests/sim/actor.h"

@@ -4,7 +4,7 @@
 //             it under its key; no other effect is ever seen.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md; docs/protocols/outbox.md
+// See:        tests/sim/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "tests/sim/actor.h"

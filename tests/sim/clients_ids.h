@@ -5,7 +5,8 @@
 //             there as a whole or not at all; what was told of an id is true.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md; docs/decisions/0013-every-participant-keeps-the-outcome.md
+// See:        tests/sim/README.md;
+//             docs/internals/decisions/0013-every-participant-keeps-the-outcome.md
 #pragma once
 
 #include "dataplane/base/prng.h"

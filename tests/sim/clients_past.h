@@ -4,7 +4,7 @@
 // Invariants: whatever is answered is true of the whole history; no frontier passes a living pin.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md "Retention"; docs/protocols/retention.md
+// See:        tests/sim/README.md "Retention"; docs/internals/protocols/retention.md
 #pragma once
 
 #include "tests/sim/actor.h"

@@ -4,7 +4,7 @@
 //             of their timestamps.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md; docs/protocols/watch.md
+// See:        tests/sim/README.md; docs/internals/protocols/watch.md
 #pragma once
 
 #include "tests/sim/actor.h"

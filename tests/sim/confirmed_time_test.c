@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of confirmed time (docs/protocols/time.md), on node cores that boot with wrong clocks.
+// The rules of confirmed time (docs/internals/protocols/time.md), on node cores that boot with
+// wrong clocks.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/node_clock.h"
 #include "dataplane/obs/log.h"

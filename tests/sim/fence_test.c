@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of docs/protocols/restore.md on simulated nodes: one case each, then seeded runs with
-// concurrent clients, splits, crashes and partitions.
+// The rules of docs/internals/protocols/restore.md on simulated nodes: one case each, then seeded
+// runs with concurrent clients, splits, crashes and partitions.
 #include "txn/fence/fence.h"
 
 #include "controlplane/catalog/catalog_orders.h"

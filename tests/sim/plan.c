@@ -152,7 +152,8 @@ static void draw_faults(struct sim_plan *self, struct prng *prng) {
     self->replay_ppm = (uint32_t)prng_between(prng, 100, 20000);
     self->replay_ns_max = prng_between(prng, 100, prng_chance(prng, 1, 2) ? 2000 : 180000) * MS;
     self->turn_ns_max = prng_between(prng, 100, 20000) * 1000;
-    // Half the time the extremes that the leases allow for: 10 % (docs/protocols/time.md, Leases).
+    // Half the time the extremes that the leases allow for: 10 % (docs/internals/protocols/time.md,
+    // Leases).
     self->rate_ppm = prng_chance(prng, 1, 2) ? 95000 : (uint32_t)prng_between(prng, 1000, 50000);
     self->drift_ppm = (uint32_t)prng_between(prng, 0, 2000);
     // Two clocks may be apart by twice this: below the lead that is refused.
@@ -424,7 +425,7 @@ static void draw_operations(struct sim_plan *self) {
     if (self->seed % 2 == 0) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
     if (self->seed % 3 == 0 && self->old_version == 0) { self->member_count = 1; }
     // A grant covers a round trip by the granter's clock and two intervals. Clocks that differ by
-    // more over that trip give no lease, and a move waits for one (docs/LIMITS.md).
+    // more over that trip give no lease, and a move waits for one (docs/reference/limits.md).
     const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
     if (self->id >= SIM_PLAN_V7 && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
     self->disasters = self->id >= SIM_PLAN_V7 && self->seed % 3 != 0 && self->old_version == 0;

@@ -3,7 +3,8 @@
 // Invariants: looks at who waits for whom on all nodes, never at why; changes nothing.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
-// See:        docs/protocols/transactions.md "Why it is right", 5; tests/sim/README.md "Checkers"
+// See:        docs/internals/protocols/transactions.md "Why it is right", 5;
+//             tests/sim/README.md "Checkers"
 #pragma once
 
 #include "tests/sim/plan.h"

@@ -3,7 +3,7 @@
 // Invariants: nothing reads a real clock or an address; equal seeds give equal event hashes.
 // Ownership:  the world owns everything in it.
 // Thread:     one.
-// See:        tests/sim/README.md; docs/TESTING.md
+// See:        tests/sim/README.md; docs/internals/testing.md
 #pragma once
 
 #include "dataplane/base/heap.h"

@@ -7,7 +7,7 @@
 //             are grouped into turns changes no effect and no result.
 // Ownership:  borrows the engine; owns its batch and reader.
 // Thread:     the shard loop.
-// See:        txn/apply/README.md; docs/protocols/transactions.md;
+// See:        txn/apply/README.md; docs/internals/protocols/transactions.md;
 //             tests/unit/txn/apply/apply_test.c
 #pragma once
 

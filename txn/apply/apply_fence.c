@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Applies orders to the fence of a shard, by the rules of docs/protocols/restore.md. Any order may
-// arrive late or twice.
+// Applies orders to the fence of a shard, by the rules of docs/internals/protocols/restore.md. Any
+// order may arrive late or twice.
 #include "txn/apply/apply_fence.h"
 
 #include "dataplane/base/mutant.h"

@@ -3,7 +3,7 @@
 // Invariants: only the log changes a fence, so it is the same on all replicas at one index.
 // Ownership:  arguments are borrowed.
 // Thread:     the shard loop.
-// See:        docs/protocols/restore.md; tests/sim/fence_test.c
+// See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
 #include "txn/apply/apply.h"

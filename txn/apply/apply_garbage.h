@@ -3,7 +3,7 @@
 // Invariants: no entry is decided by it, so replicas may differ in it.
 // Ownership:  values, kept with the shard.
 // Thread:     the shard loop.
-// See:        docs/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
 #pragma once
 
 #include "txn/command/command_retain.h"

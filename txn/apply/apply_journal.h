@@ -4,7 +4,7 @@
 //             shard has applied, and no other. The log alone decides what it holds.
 // Ownership:  inputs are borrowed; all changes go into the batch.
 // Thread:     the shard loop.
-// See:        docs/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
+// See:        docs/internals/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
 #pragma once
 
 #include "txn/apply/apply_internal.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A PREPARE, applied: rules 1 to 7 of docs/protocols/transactions.md, in that order.
+// A PREPARE, applied: rules 1 to 7 of docs/internals/protocols/transactions.md, in that order.
 //
 // Everything is decided here, from the entry and the store: the leader only chose when to propose
 // it. A refusal is kept like a prepare, so that it is final whichever copy of the message or of the

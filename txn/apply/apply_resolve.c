@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A RESOLVE, applied: the table of docs/protocols/transactions.md, a row at a time.
+// A RESOLVE, applied: the table of docs/internals/protocols/transactions.md, a row at a time.
 //
 //            COMMIT c, ABORT
 //   PREPARED ----------------> COMMITTED | ABORTED       PROBE leaves it

@@ -4,7 +4,7 @@
 // Invariants: a sweep decides nothing: the store's filter judges each record.
 // Ownership:  the caller owns a sweep from apply_sweep_begin to apply_sweep_end; one at a time.
 // Thread:     the shard loop; apply_sweep_step on any, while the loop leaves the sweep alone.
-// See:        docs/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
 #pragma once
 
 #include "txn/apply/apply.h"

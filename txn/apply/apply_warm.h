@@ -3,7 +3,7 @@
 // Invariants: it decides nothing, and no entry waits for it; one job at a time.
 // Ownership:  apply owns it; a job under way frees it after apply_warm_destroy.
 // Thread:     the shard loop.
-// See:        docs/protocols/reads.md; tests/unit/txn/apply/apply_job_test.c
+// See:        docs/internals/protocols/reads.md; tests/unit/txn/apply/apply_job_test.c
 #pragma once
 
 #include "dataplane/port/job.h"

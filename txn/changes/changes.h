@@ -4,7 +4,7 @@
 //             nothing changes.
 // Ownership:  borrows what the configuration names.
 // Thread:     the shard loop.
-// See:        txn/changes/README.md; docs/protocols/watch.md
+// See:        txn/changes/README.md; docs/internals/protocols/watch.md
 #pragma once
 
 #include "dataplane/base/timers.h"

@@ -3,7 +3,7 @@
 // Invariants: a list sends no dead letter back twice, and those of a key in their order.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "txn/command/command_effect.h"

@@ -4,7 +4,7 @@
 //             texts do.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md; tests/unit/txn/apply/apply_effect_test.c
+// See:        docs/internals/protocols/outbox.md; tests/unit/txn/apply/apply_effect_test.c
 #pragma once
 
 #include "txn/command/command.h"

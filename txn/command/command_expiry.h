@@ -4,7 +4,7 @@
 //             names a request leaves a keyspace's default out.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/protocols/expiry.md; tests/unit/txn/command/command_expiry_test.c
+// See:        docs/internals/protocols/expiry.md; tests/unit/txn/command/command_expiry_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -4,7 +4,7 @@
 //             repeated. A shard that never had a fence encodes as before cluster version 11.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/protocols/restore.md; tests/sim/fence_test.c
+// See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
 #include "txn/command/command.h"

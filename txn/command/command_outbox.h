@@ -3,7 +3,7 @@
 // Invariants: effects come by key, and those of a key by position.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md; tests/unit/txn/apply/apply_effect_test.c
+// See:        docs/internals/protocols/outbox.md; tests/unit/txn/apply/apply_effect_test.c
 #pragma once
 
 #include "txn/command/command_effect.h"

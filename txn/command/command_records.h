@@ -5,7 +5,7 @@
 //             their encoding never changes.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
+// See:        docs/internals/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
 #pragma once
 
 #include "txn/command/command_topic.h"

@@ -3,7 +3,7 @@
 // Invariants: an order's encoding is its log entry; a LOOK enters no log.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
 #pragma once
 
 #include "dataplane/codec/codec.h"
@@ -43,7 +43,7 @@ struct command_pin {
     bool effects;  // it also keeps the shard's journal
 };
 
-// See docs/protocols/backup.md.
+// See docs/internals/protocols/backup.md.
 struct command_journal {
     struct hlc_ts after;     // it has all later changes; zero = the shard keeps none
     struct hlc_ts imported;  // when records were last imported

@@ -3,7 +3,8 @@
 // Invariants: an id is asked for with one key only; a request without a key is pinned to an epoch.
 // Ownership:  the key is a view.
 // Thread:     pure.
-// See:        docs/protocols/splits.md; tests/unit/txn/participant/participant_split_test.c
+// See:        docs/internals/protocols/splits.md;
+//             tests/unit/txn/participant/participant_split_test.c
 #pragma once
 
 #include "dataplane/shard/shard_split.h"

@@ -3,7 +3,7 @@
 // Invariants: a node makes page n of a subscription once; asked again, it sends the same.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "txn/command/command_outbox.h"

@@ -3,7 +3,7 @@
 // Invariants: the tallies of a range's pages add up to that of the range.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "txn/command/command_outbox.h"

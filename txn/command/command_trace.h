@@ -4,7 +4,8 @@
 //             makes no commit fail. It is logged from cluster version 5 on.
 // Ownership:  plain values; views point into their input.
 // Thread:     pure.
-// See:        docs/protocols/outbox.md "Traces"; tests/unit/txn/command/command_trace_test.c
+// See:        docs/internals/protocols/outbox.md "Traces";
+//             tests/unit/txn/command/command_trace_test.c
 #pragma once
 
 #include "txn/command/command_effect.h"

@@ -5,7 +5,7 @@
 //             checks every limit; attempts of an id are totally ordered.
 // Ownership:  decoded structs hold views into their input; arrays are the caller's.
 // Thread:     pure.
-// See:        docs/protocols/transactions.md; txn/command/README.md;
+// See:        docs/internals/protocols/transactions.md; txn/command/README.md;
 //             tests/unit/txn/command/command_txn_test.c
 #pragma once
 

@@ -5,7 +5,7 @@
 //             places.
 // Ownership:  decoded structs hold views into their input.
 // Thread:     pure.
-// See:        docs/protocols/watch.md
+// See:        docs/internals/protocols/watch.md
 #pragma once
 
 #include "txn/command/command.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The coordinator and the recoverer of docs/protocols/transactions.md are one machine: the
-// recoverer probes where the coordinator prepares, and both draw the same conclusions from the same
-// answers.
+// The coordinator and the recoverer of docs/internals/protocols/transactions.md are one machine:
+// the recoverer probes where the coordinator prepares, and both draw the same conclusions from the
+// same answers.
 //
 //               all PREPARED, or one COMMITTED             all resolved
 //   PREPARING ------------------------------> COMMITTING ---------------> FORGETTING ---> DONE

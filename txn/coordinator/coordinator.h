@@ -6,8 +6,8 @@
 //             silence is no answer.
 // Ownership:  the caller owns the struct and its participants; no memory is allocated.
 // Thread:     pure.
-// See:        docs/protocols/transactions.md "The coordinator"; txn/coordinator/README.md;
-//             tests/unit/txn/coordinator/coordinator_test.c
+// See:        docs/internals/protocols/transactions.md "The coordinator";
+//             txn/coordinator/README.md; tests/unit/txn/coordinator/coordinator_test.c
 #pragma once
 
 #include "txn/command/command_txn.h"

@@ -4,7 +4,7 @@
 //             that may be lost, at the price of repeats.
 // Ownership:  borrows what the configuration names.
 // Thread:     the shard loop.
-// See:        txn/dispatch/README.md; docs/protocols/outbox.md
+// See:        txn/dispatch/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "dataplane/base/timers.h"

@@ -4,7 +4,7 @@
 //             after any failure it can be run again.
 // Ownership:  the caller owns the job; router and map are borrowed.
 // Thread:     the shard loop.
-// See:        docs/protocols/restore.md; tests/sim/fence_test.c
+// See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
 #include "txn/command/command_retain.h"

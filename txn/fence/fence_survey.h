@@ -3,7 +3,7 @@
 // Invariants: a restore that began after the latest recovery is never refused.
 // Ownership:  values; a zeroed survey is empty.
 // Thread:     the shard loop.
-// See:        docs/protocols/restore.md; tests/sim/fence_test.c
+// See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
 #include "txn/fence/fence.h"

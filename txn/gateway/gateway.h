@@ -7,7 +7,8 @@
 //             told; bounded numbers of transactions and recoveries.
 // Ownership:  as router.h: the caller owns its router_call until done.
 // Thread:     the shard loop.
-// See:        docs/protocols/transactions.md; txn/gateway/README.md; tests/unit/txn/gateway
+// See:        docs/internals/protocols/transactions.md; txn/gateway/README.md;
+//             tests/unit/txn/gateway
 #pragma once
 
 #include "txn/coordinator/coordinator.h"

@@ -7,7 +7,7 @@
 //             at most COMMAND_OPS_MAX, and their bytes at most bytes_max.
 // Ownership:  copies what it keeps; views it hands out live until the next write.
 // Thread:     confined to its owner; pure.
-// See:        txn/interactive/README.md; docs/protocols/transactions.md;
+// See:        txn/interactive/README.md; docs/internals/protocols/transactions.md;
 //             tests/unit/txn/interactive/interactive_test.c
 #pragma once
 

@@ -3,7 +3,8 @@
 // Invariants: a verdict other than DEPENDS holds for every subset of the others, in every order.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/protocols/transactions.md "Merge writes"; tests/unit/txn/lock/lock_escrow_test.c
+// See:        docs/internals/protocols/transactions.md "Merge writes";
+//             tests/unit/txn/lock/lock_escrow_test.c
 #pragma once
 
 #include "txn/command/command_merge.h"

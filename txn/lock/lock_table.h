@@ -4,7 +4,7 @@
 //             conflict; min_prepared is the smallest p of them.
 // Ownership:  the table copies what it keeps; views in a conflict live until the next change.
 // Thread:     the shard loop.
-// See:        docs/protocols/transactions.md; txn/lock/README.md;
+// See:        docs/internals/protocols/transactions.md; txn/lock/README.md;
 //             tests/unit/txn/lock/lock_table_test.c
 #pragma once
 

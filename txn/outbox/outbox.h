@@ -3,7 +3,7 @@
 // Invariants: records sort by key, topic and position, within the bounds of their shard's versions.
 // Ownership:  inputs are borrowed.
 // Thread:     the shard loop.
-// See:        txn/outbox/README.md; docs/protocols/outbox.md
+// See:        txn/outbox/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "storage/mvcc/mvcc.h"

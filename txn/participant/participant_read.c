@@ -6,7 +6,8 @@
 // held after it ran. A read over several shards names its snapshot, `at`, and remembers this
 // leader's clock when it first asked, `contact`: what was prepared here up to then may have been
 // acknowledged before the read began, so a lock up to there is waited for, and a version above `at`
-// that was prepared by then makes the snapshot uncertain (docs/protocols/transactions.md, "Reads").
+// that was prepared by then makes the snapshot uncertain (docs/internals/protocols/transactions.md,
+// "Reads").
 //
 // At any replica: at or below closed nothing more commits and nothing is prepared; the rows are the
 // answer. A replica that is a little behind waits for its closed timestamp, then sends the call to
@@ -174,7 +175,7 @@ static void on_confirmed(struct replica_read *read, enum status status) {
     participant__exec_answer(self, &response);
 }
 
-// Executed first, confirmed after (docs/protocols/time.md, "The read").
+// Executed first, confirmed after (docs/internals/protocols/time.md, "The read").
 static bool read_confirm(struct participant_exec *self, struct replica *replica,
                          struct command_response *out) {
     const enum status st = replica_read_confirm(replica, &self->read);
@@ -212,7 +213,7 @@ static bool take_walk(struct participant_exec *self, struct participant_walk *wa
 }
 
 // The leader's own snapshot may stand at an old ceiling, below an expiry that its clock has passed
-// (docs/protocols/expiry.md, "Strong reads").
+// (docs/internals/protocols/expiry.md, "Strong reads").
 static bool shows_expired(const struct participant_exec *self, struct hlc_ts soonest) {
     return self->method == COMMAND_METHOD_NONE && self->read.at.v == 0 && soonest.v != 0 &&
            !hlc_before(self->begin, soonest) && !MUTANT(IDLE_PAST_EXPIRY);

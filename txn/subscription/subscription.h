@@ -5,7 +5,7 @@
 // Ownership:  the table owns its subscriptions; each lives until it is closed and its answers are
 //             logged.
 // Thread:     the shard loop.
-// See:        txn/subscription/README.md; docs/protocols/outbox.md
+// See:        txn/subscription/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "txn/command/command_act.h"

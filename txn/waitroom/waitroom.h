@@ -7,7 +7,7 @@
 // Ownership:  waiters are embedded in their requests and alive until woken or until they left;
 //             holders belong to the lock tables.
 // Thread:     the shard loop.
-// See:        txn/waitroom/README.md; docs/protocols/transactions.md "Recovery";
+// See:        txn/waitroom/README.md; docs/internals/protocols/transactions.md "Recovery";
 //             tests/unit/txn/waitroom/waitroom_test.c
 #pragma once
 

@@ -5,7 +5,7 @@
 //             been taken.
 // Ownership:  the table owns its watches until they are closed.
 // Thread:     the shard loop.
-// See:        txn/watch/README.md; docs/protocols/watch.md
+// See:        txn/watch/README.md; docs/internals/protocols/watch.md
 #pragma once
 
 #include "txn/command/command_watch.h"

@@ -3,7 +3,7 @@
 // Invariants: it is retried for a minute while the cluster is unavailable.
 // Ownership:  the caller frees a response with backup_call_free.
 // Thread:     one.
-// See:        docs/BACKUP.md; tests/e2e/backup_test.py
+// See:        docs/how-to/backup.md; tests/e2e/backup_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

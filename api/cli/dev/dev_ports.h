@@ -3,7 +3,7 @@
 // Invariants: no two nodes get the same port; a chosen port is never exchanged for another.
 // Ownership:  nothing is kept; a port is bound only for the moment of the check.
 // Thread:     one.
-// See:        docs/DEVELOPMENT.md; tests/unit/api/cli/dev_cluster_test.c
+// See:        docs/how-to/local-cluster.md; tests/unit/api/cli/dev_cluster_test.c
 #pragma once
 
 #include "api/cli/dev/dev_cluster.h"

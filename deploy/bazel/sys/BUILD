@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The libraries that Debian installs, one target each. Headers live in /usr/include, which every
 # compiler treats as a system directory; so the targets only say what to link.
-# Why each is here, and who may include it: docs/dependencies.md.
+# Why each is here, and who may include it: docs/internals/dependencies.md.
 package(default_visibility = ["//visibility:public"])
 
 [cc_library(

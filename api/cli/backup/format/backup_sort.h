@@ -4,7 +4,7 @@
 //             The temporary file has no name, and is encrypted if the backup is.
 // Ownership:  rows are copied. A sorter borrows the manifest.
 // Thread:     one.
-// See:        docs/BACKUP.md; tests/unit/api/cli/backup_sort_test.c
+// See:        docs/how-to/backup.md; tests/unit/api/cli/backup_sort_test.c
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

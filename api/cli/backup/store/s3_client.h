@@ -3,7 +3,7 @@
 // Invariants: requests go only to the configured endpoint; redirects are errors.
 // Ownership:  a client borrows its config. A response lives until the next request.
 // Thread:     one; a request blocks.
-// See:        docs/BACKUP.md "S3"; tests/e2e/backup_s3_test.py
+// See:        docs/how-to/backup.md "S3"; tests/e2e/backup_s3_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_config.h"

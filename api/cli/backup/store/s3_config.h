@@ -3,7 +3,7 @@
 // Invariants: there is no default endpoint. No message shows the value of a setting.
 // Ownership:  a config owns its values; the caller ends it, whatever the status.
 // Thread:     one.
-// See:        docs/BACKUP.md "S3"; tests/e2e/backup_store_test.py
+// See:        docs/how-to/backup.md "S3"; tests/e2e/backup_store_test.py
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks: keys that end unless their owner keeps them. docs/LOCKS.md has the protocol, which all clients share.
+// Locks: keys that end unless their owner keeps them. docs/how-to/locks.md has the protocol, which all clients share.
 'use strict';
 const { randomBytes } = require('node:crypto');
 const { uptime } = require('node:os');

@@ -557,7 +557,7 @@ static void test_rocksdb_data_is_in_full_debt_before_writers_wait(void **state) 
     engine_close(engine);
 }
 
-// Goal: the debt of level 0 rises with each file, as docs/protocols/admission.md says.
+// Goal: the debt of level 0 rises with each file, as docs/internals/protocols/admission.md says.
 static void test_rocksdb_data_debt_follows_the_files_of_level_0(void **state) {
     struct fixture *f = *state;
     struct engine *engine = must_open(f, f->path, ROCKSDB_ENGINE_DATA);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keys that expire, as the log sees them: the rules of docs/protocols/expiry.md. How they leave the
-// disk is in apply_retain_test.c.
+// Keys that expire, as the log sees them: the rules of docs/internals/protocols/expiry.md. How they
+// leave the disk is in apply_retain_test.c.
 #include "dataplane/base/mark.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_merge.h"

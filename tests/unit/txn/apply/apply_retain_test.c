@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The frontier, its pins, the filter and the sweeps: the rules of docs/protocols/retention.md.
+// The frontier, its pins, the filter and the sweeps: the rules of
+// docs/internals/protocols/retention.md.
 #include "dataplane/base/mark.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "tests/unit/storage/engine/scratch_dir.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prepares and resolutions among commits, at random: what is told of each resolution is what the
-// table of docs/protocols/transactions.md says, and state and answers are the same however the
-// entries are grouped into turns, and whatever suffix of the batches a crash takes.
+// table of docs/internals/protocols/transactions.md says, and state and answers are the same
+// however the entries are grouped into turns, and whatever suffix of the batches a crash takes.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"

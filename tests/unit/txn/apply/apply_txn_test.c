@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Prepares and resolutions: the rules and the table of docs/protocols/transactions.md, row by row.
+// Prepares and resolutions: the rules and the table of docs/internals/protocols/transactions.md,
+// row by row.
 #include "dataplane/base/mark.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 

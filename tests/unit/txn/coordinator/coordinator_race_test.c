@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Coordinators of several attempts of one id and recoverers race over a network that loses, delays
-// and repeats; the participants are the tables of docs/protocols/transactions.md, written down
-// again. Checked after every step: no attempt is committed here and aborted there, at most one
+// and repeats; the participants are the tables of docs/internals/protocols/transactions.md, written
+// down again. Checked after every step: no attempt is committed here and aborted there, at most one
 // attempt of the id commits, and whoever was told something was told the truth. In the end nothing
 // is prepared, whoever crashed.
 #include "dataplane/base/prng.h"
