@@ -3,7 +3,7 @@
 // Invariants: only SIGTERM and SIGINT end the wait.
 // Ownership:  the arguments are borrowed for the call.
 // Thread:     the main thread; watch_block_signals before any other starts.
-// See:        docs/OPERATIONS.md, "Signals"; tests/e2e/process_test.py
+// See:        docs/how-to/deploy.md, "Signals"; tests/e2e/process_test.py
 #pragma once
 
 #include "api/daemon/certificates.h"

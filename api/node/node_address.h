@@ -3,7 +3,8 @@
 // Invariants: what is doubted is never refused: a tunnel may lead there.
 // Ownership:  everything is borrowed; the text returned is static.
 // Thread:     pure.
-// See:        docs/OPERATIONS.md "Configuration"; tests/unit/api/node/node_address_test.c
+// See:        docs/reference/configuration.md "Configuration";
+//             tests/unit/api/node/node_address_test.c
 #pragma once
 
 #include <stdint.h>

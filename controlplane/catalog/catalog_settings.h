@@ -4,7 +4,8 @@
 //             was never given has the default; SET takes all of its items or none.
 // Ownership:  values; the table is constant.
 // Thread:     as in catalog.h.
-// See:        docs/OPERATIONS.md "Settings of the cluster"; tests/unit/controlplane/catalog
+// See:        docs/reference/configuration.md "Settings of the cluster";
+//             tests/unit/controlplane/catalog
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

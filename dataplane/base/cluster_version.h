@@ -6,7 +6,7 @@
 //             replicas of two builds decide the same entry alike.
 // Ownership:  constants.
 // Thread:     any.
-// See:        env_has_version in dataplane/port/env.h; docs/OPERATIONS.md, "Upgrades"
+// See:        env_has_version in dataplane/port/env.h; docs/how-to/upgrade.md, "Upgrades"
 #pragma once
 
 enum cluster_version {

@@ -3,7 +3,7 @@
 // Invariants: major.minor; deploy/package reads it from this file.
 // Ownership:  a constant.
 // Thread:     any.
-// See:        docs/OPERATIONS.md "Upgrades"
+// See:        docs/how-to/upgrade.md "Upgrades"
 #pragma once
 
 #define RELEASE_VERSION "0.2"

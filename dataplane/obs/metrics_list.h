@@ -4,7 +4,7 @@
 //             fed nanoseconds; no label takes a value that a client chooses, or a shard.
 // Ownership:  constants.
 // Thread:     any.
-// See:        dataplane/obs/README.md; docs/how-to/monitoring.md "Metrics"
+// See:        dataplane/obs/README.md; docs/reference/metrics.md "Metrics"
 #pragma once
 
 // clang-format off

@@ -18,7 +18,7 @@ cluster_test(
     name = "alerts_test",
     data = [
         ":fixtures",
-        "//:docs/how-to/monitoring.md",
+        "//:docs/reference/metrics.md",
         "//:docs/OPERATIONS.md",
         "//deploy:monitoring_files",
     ],

@@ -27,7 +27,9 @@ DATA = {
     "expiry_command_test": ["//:docs/how-to/ttl.md"],
     "found_test": [
         "//:docs/how-to/backup.md",
-        "//:docs/OPERATIONS.md",
+        "//:docs/how-to/deploy.md",
+        "//:docs/how-to/placement.md",
+        "//:docs/how-to/troubleshooting.md",
     ],
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "lock_test": ["//:docs/how-to/locks.md"],

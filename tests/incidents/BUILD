@@ -18,7 +18,7 @@ DATA = [
     ":fixtures",
     "//:docs/how-to/production-checklist.md",
     "//:docs/reference/fault-model.md",
-    "//:docs/OPERATIONS.md",
+    "//:docs/how-to/incidents.md",
 ]
 
 cluster_test(

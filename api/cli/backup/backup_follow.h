@@ -4,7 +4,8 @@
 //             end of a durable segment.
 // Ownership:  borrows what it points to.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Point-in-time recovery"; tests/e2e/backup_follow_test.py
+// See:        docs/how-to/point-in-time-recovery.md "Point-in-time recovery";
+//             tests/e2e/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_log.h"

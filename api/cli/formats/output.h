@@ -3,7 +3,7 @@
 // Invariants: until then the target is untouched. A device or pipe is written directly.
 // Ownership:  owns the stream; one output is open at a time.
 // Thread:     the main thread. SIGINT, SIGTERM and SIGHUP remove the unfinished file.
-// See:        docs/how-to/use-the-cli.md "Export"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "Export"; tests/e2e/files_test.py
 #pragma once
 
 #include <limits.h>

@@ -3,7 +3,7 @@
 // Invariants: a field that is missing, or has another type, reads as 0 or empty.
 // Ownership:  the caller owns returned values and bytes; a returned text is a view.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Files"; tests/unit/api/cli/backup_format_test.c
+// See:        docs/internals/protocols/backup.md "Files"; tests/unit/api/cli/backup_format_test.c
 #pragma once
 
 #include "api/cli/backup/store/backup_store.h"

@@ -4,7 +4,7 @@
 //             only with the same key, salt and context, and at the same position.
 // Ownership:  plain values; results are appended to the caller's buffer.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Files"; tests/unit/api/cli/backup_format_test.c
+// See:        docs/internals/protocols/backup.md "Files"; tests/unit/api/cli/backup_format_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"
