@@ -6,7 +6,7 @@
 //             that it does not flap.
 // Ownership:  values.
 // Thread:     any.
-// See:        dataplane/replica/replica_room.h; docs/how-to/disks.md "A disk that fills up";
+// See:        dataplane/replica/replica_room.h; docs/how-to/disks.md "Full disks";
 //             tests/unit/api/node/node_room_test.c
 #pragma once
 

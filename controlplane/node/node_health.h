@@ -3,7 +3,7 @@
 // Invariants: these verdicts inform operators and load balancers; no protocol depends on them.
 // Ownership:  reads the core and keeps nothing.
 // Thread:     the shard loop.
-// See:        docs/how-to/troubleshooting.md "Health checks"; tests/e2e/health_test.py
+// See:        docs/how-to/monitoring.md "gRPC health checks"; tests/e2e/health_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -5,7 +5,7 @@
 //             the same token.
 // Ownership:  the call is the caller's, and lives until `done`.
 // Thread:     confined to the shard loop.
-// See:        docs/how-to/disaster-recovery.md "A shard without a majority"; tests/sim/fleet_test.c
+// See:        docs/how-to/disaster-recovery.md "Recover a shard"; tests/sim/fleet_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog_recover.h"

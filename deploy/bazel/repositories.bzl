@@ -2,7 +2,7 @@
 """The repositories that Debian 12's Bazel would download, made of local folders instead.
 
 Lightcone's WORKSPACE calls lightcone_repositories, and so does that of a project that builds
-against Lightcone (docs/how-to/install.md).
+against Lightcone (docs/how-to/c-library.md).
 """
 
 def _own_folder(context):

@@ -36,7 +36,7 @@ DATA = {
     "outbox_test": ["//tests/bench:load"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
-    "users_test": ["//:docs/how-to/access-control.md"],
+    "users_test": ["//:docs/how-to/audit-log.md"],
 }
 
 TAGS = {

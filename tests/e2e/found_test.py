@@ -64,7 +64,7 @@ class FoundTest(unittest.TestCase):
 
     def test_the_manual_can_be_pasted(self):
         page = "".join((ROOT / f"docs/how-to/{name}.md").read_text() for name in ("deploy", "troubleshooting", "placement"))
-        sections = ("A cluster of three by hand", "Looking", "Moving replicas")
+        sections = ("Bootstrap a cluster", "Inspect the cluster", "Moving replicas")
         script = "".join(re.search(rf"(?s)## {name}\n.*?```sh\n(.*?)```", page)[1] for name in sections)
         script += re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/backup.md").read_text())[1].replace("/srv/backups", "backups")
         script = script.replace("--at -1h", "--at now")  # the keyspace did not exist an hour ago

@@ -198,7 +198,7 @@ class RunbooksTest(unittest.TestCase):
         self.assertEqual([effect for effect in later if effect.effect.key == b"order/2"], [])
         stream.cancel()
 
-    @follows("Cascading time-outs")
+    @follows("Cascading timeouts")
     def test_time_outs(self, book):
         with with_slow_disks("log: {slow_ms: 300}") as cluster:
             attach(book, open_shop(cluster))
@@ -222,7 +222,7 @@ class RunbooksTest(unittest.TestCase):
             book.act("node undrain")
             command(cluster, "shard transfer 17 --to 3")
 
-    @follows("A majority is gone")
+    @follows("Quorum loss")
     def test_majority(self, book):
         with Cluster(5) as cluster:
             attach(book, open_shop(cluster, catalogue=5))

@@ -50,7 +50,7 @@ cluster_test(
     name = "bazel_test",
     data = [
         ":fixtures",
-        "//:docs/how-to/install.md",
+        "//:docs/how-to/c-library.md",
     ],
     tags = [
         "cpu:3",
@@ -83,6 +83,7 @@ cluster_test(
     data = [
         "secure_test.py",
         ":fixtures",
+        "//:docs/how-to/c-library.md",
         "//:docs/how-to/install.md",
         "//:docs/how-to/tls.md",
         "//dataplane/base:release_header",
@@ -100,6 +101,7 @@ cluster_test(
     args = ["Upgrade"],
     data = [
         ":fixtures",
+        "//:docs/how-to/c-library.md",
         "//:docs/how-to/install.md",
         "//dataplane/base:release_header",
         "//tests/upgrade:former_files",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Bazel project of docs/how-to/install.md builds outside the checkout against the last commit, by its git address."""
+"""The Bazel project of docs/how-to/c-library.md builds outside the checkout against the last commit, by its git address."""
 import os
 import pathlib
 import re
@@ -18,10 +18,11 @@ class Elsewhere(unittest.TestCase):
         project = folder / "project"
         project.mkdir()
         commit = run("git", "-C", CHECKOUT, "rev-parse", "HEAD").strip()
-        (project / "WORKSPACE").write_text(documented("WORKSPACE").replace("/PATH/TO/CLONE", CHECKOUT).replace("COMMIT", commit))
-        (project / "hello.c").write_text(documented("hello.c"))
-        (project / "static.c").write_text(documented("hello.c").replace("<lightcone.h>", '"api/client/lightcone_txn.h"'))
-        (project / "BUILD").write_text(documented("BUILD") + 'cc_binary(name = "static", srcs = ["static.c"], deps = ["@lightcone//api/client"])\n')
+        (project / "WORKSPACE").write_text(documented("WORKSPACE", "c-library").replace("/PATH/TO/CLONE", CHECKOUT).replace("COMMIT", commit))
+        (project / "hello.c").write_text(documented("hello.c", "c-library"))
+        (project / "static.c").write_text(documented("hello.c", "c-library").replace("<lightcone.h>", '"api/client/lightcone_txn.h"'))
+        (project / "BUILD").write_text(documented("BUILD", "c-library") +
+                                       'cc_binary(name = "static", srcs = ["static.c"], deps = ["@lightcone//api/client"])\n')
         cache = [f"--disk_cache={os.environ['LIGHTCONE_DISK_CACHE']}"] if os.environ.get("LIGHTCONE_DISK_CACHE") else []
         run("bazel", "--batch", f"--output_base={folder}/out", "build", *cache, "--noshow_progress", "--nosandbox_debug", "//...", cwd=project)
 

@@ -27,7 +27,7 @@ class Pods(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.close)
 
     def follow(self, name):
-        return self.cluster.follow(documented(name, "KUBERNETES"))
+        return self.cluster.follow(documented(name, "kubernetes"))
 
     def lightcone(self, *words, **options):
         return run(*self.cluster.pods["lightcone-admin"].enter(), "lightcone", "--timeout", PATIENCE_S * 1000, *words, **options)
@@ -47,7 +47,7 @@ class Pods(unittest.TestCase):
         self.assertEqual((self.image.settings["USER"], volume.st_uid, volume.st_gid), ("7400:7400", 7400, 7400))
 
     def test_2_three_confined_pods_found_a_cluster(self):
-        before, init = documented("found the cluster", "KUBERNETES").split("kubectl exec")
+        before, init = documented("bootstrap the cluster", "kubernetes").split("kubectl exec")
         self.cluster.follow(before)
         nodes = [self.cluster.pods[name] for name in self.cluster.members()]
         self.assertEqual([pod.probe("readinessProbe") for pod in nodes], [False] * 3)
@@ -77,7 +77,7 @@ class Pods(unittest.TestCase):
     def test_4_the_nodes_take_a_swapped_secret_without_a_restart(self):
         nodes = [self.cluster.pods[name] for name in self.cluster.members()]
         before = self.expiry(nodes[0])
-        self.cluster.follow(documented("renew the nodes' certificate", "KUBERNETES").replace("node '*'", "node '*' --days 400"))
+        self.cluster.follow(documented("renew the nodes' certificate", "kubernetes").replace("node '*'", "node '*' --days 400"))
         for pod in nodes:
             self.cluster.command(f"kubectl exec {pod.name} -- sh -c 'kill -HUP 1'")
             until("the new certificate", lambda: self.expiry(pod) > before + 30 * 86400)

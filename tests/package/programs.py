@@ -27,9 +27,9 @@ def run(*words: object, code: int = 0, **options: Any) -> str:
     return str(done.stdout)
 
 
-def documented(name: str, page: str = "INSTALL") -> str:
-    """Returns the block of a page in docs whose first line is a comment with that name."""
-    (block,) = re.findall(rf"(?s)\n((?:#|//) {re.escape(name)}\n.*?)```", (CHECKOUT / f"docs/{page}.md").read_text())
+def documented(name: str, page: str = "install") -> str:
+    """Returns the block of a how-to page whose first line is a comment with that name."""
+    (block,) = re.findall(rf"(?s)\n((?:#|//) {re.escape(name)}\n.*?)```", (CHECKOUT / f"docs/how-to/{page}.md").read_text())
     return str(block)
 
 

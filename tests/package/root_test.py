@@ -48,7 +48,7 @@ class Files(unittest.TestCase):
         top.mkdir()
         run("tar", "-xzf", made("lightcone-*.tar.gz"), "-C", top, "--strip-components=1")
         self.assertEqual(run(top / "bin/lightconed", "--version"), f"lightconed {VERSION}\n")
-        (top / "hello.c").write_text(documented("hello.c"))
+        (top / "hello.c").write_text(documented("hello.c", "c-library"))
         flags = run("pkg-config", "--cflags", "--libs", top / "lib/pkgconfig/lightcone.pc").split()
         run("cc", top / "hello.c", "-o", top / "hello", *flags)
         page = run("man", "--warnings=w", "-M", top / "share/man", "lightconed")
@@ -125,7 +125,7 @@ class Install(InRoot):
 
     def test_6_programs_in_c_and_cpp_build_by_pkg_config(self):
         installed.add_c()
-        (self.root.path / "srv/hello.c").write_text(documented("hello.c"))
+        (self.root.path / "srv/hello.c").write_text(documented("hello.c", "c-library"))
         self.trio.lightcone("keyspace", "create", "hello")
         for compiler in ("gcc", "g++ -std=c++20"):
             self.root.run("sh", "-c", f"{compiler} -Wall -Werror hello.c -o hello $(pkg-config --cflags --libs lightcone)")

@@ -60,7 +60,7 @@ class Secure(unittest.TestCase):
         self.addCleanup(self.load.stop)
         self.load.start("")
         self.trio.lightcone("cluster", "settings", "auth=log")
-        self.shell("\n".join(commands("A new cluster")) + "\nlightcone cert client app")
+        self.shell("\n".join(commands("Secure a new cluster")) + "\nlightcone cert client app")
         self.trio.lightcone("grant", "add", "app", "writer", "shop", "--prefix", "eu/")
         self.load.start("prefer:/srv/certs/app")
         self.trio.certs = "prefer:certs/root"
@@ -114,7 +114,7 @@ class Secure(unittest.TestCase):
         self.load.start("/srv/app.0")
         before = self.peer_sockets()
         self.assertTrue(before)
-        steps = commands("Exchanging the CA")
+        steps = commands("Rotate the CA")
         self.assertEqual(len(steps), 3)
         for step, line in enumerate(steps, 1):
             self.shell(line)
