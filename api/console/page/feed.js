@@ -66,7 +66,7 @@ async function request(path) {
     if (response.ok) return { data: await response.json() };
     if (response.status === 502) return { error: (await response.json()).error };
   } catch { /* the console is gone, as it is when another one refuses the secret */ }
-  return { error: { status: 'NO_CONSOLE', message: 'the console does not answer' } };
+  return { error: { status: 'NO_CONSOLE', message: 'the console is not responding' } };
 }
 
 // Returns a source, and has it refreshed for as long as each drawing of the page names it.

@@ -8,8 +8,9 @@ import { silentNodes } from './panel.js';
 const OUTBOX_LATE_US = 60e6;
 const FINDINGS_SHOWN = 8;
 const HISTORY = 60;
-const TITLES = { bad: 'Shards are unavailable', warn: 'Needs attention', unknown: 'Not all is known' };
+const TITLES = { bad: 'Shards are unavailable', warn: 'Needs attention', unknown: 'Status incomplete' };
 const LEVELS = { critical: 'bad', warning: 'warn', notice: 'note' };
+const OUT_OF_SERVICE = ['drained', 'leaving', 'dead', 'lost'];
 const JUDGED = { nodes: 'nodes', clocks: 'clocks', worst: 'shards' };
 
 const finding = (level, text, command) => ({ level, text, command });
@@ -22,18 +23,18 @@ function* findings(status) {
   for (const it of status.findings.filter(({ check }) => check !== 'dead_letters')) {
     yield finding(LEVELS[it.severity] ?? 'warn', sentence(it.text), it.command);
   }
-  for (const remark of status.remarks.filter(it => /^node \d+, (drained|leaving|dead|lost):/.test(it))) {
-    yield finding('note', sentence(remark), 'op list');
+  for (const { subject, id, cause, why } of feed('operations').fresh?.operations ?? []) {
+    if (subject === 'node' && OUT_OF_SERVICE.includes(cause)) yield finding('note', `Node ${id} is ${cause}: ${why}`, 'op list');
   }
   for (const id of silentNodes(feed('clocks').fresh).filter(it => !status.away.includes(it))) {
-    yield finding('unknown', `Node ${id} does not answer this console`, 'node list');
+    yield finding('unknown', `Node ${id} is not responding to this console`, 'node list');
   }
   for (const [name, what] of Object.entries(JUDGED)) {
-    if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is not known`);
+    if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is unknown`);
   }
   for (const topic of feed('outbox').fresh?.topics ?? []) {
     const name = `${topic.keyspace} ${topic.name}`;
-    if (isLate(topic)) yield finding('note', `The oldest effect in ${name} has waited for ${duration(topic.oldest_age_us)}`, `outbox show ${name}`);
+    if (isLate(topic)) yield finding('note', `The oldest outbox message in ${name} has been waiting for ${duration(topic.oldest_age_us)}`, `outbox show ${name}`);
     if (topic.dead) yield finding('note', `${name} has ${plural(topic.dead, 'dead letter')}`, `outbox dead list ${name}`);
   }
 }
@@ -42,25 +43,25 @@ function verdict() {
   const source = feed('status');
   const judged = Object.keys(JUDGED).map(feed);
   const only = (level, title, ...texts) => ({ level, title, list: texts.filter(Boolean).map(text => finding('note', text)) });
-  const last = source.data && `The figures below are ${span(source.age)} old, or older.`;
+  const last = source.data && `The data below is at least ${span(source.age)} old.`;
   const refused = [source, ...judged].find(it => it.refused);
   if (source.error?.status === 'NO_CONSOLE') {
-    return only('unknown', 'The console has stopped', 'Run `lightcone console` again, and open the address that it prints.', last);
+    return only('unknown', 'The console has stopped', 'Run `lightcone console` again and open the URL it prints.', last);
   }
   if (refused?.error.status === 'UNAUTHENTICATED') {
-    return only('unknown', 'The cluster does not know you', refused.error.message, 'Start the console with --certs, or with a valid token.');
+    return only('unknown', 'Authentication failed', refused.error.message, 'Start the console with --certs or a valid token.');
   }
-  if (refused) return only('unknown', 'You lack the right to see this cluster', refused.error.message, 'The console needs the role operator.');
-  if (source.error) return only('bad', 'The cluster does not answer', source.error.message, source.error.hint, last);
-  if (source.stale) return only('unknown', 'No recent answer', last);
-  if (!source.data) return only('unknown', 'Asking…');
-  if (!source.data.initialized) return only('unknown', 'No cluster yet', 'The node runs, and waits for `lightcone cluster init`.');
-  if (!source.data.node_count) return only('unknown', 'Not all is known', 'The node has no catalogue yet.');
+  if (refused) return only('unknown', 'Permission denied', refused.error.message, 'The console requires the operator role.');
+  if (source.error) return only('bad', 'The cluster is not responding', source.error.message, source.error.hint, last);
+  if (source.stale) return only('unknown', 'No recent response', last);
+  if (!source.data) return only('unknown', 'Loading…');
+  if (!source.data.initialized) return only('unknown', 'Cluster not initialized', 'The node is running and waiting for `lightcone cluster init`.');
+  if (!source.data.node_count) return only('unknown', 'Status incomplete', 'The node has not received the catalog yet.');
   const levels = ['bad', 'warn', 'unknown', 'note'];
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
-  if (judged.some(it => !it.data)) return only('unknown', 'Asking…');
-  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes answer, clocks agree, and each shard has a quorum.'), ...list] };
+  if (judged.some(it => !it.data)) return only('unknown', 'Loading…');
+  return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes are up, clocks are in sync, and every shard has a quorum.'), ...list] };
 }
 
 const history = [];
@@ -82,11 +83,11 @@ function figures(status) {
   const topics = feed('outbox').data?.topics;
   const operations = feed('operations').data;
   return [
-    figure('Nodes live', status.node_live_count, h('small', ` of ${status.node_count}`)),
+    figure('Live nodes', status.node_live_count, h('small', ` of ${status.node_count}`)),
     figure('Shards', count(status.shard_count)),
     figure('Requests/s', requests()),
-    figure('To do', operations ? count(operations.operations.filter(it => !it.done).length) + (operations.more ? '+' : '') : '–'),
-    figure('In outboxes', topics && !topics.some(topic => topic.not_counted !== undefined) ? count(sum(topics, topic => topic.effects)) : '–'),
+    figure('Operations', operations ? count(operations.operations.filter(it => !it.done).length) + (operations.more ? '+' : '') : '–'),
+    figure('Outbox backlog', topics && !topics.some(topic => topic.not_counted !== undefined) ? count(sum(topics, topic => topic.effects)) : '–'),
   ];
 }
 

@@ -30,7 +30,7 @@ function draw() {
       reportError(error); // the other parts go on
     }
   }
-  show('updated', paused && 'Paused · ', status.data && `answered ${span(status.age)} ago by node ${status.data.served_by}`);
+  show('updated', paused && 'Paused · ', status.data && `updated ${span(status.age)} ago from node ${status.data.served_by}`);
   if (!paused && !document.hidden) askWhatIsDue();
 }
 

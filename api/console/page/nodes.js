@@ -23,15 +23,15 @@ function clockCells(node) {
   const source = feed('clocks');
   const clock = source.data?.nodes.find(it => it.node === node.id);
   const cell = (name, ...content) => h(source.stale ? `${name}.stale` : name, ...content);
-  if (!clock || clock.error) return h('td.dim', { colspan: 3, title: clock?.error }, clock || source.error ? 'no answer' : '…');
+  if (!clock || clock.error) return h('td.dim', { colspan: 3, title: clock?.error }, clock || source.error ? 'no response' : '…');
   return [cell('td', { title: clock.reason }, badge(CLOCKS[clock.state] ?? 'warn', clock.state)),
     cell('td.number.offset', offsetOf(clock)), cell('td.number.dim', clock.error_us ? ms(clock.error_us) : '–')];
 }
 
 function loadCells(node, source, most) {
-  if (!source) return h('td.dim', { colspan: 6 }, node.silent_ms ? `silent for ${span(node.silent_ms)}` : '–');
+  if (!source) return h('td.dim', { colspan: 6 }, node.silent_ms ? `last seen ${span(node.silent_ms)} ago` : '–');
   const shown = source.data;
-  if (!shown) return h('td.dim', { colspan: 6, title: source.error?.message }, source.error ? 'no answer' : '…');
+  if (!shown) return h('td.dim', { colspan: 6, title: source.error?.message }, source.error ? 'no response' : '…');
   const cell = (name, ...content) => h(source.stale ? `${name}.stale` : name, { title: `${span(source.age)} old` }, ...content);
   return [cell('td.number', count(shown.leader_count), h('span.dim', ` of ${count(shown.replica_count)}`)),
     cell('td.chart', bar(['rest', shown.replica_count / most], ['main', shown.leader_count / most])),
@@ -43,7 +43,7 @@ export function drawNodes() {
   panel('nodes', 'Nodes and clocks', 'node list · node skew', feed('nodes'), ({ nodes }) => {
     const sources = nodes.map(detailsOf);
     const most = largest(sources, source => source?.data?.replica_count);
-    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Leads', '', 'Disk', '>Last sync', '>Up', 'Version'],
+    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Leaders', '', 'Disk', '>Last fsync', '>Uptime', 'Version'],
       nodes.map((node, i) => h('tr', { 'data-node': node.id },
         h('td.strong', swatch(node.id), node.id), h('td', badge(STATES[node.state] ?? 'warn', node.state)),
         h('td', plain(node.region)), h('td.dim', plain(node.zone)), h('td.dim', plain(node.rpc_address)),

@@ -7,13 +7,13 @@ import { plain, some, span } from './format.js';
 export const silentNodes = data => (data?.nodes ?? []).filter(node => node.error).map(node => node.node);
 
 function notice(source) {
-  if (source.refused) return h('p.notice', `You lack the right to see this: ${plain(source.error.message)}`);
+  if (source.refused) return h('p.notice', `Permission denied: ${plain(source.error.message)}`);
   // The verdict tells once why nothing answers.
-  if (source.error && feed('status').error) return source.data ? null : empty('No answer.');
-  if (source.error) return h('p.notice', `No answer: ${plain(source.error.message)}`);
-  if (!source.data) return empty('Asking…');
+  if (source.error && feed('status').error) return source.data ? null : empty('No response.');
+  if (source.error) return h('p.notice', `No response: ${plain(source.error.message)}`);
+  if (!source.data) return empty('Loading…');
   const silent = silentNodes(source.data);
-  return silent.length > 0 && h('p.caveat', `No answer from node${silent.length > 1 ? 's' : ''} ${some(silent)}.`);
+  return silent.length > 0 && h('p.caveat', `No response from node${silent.length > 1 ? 's' : ''} ${some(silent)}.`);
 }
 
 export function heading(title, command, source) {

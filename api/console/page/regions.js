@@ -44,7 +44,7 @@ function row({ from, to, km, floor, trip }, longest) {
     h('td.number.floor', floor === null ? h('span.dim', 'no coordinates') : ms(floor)),
     h('td.number.strong.trip', trip === null ? h('span.dim', 'none') : ms(trip)),
     h('td.chart', bar(['rest', trip / longest], ['main', floor / longest])),
-    h('td.number', ratio === null ? '' : ratio < 1 ? badge('warn', 'below light') : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
+    h('td.number', ratio === null ? '' : ratio < 1 ? badge('warn', 'below minimum') : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
 }
 
 export function drawRegions() {
@@ -59,10 +59,10 @@ export function drawRegions() {
     return [
       h('ul.regions', regions.map(region => h('li', h('b', region.name),
         region.nodes.map(node => h(node.alive ? 'span' : 'span.away', swatch(node.alive && node.id), node.id))))),
-      links.length ? table(['Round trip', '>Distance', '>Light floor', '>Measured', '', '>Ratio'], links.map(it => row(it, longest)))
-        : empty('A round trip needs two nodes.'),
-      links.length > 0 && h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'light in fibre, along the great circle'),
-        h('span', h('i.swatch.rest'), 'detours, routers, queues')),
+      links.length ? table(['Round trip', '>Distance', '>Minimum', '>Measured', '', '>Ratio'], links.map(it => row(it, longest)))
+        : empty('Measuring latency requires at least two nodes.'),
+      links.length > 0 && h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'minimum: speed of light in fiber'),
+        h('span', h('i.swatch.rest'), 'routing and queuing overhead')),
     ];
   });
 }

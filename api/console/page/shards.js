@@ -8,10 +8,11 @@ import { paintMap, shardAt } from './shard_map.js';
 
 const PAGE = 10;
 const CATALOGUE = 'shard/1'; // `shard list` leaves it out
-const TITLES = ['Shard', 'Keyspace', 'From', 'Up to', 'Leader', 'Replicas', '>Term', '>Committed', '>Behind', '>Closed', 'Held by', '>Requests/s'];
+const TITLES = ['Shard', 'Keyspace', 'Start key', 'End key', 'Leader', 'Replicas', '>Term', '>Committed', '>Lag', '>Closed', 'Held back by', '>Requests/s'];
+const REPLICA_STATES = { whole: 'healthy', hollow: 'awaiting snapshot' };
 const FILTERS = {
   all: ['All shards', () => true],
-  trouble: ['Without leader or voter', shard => !shard.leader || shard.short],
+  trouble: ['Leaderless or under-replicated', shard => !shard.leader || shard.short],
   moving: ['Moving', shard => shard.targets.length > 0],
 };
 
@@ -24,7 +25,7 @@ const view = { page: 0, open: null, inputs: [], all: [], matching: [], leads: ne
 function merged(shards, catalogue, worst, hot) {
   const troubles = new Map(worst?.shards.map(it => [it.id, it]));
   const rates = new Map(hot?.shards.map(it => [it.shard, it.reads_per_second + it.writes_per_second]));
-  const first = catalogue ? [{ ...catalogue.shard, keyspace: '(catalogue)', start: '', end: null }] : [];
+  const first = catalogue ? [{ ...catalogue.shard, keyspace: '(catalog)', start: '', end: null }] : [];
   return [...first, ...shards].map(shard => ({ ...shard, leader: troubles.get(shard.id)?.leader ?? shard.leader,
     short: troubles.get(shard.id)?.voters_short > 0, rate: rates.get(shard.id) }));
 }
@@ -60,18 +61,18 @@ function replicas(shard) {
   const has = (list, node) => list.some(it => it.node === node);
   const chip = (node, kind, text, title) => {
     const away = nodes.some(it => it.id === node && !it.alive);
-    return h(`span.chip.${kind}.${away ? 'away' : ''}`, { title: away ? `${title}, away` : title }, text);
+    return h(`span.chip.${kind}.${away ? 'away' : ''}`, { title: away ? `${title}, unreachable` : title }, text);
   };
   return [
     shard.replicas.map(({ node, role }) => (shard.targets.length && !has(shard.targets, node)
-      ? chip(node, 'moves', `−${node}`, 'goes') : chip(node, role, node, role))),
-    shard.targets.filter(it => !has(shard.replicas, it.node)).map(({ node }) => chip(node, 'moves', `+${node}`, 'comes')),
+      ? chip(node, 'moves', `−${node}`, 'being removed') : chip(node, role, node, role))),
+    shard.targets.filter(it => !has(shard.replicas, it.node)).map(({ node }) => chip(node, 'moves', `+${node}`, 'being added')),
   ];
 }
 
 function frontierCells(source) {
   const answering = source.data?.replicas.filter(it => it.reachable) ?? [];
-  if (!answering.length) return h('td.dim', { colspan: 4, title: source.error?.message }, source.data || source.error ? 'no answer' : '…');
+  if (!answering.length) return h('td.dim', { colspan: 4, title: source.error?.message }, source.data || source.error ? 'no response' : '…');
   const commit = largest(answering, it => it.commit);
   const best = answering.find(it => it.role === 'leader') ?? answering.find(it => it.commit === commit);
   const cell = (name, content) => h(source.stale ? `${name}.stale` : name, { title: `${span(source.age)} old` }, content);
@@ -83,18 +84,18 @@ const closedAge = replica => (replica.closed === '0' ? '–' : `${duration(repli
 const heldBy = replica => (replica.closed_held_by === '-' ? '' : replica.closed_held_by);
 
 function replicaRow(it) {
-  if (!it.reachable) return h('tr', h('td', swatch(0), it.node), h('td', { colspan: 11 }, badge('bad', 'no answer')));
+  if (!it.reachable) return h('tr', h('td', swatch(0), it.node), h('td', { colspan: 11 }, badge('bad', 'no response')));
   const snapshot = it.snapshot_in && `, snapshot${it.snapshot_in_total ? ` ${Math.floor(100 * it.snapshot_in_bytes / it.snapshot_in_total)} %` : ''}`;
   return h('tr', h('td', swatch(it.node), it.node), h('td', it.role),
     ['term', 'last', 'durable', 'commit', 'applied', 'trim', 'pending'].map(name => h('td.number', count(it[name]))),
     h('td.number', { title: it.closed_text }, closedAge(it)), h('td.dim', heldBy(it)),
-    h('td', badge(it.health === 'whole' ? 'good' : 'warn', it.health), snapshot));
+    h('td', badge(it.health === 'whole' ? 'good' : 'warn', REPLICA_STATES[it.health] ?? it.health), snapshot));
 }
 
 function detail(id, source) {
   const { replicas: list, members } = source.data ?? {};
   return h('tr.detail', h('td', { colspan: TITLES.length }, heading(`Shard ${id}`, `shard show ${id}`, source), list && [
-    table(['Node', 'Role', '>Term', '>Last', '>Durable', '>Commit', '>Applied', '>Trim', '>Pending', '>Closed', 'Held by', 'Copy'], list.map(replicaRow)),
+    table(['Node', 'Role', '>Term', '>Last', '>Durable', '>Commit', '>Applied', '>Truncated', '>Pending', '>Closed', 'Held back by', 'State'], list.map(replicaRow)),
     members?.text && h('p.caveat', `Step ${members.step}, for ${span(members.waited_ms)}: ${plain(members.text)}`)]));
 }
 
@@ -113,7 +114,7 @@ function rows(shard) {
 function drawTools(first, shown) {
   const leaders = [...view.leads.keys()].sort((a, b) => a - b);
   show('legend', leaders.map(node => h('span', swatch(node), node ? `node ${node} leads ` : 'no leader ', h('b', count(view.leads.get(node))))),
-    view.all.some(shard => shard.short) && h('span', h('i.swatch.short'), 'short of a voter'),
+    view.all.some(shard => shard.short) && h('span', h('i.swatch.short'), 'under-replicated'),
     view.all.some(FILTERS.moving[1]) && h('span', h('i.swatch.moving'), 'moving'));
   const chosen = only.value;
   show('only', Object.entries(FILTERS).map(([value, [text]]) => h('option', { value }, text)),
@@ -134,7 +135,7 @@ export function drawShards() {
   view.page = Math.max(0, Math.min(view.page, Math.ceil(view.matching.length / PAGE) - 1));
   const page = view.matching.slice(view.page * PAGE, (view.page + 1) * PAGE);
   drawTools(view.page * PAGE, page.length);
-  show('shard-rows', page.length ? table(TITLES, page.map(rows)) : empty('No shard matches.'));
+  show('shard-rows', page.length ? table(TITLES, page.map(rows)) : empty('No matching shards.'));
 }
 
 // --- Input

@@ -23,7 +23,7 @@ function usedCells(node) {
 
 function spaceCells(node) {
   const space = spaceOf(node);
-  if (!space) return h('td.dim', { colspan: 5 }, node.alive ? '…' : 'no answer');
+  if (!space) return h('td.dim', { colspan: 5 }, node.alive ? '…' : 'no response');
   return [h('td.number', size(space.store_bytes)), h('td.number.free', size(space.disk_free_bytes)),
     h('td.number.dim', size(space.disk_reserve_bytes)), usedCells(node)];
 }
@@ -35,7 +35,7 @@ export function drawCapacity() {
     return [table(['Node', '>Stored', '>Free', '>Reserve', '>Disk used', ''],
       nodes.map(node => h('tr', { 'data-disk': node.id }, h('td.strong', swatch(node.id), node.id), spaceCells(node)))),
     known.length > 0 && h('p.caveat', `${size(sum(known, it => it.store_bytes))} stored on ${plural(known.length, 'node')}. `,
-      `The fullest can take ${size(least)} more.`)];
+      `The fullest node has ${size(least)} available.`)];
   });
 }
 
@@ -47,7 +47,7 @@ function placement(policy) {
 
 export function drawKeyspaces() {
   panel('keyspaces', 'Keyspaces', 'keyspace list --sizes', feed('keyspaces'), ({ keyspaces }) => {
-    if (!keyspaces.length) return empty('There are no keyspaces that you may see.');
+    if (!keyspaces.length) return empty('No keyspaces are visible to you.');
     const largestFirst = [...keyspaces].sort((a, b) => b.size_mib - a.size_mib);
     return [table(['Keyspace', '>Shards', '>Size', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
       it => h('tr', { 'data-keyspace': it.name }, h('td.strong', it.name), h('td.number', count(it.shards)),

@@ -13,40 +13,40 @@ const entries = n => `${count(n)} ${n === 1 ? 'entry' : 'entries'}`;
 const more = (items, shown, open = false) => items.length > shown && h('p.caveat', `and ${count(items.length - shown)}${open ? '+' : ''} more`);
 
 export function drawOperations() {
-  panel('operations', 'Being moved, and why', 'op list', feed('operations'), ({ operations, more: open }) => {
-    if (!operations.length) return empty('No move is under way or waiting.');
+  panel('operations', 'Repair and rebalancing', 'op list', feed('operations'), ({ operations, more: open }) => {
+    if (!operations.length) return empty('No operations in progress.');
     const now = Date.parse(feed('status').data?.hlc_text?.replace(/\+\d+$/, ''));
     const since = it => now - Date.parse(it.since_text?.replace(/\+\d+$/, ''));
-    return [table(['What', 'Cause', 'How far it is, and what it waits for'], operations.slice(0, ROWS.operations).map(it => h('tr',
+    return [table(['Subject', 'Cause', 'Progress'], operations.slice(0, ROWS.operations).map(it => h('tr',
       h('td.strong', `${it.subject} `, it.subject === 'shard' ? shardLink(it.id) : plain(it.name) || it.id),
       h('td', badge(it.done ? 'good' : it.cause === 'moving' ? 'busy' : 'warn', it.cause)),
-      h('td.prose', plain(it.why), h('span.dim', it.by && ` · by ${plain(it.by)}`, since(it) >= 0 && ` · began ${span(since(it))} ago`))))),
+      h('td.prose', plain(it.why), h('span.dim', it.by && ` · by ${plain(it.by)}`, since(it) >= 0 && ` · started ${span(since(it))} ago`))))),
     more(operations, ROWS.operations, open)];
   });
 }
 
 function troubles(shard) {
   return [
-    !shard.leader && badge('bad', 'no leader answers'),
-    shard.voters_short > 0 && badge('warn', `${plural(shard.voters_short, 'voter')} short`),
+    !shard.leader && badge('bad', 'no reachable leader'),
+    shard.voters_short > 0 && badge('warn', `${plural(shard.voters_short, 'voter')} missing`),
     shard.lock_age_us > 0 && `keys locked for ${duration(shard.lock_age_us)}`,
-    shard.replication_lag > 0 && `a follower lacks ${entries(shard.replication_lag)}`,
+    shard.replication_lag > 0 && `a follower is ${entries(shard.replication_lag)} behind`,
     shard.apply_lag > 0 && `${entries(shard.apply_lag)} to apply`,
-    shard.closed_age_us >= CLOSED_AGE_US_MIN && `closed ${duration(shard.closed_age_us)} ago`,
+    shard.closed_age_us >= CLOSED_AGE_US_MIN && `closed timestamp lags by ${duration(shard.closed_age_us)}`,
   ].filter(Boolean).flatMap((it, i) => (i ? [h('span.dim', ' · '), it] : [it]));
 }
 
 export function drawSlow() {
-  panel('slow', 'Slow and troubled', 'shard list --worst', feed('worst'), ({ shards }) => {
-    if (!shards.length) return empty('No shard is slow, locked or behind.');
-    return [table(['Shard', 'Keyspace', 'Leader', '>Slowest', 'Trouble'], shards.slice(0, ROWS.slow).map(shard => h('tr',
+  panel('slow', 'Slow and unhealthy shards', 'shard list --worst', feed('worst'), ({ shards }) => {
+    if (!shards.length) return empty('No slow, blocked or lagging shards.');
+    return [table(['Shard', 'Keyspace', 'Leader', '>Slowest', 'Problem'], shards.slice(0, ROWS.slow).map(shard => h('tr',
       h('td', shardLink(shard.id)), h('td', shard.keyspace), h('td', swatch(shard.leader), shard.leader || 'none'),
       h('td.number', shard.slowest_us ? duration(shard.slowest_us) : '–'), h('td.prose', troubles(shard))))), more(shards, ROWS.slow)];
   });
 }
 
 export function drawHot() {
-  panel('hot', 'Hot in the last 10 s', 'shard hot', feed('hot'), ({ shards, keys }) => {
+  panel('hot', 'Hot spots (last 10 s)', 'shard hot', feed('hot'), ({ shards, keys }) => {
     if (!shards.length) return empty('No requests.');
     const total = it => it.reads_per_second + it.writes_per_second;
     const top = largest([...shards, ...keys], total);
@@ -56,7 +56,7 @@ export function drawHot() {
     return [table(['Shard', 'Keyspace', 'Key', '>Reads/s', '>Writes/s', ''], [
       shards.slice(0, ROWS.hot).map(it => row(it, h('td.dim', 'all keys'))),
       keys.slice(0, ROWS.hot).map(it => row(it, h('td.key', { title: key(it, 'key') }, key(it, 'key'), it.key_is_cut && '…')))]),
-    h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'writes'), h('span', h('i.swatch.rest'), 'reads'), !keys.length && 'No key stands out.')];
+    h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'writes'), h('span', h('i.swatch.rest'), 'reads'), !keys.length && 'No hot keys.')];
   });
 }
 
@@ -73,9 +73,9 @@ function topicCells(topic) {
 
 export function drawOutbox() {
   panel('outbox', 'Outbox', 'outbox topics list', feed('outbox'), ({ topics }) => {
-    if (!topics.length) return empty(feed('nodes').data ? 'There are no topics.' : 'There are no topics that you may see.');
+    if (!topics.length) return empty(feed('nodes').data ? 'No topics.' : 'No topics are visible to you.');
     const oldestFirst = [...topics].sort((a, b) => (b.oldest_age_us ?? 1e18) - (a.oldest_age_us ?? 1e18));
-    return [table(['Keyspace', 'Topic', '>Waiting', '>Oldest', '>Size', '>Dead', '>Consumers', 'Keys'], oldestFirst.slice(0, ROWS.outbox).map(
+    return [table(['Keyspace', 'Topic', '>Pending', '>Oldest', '>Size', '>Dead', '>Consumers', 'Keys'], oldestFirst.slice(0, ROWS.outbox).map(
       topic => h('tr', { 'data-topic': topic.name }, h('td', topic.keyspace), h('td.strong', topic.name), topicCells(topic)))),
     more(topics, ROWS.outbox)];
   });
