@@ -5,7 +5,7 @@
 //             did; marks only rise.
 // Ownership:  node_mark_close ends it; the directory is borrowed for the opening.
 // Thread:     any one at a time; node_mark_write blocks on the disk.
-// See:        api/node/README.md; docs/internals/protocols/time.md "Skew";
+// See:        api/node/README.md; docs/internals/protocols/clocks.md "Skew";
 //             tests/unit/api/node/node_mark_test.c
 #pragma once
 

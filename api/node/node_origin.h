@@ -4,7 +4,7 @@
 //             earlier boots only grows.
 // Ownership:  a plain struct, the caller's.
 // Thread:     pure.
-// See:        docs/internals/protocols/replication.md "Directories";
+// See:        docs/internals/protocols/recovery.md "Stale data directories";
 //             tests/unit/api/node/node_origin_test.c
 #pragma once
 

@@ -4,7 +4,7 @@
 //             exactly, and no id that the lost nodes may have given out is given again.
 // Ownership:  values, except where stated.
 // Thread:     as in catalog.h.
-// See:        docs/internals/protocols/replication.md "Rebuilding a cluster";
+// See:        docs/internals/protocols/recovery.md "Rebuilding a cluster";
 //             tests/sim/rebuild_test.c
 #pragma once
 

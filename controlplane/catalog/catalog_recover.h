@@ -4,7 +4,7 @@
 //             change only by the survivor's report, as they do for any shard.
 // Ownership:  values.
 // Thread:     as in catalog.h.
-// See:        docs/internals/protocols/replication.md "Recovery without a majority";
+// See:        docs/internals/protocols/recovery.md "Shard quorum loss";
 //             tests/unit/controlplane/catalog/catalog_recover_test.c
 #pragma once
 

@@ -4,7 +4,7 @@
 //             the order is durable; from then on every boot continues it.
 // Ownership:  the caller owns a plan, and deinits it whatever the status was.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/replication.md "Rebuilding a cluster";
+// See:        docs/internals/protocols/recovery.md "Rebuilding a cluster";
 //             tests/sim/rebuild_test.c
 #pragma once
 

@@ -8,7 +8,7 @@
 //             silence neither convicts a clock nor acquits it.
 // Ownership:  the caller owns the struct; no memory beyond it; both clocks are arguments.
 // Thread:     confined to the shard loop.
-// See:        dataplane/hlc/README.md; docs/internals/protocols/time.md "Skew";
+// See:        dataplane/hlc/README.md; docs/internals/protocols/clocks.md "Skew";
 //             Marzullo and Owicki, Maintaining the Time in a Distributed System (1983);
 //             tests/unit/dataplane/hlc/hlc_skew_test.c
 #pragma once

@@ -4,7 +4,7 @@
 //             time only follows the monotonic clock or moves to what a majority has reached.
 // Ownership:  the caller owns the struct; both clocks are arguments.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/time.md "Confirmed time"; tests/model/clocks.pml;
+// See:        docs/internals/protocols/clocks.md "Confirmed time"; tests/model/clocks.pml;
 //             tests/sim/confirmed_time_test.c
 #pragma once
 

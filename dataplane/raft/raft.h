@@ -12,7 +12,7 @@
 //             peer lags.
 // Thread:     confined to the shard loop.
 // See:        dataplane/raft/README.md; Ongaro, Consensus (2014), chapters 3, 4, 6, 9.6;
-//             docs/internals/protocols/time.md "The lease"; tests/unit/dataplane/raft
+//             docs/internals/protocols/leases.md "The lease"; tests/unit/dataplane/raft
 #pragma once
 
 #include "dataplane/base/err.h"

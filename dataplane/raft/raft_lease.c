@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Design note. The two ends of a lease (docs/internals/protocols/time.md, Leases).
+// Design note. The two ends of a lease (docs/internals/protocols/leases.md).
 //
 // Follower end: the promise. Acknowledging an append of term T while this node supports the
 // leader's node under epoch E promises that for as long as E is live here this replica neither

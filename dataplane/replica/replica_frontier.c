@@ -13,7 +13,7 @@
 #include "dataplane/replica/replica_internal.h"
 
 // A leader may serve and close only once an entry of its own term is applied
-// (docs/internals/protocols/time.md, Leases, last sentence). It pauses while its SPLIT is in the
+// (docs/internals/protocols/leases.md, rule 9). It pauses while its SPLIT is in the
 // log: other nodes may apply that first, and take writes for the right half.
 bool replica__ready(const struct replica *self) {
     if (MUTANT(SERVE_BEFORE_OWN_TERM)) { return raft_is_leader(self->raft); }

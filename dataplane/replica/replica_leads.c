@@ -13,7 +13,7 @@
 //
 // Neither delta nor chunk decides anything: it becomes RAFT_EVENT_LEADER_LOST with its sequence,
 // and raft ignores what was sent before the append that it fortified last
-// (docs/internals/protocols/time.md, Leases).
+// (docs/internals/protocols/leases.md).
 //
 // Besides a chunk names the frontier of each shard. Shards in use tell theirs every few
 // milliseconds (replica_share.c); for idle ones the round of the chunks is the only word, and

@@ -6,7 +6,7 @@
 // waits for one; every acknowledged write is applied and therefore below r. Only a read that names
 // its snapshot may lie above a write in flight, and is tried again then. r never exceeds the
 // committed ceiling. Leadership is checked AFTER the read ran (docs/internals/protocols/time.md,
-// Leases): a pause between check and answer can then not let a newer leader's write slip past.
+// rule 12): a pause between check and answer can then not let a newer leader's write slip past.
 //
 // At a closed timestamp nothing commits any more, whoever leads: no lease, no round, no lock.
 

@@ -4,7 +4,7 @@
 //             incarnation and a far later term, so no former member can speak to it.
 // Ownership:  as in replica_table.h.
 // Thread:     as in replica_table.h.
-// See:        docs/internals/protocols/replication.md "Recovery without a majority";
+// See:        docs/internals/protocols/recovery.md "Shard quorum loss";
 //             tests/sim/fleet_test.c
 #pragma once
 

@@ -3,7 +3,7 @@
 //
 // A turn works off the list of replicas that something happened to. Idle ones are reached by
 // nothing: their deadline is out of the heap,
-// and liveness comes from node-pair support (docs/internals/protocols/time.md, Leases). Rejected: a
+// and liveness comes from node-pair support (docs/internals/protocols/leases.md). Rejected: a
 // tick per replica, which is what makes 10 000 idle shards
 // expensive elsewhere.
 

@@ -4,7 +4,7 @@
 //             record stays until the shard's next recovery.
 // Ownership:  values.
 // Thread:     any.
-// See:        docs/internals/protocols/replication.md "Recovery without a majority";
+// See:        docs/internals/protocols/recovery.md "Shard quorum loss";
 //             tests/unit/controlplane/catalog/catalog_recover_test.c
 #pragma once
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Design note. Liveness is a property of a pair of nodes, not of a shard: one request and one
-// reply every interval serve all shards of both nodes (docs/internals/protocols/time.md, Leases).
+// reply every interval serve all shards of both nodes (docs/internals/protocols/leases.md).
 // The table is a plain array, since a cluster has at most SUPPORT_PEERS_MAX nodes and a scan over a
 // few cache lines beats any index.
 //
@@ -21,7 +21,7 @@
 // send time; within an epoch the latest send time wins, and a larger epoch replaces a smaller one.
 //
 // Durations. The granter chooses one for each grant, by the distance of the peer, and names it in
-// the reply. It is safe whatever was measured (docs/internals/protocols/time.md, step 8).
+// the reply. It is safe whatever was measured (docs/internals/protocols/leases.md, rule 8).
 #include "dataplane/support/support.h"
 
 #include "dataplane/base/assert.h"

@@ -5,11 +5,11 @@
 //             it lapses its epoch never returns; an epoch carries the granter's boot number, so
 //             epochs are unique across restarts; a new boot of a peer voids its grants. The holder
 //             counts from the send time of its request, for 0.8 of the duration
-//             (docs/internals/protocols/time.md, Leases). No grant lasts longer than the next boot
+//             (docs/internals/protocols/leases.md). No grant lasts longer than the next boot
 //             would be quiet.
 // Ownership:  the caller owns the struct; no memory beyond it.
 // Thread:     confined to the shard loop.
-// See:        dataplane/support/README.md; docs/internals/protocols/time.md "The lease";
+// See:        dataplane/support/README.md; docs/internals/protocols/leases.md "The lease";
 //             tests/unit/dataplane/support/support_test.c
 #pragma once
 

@@ -9,7 +9,7 @@
 // Thread:     an engine may be used by several threads (RocksDB is thread-safe, the simulator has
 //             one thread); a cursor or batch is confined to one.
 // See:        storage/engine/README.md; docs/internals/decisions/0001-one-column-family.md;
-//             docs/internals/architecture.md "One picture"; tests/unit/storage/engine
+//             docs/internals/architecture.md "Overview"; tests/unit/storage/engine
 #pragma once
 
 #include "dataplane/base/bytes.h"

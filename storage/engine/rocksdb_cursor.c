@@ -14,7 +14,7 @@
 // ignores range deletions tells it. So `plain` ignores them, and is all there is while the store
 // has none. Otherwise `merged` shows the rows and `plain` walks beside it, always first, and is
 // asked whether all on the way could be read
-// (docs/internals/decisions/0016-errors-at-the-border-of-files.md).
+// (docs/internals/decisions/0016-iterator-read-errors.md).
 //
 // On the cache alone a block that is missing is such an error, so there is no `merged` then. While
 // the store has range deletions, such a cursor says "not cached" to every seek.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Versions above a timestamp: what a read at that timestamp does not show, but may have to know of
-// (docs/internals/protocols/transactions.md, "Reads"). A walk over encoded keys with the scan
+// (docs/internals/protocols/snapshot-reads.md). A walk over encoded keys with the scan
 // cursor; of each key the newest versions come first, so it is over when the first one at or below
 // the timestamp comes.
 #include "dataplane/base/assert.h"

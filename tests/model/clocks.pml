@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Confirmed time on three nodes (docs/internals/protocols/time.md). Node 0's wall clock shows anything, and
+// Confirmed time on three nodes (docs/internals/protocols/clocks.md). Node 0's wall clock shows anything, and
 // steps at any moment. The others show true time. Nodes crash, boot, and hear any set of peers.
 // Measurement errors and the permitted lead are 0.
 #ifndef END

@@ -465,7 +465,7 @@ static bool has_others(const struct sim_checks *self, const struct raft_membersh
 }
 
 // A node whose disk hangs gives its leaderships away, or loses them with the support it no longer
-// asks for (docs/internals/protocols/time.md, Leases). The time in which it slept does not count,
+// asks for (docs/internals/protocols/leases.md). The time in which it slept does not count,
 // nor that in which nobody else could have led.
 static void check_disk(struct sim_checks *self, struct sim_node *node) {
     const struct sim_plan *plan = &self->world->plan;

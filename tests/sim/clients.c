@@ -560,7 +560,7 @@ static void random_step(struct sim_client *self) {
 }
 
 // A node whose clock was hours ahead stays ahead by its HLC, and is refused as a gateway until the
-// others have caught up (docs/internals/protocols/time.md, HLC): then another one must do. And a
+// others have caught up (docs/internals/protocols/clocks.md): then another one must do. And a
 // node whose disk hung leads nothing until it has done well for a while. And a gateway may still be
 // full (these have 64 places) of calls whose clients are gone, until their leader knows that it is
 // none (v5 seed 104732): it says that the call did not happen, and every client comes again then. A

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of confirmed time (docs/internals/protocols/time.md), on node cores that boot with
+// The rules of confirmed time (docs/internals/protocols/clocks.md), on node cores that boot with
 // wrong clocks.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/node_clock.h"

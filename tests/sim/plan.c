@@ -152,8 +152,8 @@ static void draw_faults(struct sim_plan *self, struct prng *prng) {
     self->replay_ppm = (uint32_t)prng_between(prng, 100, 20000);
     self->replay_ns_max = prng_between(prng, 100, prng_chance(prng, 1, 2) ? 2000 : 180000) * MS;
     self->turn_ns_max = prng_between(prng, 100, 20000) * 1000;
-    // Half the time the extremes that the leases allow for: 10 % (docs/internals/protocols/time.md,
-    // Leases).
+    // Half the time the extremes that the leases allow for: 10 %
+    // (docs/internals/protocols/leases.md).
     self->rate_ppm = prng_chance(prng, 1, 2) ? 95000 : (uint32_t)prng_between(prng, 1000, 50000);
     self->drift_ppm = (uint32_t)prng_between(prng, 0, 2000);
     // Two clocks may be apart by twice this: below the lead that is refused.

@@ -3,7 +3,7 @@
 // Invariants: looks at who waits for whom on all nodes, never at why; changes nothing.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
-// See:        docs/internals/protocols/transactions.md "Why it is right", 5;
+// See:        docs/internals/protocols/transactions.md "Correctness", 5;
 //             tests/sim/README.md "Checkers"
 #pragma once
 

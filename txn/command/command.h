@@ -176,7 +176,7 @@ void command_outcome_encode(struct codec_writer *w, const struct command_outcome
 NODISCARD enum status command_outcome_decode(struct codec_reader *r, struct command_outcome *out);
 
 // --- Reads ---
-// docs/internals/protocols/transactions.md "Reads". By value on the wire: append only.
+// docs/internals/protocols/snapshot-reads.md. By value on the wire: append only.
 enum command_consistency {
     COMMAND_STRONG,
     COMMAND_STRONG_READ_INDEX,
@@ -323,8 +323,8 @@ struct command_response {
     struct slice detail;       // text for a human when status is not OK
     struct slice payload;      // outcome, rows; OVERLOADED: empty, or u32 ms until the next try
     // Reads over several shards (command_snapshot): the leader's clock at first contact; and when
-    // not zero, the snapshot has to be raised to this (docs/internals/protocols/transactions.md
-    // "Reads"), and payload is empty.
+    // not zero, the snapshot has to be raised to this (docs/internals/protocols/snapshot-reads.md),
+    // and payload is empty.
     struct hlc_ts contact;
     struct hlc_ts uncertain;
     struct command_waits waits;  // at the replica, if that was long; from cluster version 5 on

@@ -3,7 +3,7 @@
 // Invariants: kinds travel by value: append only. Each kind has a row, or the build fails.
 // Ownership:  constants.
 // Thread:     any.
-// See:        docs/internals/architecture.md "A new read, layer by layer"
+// See:        docs/internals/request-paths.md "Adding a read RPC"
 #pragma once
 
 #include "dataplane/base/cluster_version.h"

@@ -5,7 +5,7 @@
 //             a value has one encoding.
 // Ownership:  views into the input; the value is appended to the caller's buffer.
 // Thread:     pure.
-// See:        docs/internals/protocols/transactions.md "Merge writes";
+// See:        docs/internals/protocols/merges.md;
 //             Shapiro et al., "A comprehensive study of Convergent and Commutative Replicated Data
 //             Types", INRIA RR-7506, 2011; tests/unit/txn/command/command_merge_test.c
 #pragma once

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads over several shards, at one snapshot r (docs/internals/protocols/transactions.md, "Reads").
+// Reads over several shards, at one snapshot r (docs/internals/protocols/snapshot-reads.md).
 //
 //   strong   ROWS at r = this gateway's clock; a shard that cannot exclude that something above r
 //            was acknowledged before names it, and all is read again at the largest such timestamp,

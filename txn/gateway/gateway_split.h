@@ -6,7 +6,7 @@
 // Ownership:  the arrays are the split's and live until the next split; slices are views into the
 //             commit and the map.
 // Thread:     confined to its owner.
-// See:        txn/gateway/README.md; docs/internals/protocols/transactions.md "Words";
+// See:        txn/gateway/README.md; docs/internals/protocols/transactions.md "Terms";
 //             tests/unit/txn/gateway/gateway_split_test.c
 #pragma once
 

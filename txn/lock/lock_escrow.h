@@ -3,7 +3,7 @@
 // Invariants: a verdict other than DEPENDS holds for every subset of the others, in every order.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/internals/protocols/transactions.md "Merge writes";
+// See:        docs/internals/protocols/merges.md;
 //             tests/unit/txn/lock/lock_escrow_test.c
 #pragma once
 

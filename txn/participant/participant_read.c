@@ -6,8 +6,8 @@
 // held after it ran. A read over several shards names its snapshot, `at`, and remembers this
 // leader's clock when it first asked, `contact`: what was prepared here up to then may have been
 // acknowledged before the read began, so a lock up to there is waited for, and a version above `at`
-// that was prepared by then makes the snapshot uncertain (docs/internals/protocols/transactions.md,
-// "Reads").
+// that was prepared by then makes the snapshot uncertain
+// (docs/internals/protocols/snapshot-reads.md).
 //
 // At any replica: at or below closed nothing more commits and nothing is prepared; the rows are the
 // answer. A replica that is a little behind waits for its closed timestamp, then sends the call to

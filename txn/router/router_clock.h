@@ -4,7 +4,7 @@
 // Invariants: one word a node, the latest; no single node moves the answer beyond what others said.
 // Ownership:  the caller owns the struct, which holds no memory.
 // Thread:     confined to its owner.
-// See:        docs/internals/protocols/time.md 20; decisions/0012;
+// See:        docs/internals/protocols/clocks.md 20; decisions/0012;
 //             tests/unit/txn/router/router_clock_test.c
 #pragma once
 

@@ -625,8 +625,7 @@ static void test_replica_many_transfers_do_not_push_the_clocks_ahead(void **stat
 
 // The leader steps down alone: its next list of leaderships misses the shard, which releases the
 // followers at
-// once instead of after the support duration (docs/internals/protocols/time.md, Leases: "absence
-// from the list is a release").
+// once instead of after the support duration (docs/internals/protocols/leases.md, rule 10).
 static void test_replica_absence_from_the_list_releases_the_followers(void **state) {
     struct world *world = *state;
     run(world, 1500);
