@@ -20,6 +20,7 @@ lightcone_cc_library(
         "mutant.c",
         "prng.c",
         "status.c",
+        "units.c",
         "utf8.c",
     ],
     hdrs = [
@@ -39,6 +40,7 @@ lightcone_cc_library(
         "status.h",
         "tables.h",
         "timers.h",
+        "units.h",
         "utf8.h",
     ],
     visibility = ["//visibility:public"],

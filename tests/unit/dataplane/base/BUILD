@@ -28,4 +28,5 @@ lightcone_cc_library(
     "mem_test",
     "prng_test",
     "status_test",
+    "units_test",
 ]]
