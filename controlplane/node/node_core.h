@@ -8,7 +8,7 @@
 // Ownership:  the core owns support, clock, table, router, gateway, catalogue and machines;
 //             engine, log and env are borrowed and outlive it.
 // Thread:     confined to the shard loop.
-// See:        api/node/README.md; docs/internals/architecture.md; tests/sim
+// See:        controlplane/node/README.md; docs/internals/architecture.md; tests/sim
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -3,7 +3,7 @@
 // Invariants: see node_core.h.
 // Ownership:  see node_core.h.
 // Thread:     confined to the shard loop.
-// See:        api/node/README.md
+// See:        controlplane/node/README.md
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -6,7 +6,7 @@
 // Ownership:  the caller owns the struct; no memory beyond it.
 // Thread:     confined to the shard loop. That is the point: whoever waits for a disk cannot tell
 //             that it hangs.
-// See:        api/node/README.md; docs/how-to/disks.md "Slow disks";
+// See:        controlplane/node/README.md; docs/how-to/disks.md "Slow disks";
 //             tests/unit/controlplane/node/node_watchdog_test.c
 #pragma once
 

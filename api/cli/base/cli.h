@@ -5,7 +5,7 @@
 //             request.
 // Ownership:  streams are borrowed; the rest belongs to cli_run.
 // Thread:     one, from start to end.
-// See:        api/cli/README.md; tests/unit/api/cli/cli_test.c
+// See:        api/cli/base/README.md; tests/unit/api/cli/cli_test.c
 #pragma once
 
 #include "api/cli/base/args.h"

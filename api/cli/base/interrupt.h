@@ -3,7 +3,7 @@
 // Invariants: a second signal ends the process.
 // Ownership:  one command at a time has the signals.
 // Thread:     the main thread.
-// See:        api/cli/README.md
+// See:        api/cli/base/README.md
 #pragma once
 
 #include <stdbool.h>

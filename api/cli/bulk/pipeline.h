@@ -6,7 +6,7 @@
 //             I4 a row is sent whether or not another one follows it.
 // Ownership:  rows and cuts are copied.
 // Thread:     the caller's one; a thread of the pipeline sends; replies come on the client's.
-// See:        api/cli/README.md "Import and export"; tests/unit/api/cli/pipeline_test.c
+// See:        api/cli/bulk/README.md; tests/unit/api/cli/pipeline_test.c
 #pragma once
 
 #include "api/cli/session/lifetime.h"

@@ -6,7 +6,7 @@
 //             signalled.
 // Ownership:  the caller owns the struct; dev_cluster_close releases the lock.
 // Thread:     one; commands that change something hold the lock of the directory.
-// See:        api/cli/README.md "The development cluster"; tests/unit/api/cli/dev_cluster_test.c
+// See:        api/cli/dev/README.md; tests/unit/api/cli/dev_cluster_test.c
 #pragma once
 
 #include "api/cli/dev/dev_process.h"

@@ -3,7 +3,7 @@
 // Invariants: no message shows anything of a file's contents.
 // Ownership:  a line lives during its visit.
 // Thread:     any.
-// See:        api/cli/README.md
+// See:        api/cli/formats/README.md
 #pragma once
 
 #include "dataplane/base/err.h"

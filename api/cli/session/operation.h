@@ -4,7 +4,7 @@
 //             so interrupting it leaves the operation as it is.
 // Ownership:  requests are borrowed.
 // Thread:     one.
-// See:        api/cli/README.md; docs/how-to/scaling.md "Add and remove nodes"
+// See:        api/cli/session/README.md; docs/how-to/scaling.md "Add and remove nodes"
 #pragma once
 
 #include "api/cli/session/shard_order.h"

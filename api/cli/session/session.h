@@ -5,7 +5,7 @@
 // Ownership:  a session owns its client; messages of the Admin service are the caller's until freed
 //             with their __free_unpacked.
 // Thread:     one; callbacks of requests run on the client's thread.
-// See:        api/client/lightcone.h; api/cli/README.md
+// See:        api/client/lightcone.h; api/cli/session/README.md
 #pragma once
 
 #include "api/cli/base/cli.h"

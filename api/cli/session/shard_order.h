@@ -5,7 +5,7 @@
 //             so interrupting it leaves the operation as it is.
 // Ownership:  lists are values; messages are the caller's until freed.
 // Thread:     one.
-// See:        api/cli/README.md; docs/how-to/placement.md "Moving replicas"
+// See:        api/cli/session/README.md; docs/how-to/placement.md "Moving replicas"
 #pragma once
 
 #include "api/cli/session/session.h"

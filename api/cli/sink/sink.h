@@ -4,7 +4,7 @@
 //             within about timeout_ms.
 // Ownership:  the sender owns the parcels, and destroys a sink when all have ended.
 // Thread:     the main thread.
-// See:        api/cli/README.md
+// See:        api/cli/sink/README.md
 #pragma once
 
 #include "api/client/lightcone_stream.h"
