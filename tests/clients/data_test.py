@@ -98,6 +98,7 @@ class DataTest(unittest.TestCase):
             got += [row.key for row in page.rows if row.key.endswith(b"-scan")]
         self.assertEqual(got, [key for key in keys if key != keys[3]])
 
+    # Regression: a client's `at` was treated as a snapshot that may be raised.
     def test_a_read_that_names_a_time_shows_that_time(self):
         keys = [b"\x02-at", b"\xf2-at"]  # two shards
         first = [self.put(key, b"old") for key in keys]

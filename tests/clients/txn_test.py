@@ -107,6 +107,7 @@ class TxnTest(unittest.TestCase):
         self.assertEqual(attempt([b"1"] * SHARDS, os.urandom(16)).result, pb.COMMIT_RESULT_COMMITTED)
         self.assertEqual({row.value for row in read_all(self.data[1], b"c").rows}, {b"2"})
 
+    # Regression: a prepare did not distinguish a violated bound from a type mismatch.
     def test_a_refusal_does_not_depend_on_the_shard_of_a_key(self):
         """"Sold out" is CONDITION_FAILED beside a key of the same shard and beside one of another."""
         def merge(kind, amount=0, **more):

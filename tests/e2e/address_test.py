@@ -41,6 +41,7 @@ class AddressTest(unittest.TestCase):
             wait(lambda node=node: wanted == {item.rpc_address for item in node.admin.NodeList(pb.NodeListRequest(), timeout=5).nodes},
                  15, f"the new addresses in the catalogue of node {node.number}")
 
+    # Regression: nodes that all changed their addresses at once never found each other.
     def test_all_move_at_once_with_one_valid_seed(self):
         cluster = self.founded()
         self.stop_all(cluster)
@@ -54,6 +55,7 @@ class AddressTest(unittest.TestCase):
         self.live_within(cluster, 5)
         cluster.wait_until_whole()
 
+    # Regression: a changed region was not registered in the catalog.
     def test_a_node_says_where_it_stands_now(self):
         """Region and zone are the configuration's, at each start, not those of the first one."""
         cluster = self.founded()

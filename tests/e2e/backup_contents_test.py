@@ -38,6 +38,7 @@ class ContentsTest(TopicCase):
     def committed(self, txn, key):
         return self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn, key=key), timeout=30).known
 
+    # Regression: a restored keyspace lacked its topics and pending messages.
     def test_messages_keep_their_ids_positions_and_topics(self):
         def outbox():
             topics = self.node().admin.TopicList(pb.TopicListRequest(keyspace=self.name), timeout=30).topics
@@ -93,6 +94,7 @@ class ContentsTest(TopicCase):
         for txn, job in sorted(jobs.items())[:len(done)]:
             self.assertEqual(self.committed(txn, job.effect.key), b"done-" + job.effect.key in results)
 
+    # Regression: a restored keyspace applied a retried commit again.
     def test_a_retried_commit_is_never_applied_twice(self):
         first, second, lost = (os.urandom(16) for _ in range(3))
         self.commit(count(b"a"), count(b"z"), txn_id=first)
@@ -124,6 +126,7 @@ class ContentsTest(TopicCase):
         self.assertEqual(lines[0], lines[1])
         self.assertEqual([payload for _, _, payload in sorted({(it["position"], it["id"], it["payload"]) for it in lines})], ["old", "new"])
 
+    # Regression: a restore stored rows outside their keyspace's regions.
     def test_rows_are_restored_only_into_their_regions(self):
         self.name = "regional"
         self.cli("keyspace", "create", self.name, "--regions", "region2", "--voters", 1, "--shards", 3)

@@ -85,6 +85,7 @@ class StoreCase(CommandCase):
         self.replace(self.saved / self.create()["id"] / "REMOVING", b"")
         self.assertEqual(self.create("--since last")["parent"], None)
 
+    # Regression: in a shared directory, `--since` and restore picked another cluster's backup.
     def test_clusters_keep_to_their_own_backups(self):
         other = self.enterContext(Cluster(1)).found().create(self.keyspace, 1, 1)
         put(other.nodes[0], self.keyspace, b"staging", b"1")
@@ -100,6 +101,7 @@ class StoreCase(CommandCase):
 
 
 class DirectoryTest(CommandCase):
+    # Regression: a backup to a URL was written to a local directory.
     def test_a_url_never_becomes_a_directory(self):
         self.environment["AWS_ENDPOINT_URL"] = f"http://{self.node.rpc}"
         for url, says in ((f"https://{self.node.rpc}/b", "unsupported URL"), ("s3:/b", "unsupported URL"), ("s3://b/../c", "expected s3"),
@@ -119,10 +121,12 @@ class DirectoryTest(CommandCase):
         self.environment.update(AWS_ENDPOINT_URL=f"https://127.0.0.1:{server.getsockname()[1]}", AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
         self.sh("no_proxy=127.0.0.1 lightcone backup list s3://bucket", code=1, says="AWS_CA_BUNDLE")
 
+    # Regression: backups were world-readable.
     def test_only_the_owner_can_read_a_backup(self):
         self.sh("umask 022; lightcone kv put $KS a 1; lightcone backup create $KS --to saved")
         self.assertEqual({path.stat().st_mode & 0o777 for path in self.folder.rglob("*")}, {0o600, 0o700})
 
+    # Regression: backups and exports failed on a file system that cannot sync a directory.
     def test_a_directory_that_cannot_be_synced_takes_a_backup(self):
         shim = b"int fsync(int fd) { struct stat s; fstat(fd, &s); errno = EINVAL; return -S_ISDIR(s.st_mode); }"
         self.sh("gcc -shared -fPIC -include errno.h -include sys/stat.h -o shim.so -x c -", shim)

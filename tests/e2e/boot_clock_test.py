@@ -41,6 +41,7 @@ class BootClockTest(unittest.TestCase):
         self.assertEqual(node.data_service.Commit(self.request, timeout=30).timestamp, self.committed)
         self.assertEqual(cli("kv", "get", "t", "price", "--at", str(self.committed), address=node.rpc).stdout.strip(), "10")
 
+    # Regression: one node that booted with its clock ahead expired keys, outcomes and history in the whole cluster.
     def test_a_node_that_boots_alone_and_ahead_expires_nothing(self):
         first, second, wrong = self.cluster.nodes
         boot(wrong, 2)
@@ -59,6 +60,7 @@ class BootClockTest(unittest.TestCase):
         put(wrong, "t", b"other", b"1")
         self.assert_nothing_expired(wrong)
 
+    # Regression: a node restarted without a quorum returned NOT_FOUND for a keyspace that its stored catalog lacked.
     def test_a_node_that_boots_alone_cannot_tell_that_a_keyspace_is_missing(self):
         alone = self.cluster.nodes[0]
         boot(alone, 0)
@@ -81,6 +83,7 @@ class BootClockTest(unittest.TestCase):
                     call()
                 self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
 
+    # Regression: the health verdict was only `degraded` while clocks in doubt blocked writes.
     def test_one_clock_against_one_stops_writes_until_one_is_trusted(self):
         right, _, wrong = self.cluster.nodes
         boot(wrong, 2)

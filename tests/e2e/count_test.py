@@ -42,6 +42,7 @@ class CountTest(unittest.TestCase):
             self.data[0].Count(pb.CountRequest(keyspace="rows", start=b"b", end=b"a"), timeout=30)
         self.assertEqual(refused.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
 
+    # Regression: a snapshot chosen by the caller was treated as uncertain.
     def test_a_time_between_prepare_and_commit_shows_the_state_before(self):
         self.cluster.create("between", shards=2, splits=[b"m"])
         keys, admin = [b"a", b"z"], self.cluster.nodes[0].admin

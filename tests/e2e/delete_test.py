@@ -14,6 +14,7 @@ from stubs import pb, rpc
 
 
 class SmallShardsTest(unittest.TestCase):
+    # Regression: an idle node kept the disk space of an erased keyspace whose shards were all small.
     def test_an_idle_node_frees_the_space_of_many_small_shards(self):
         cluster = self.enterContext(Cluster(1)).found().create("t", shards=8, replicas=1)
         (node,) = cluster.nodes

@@ -74,6 +74,7 @@ class SlowDiskTest(unittest.TestCase):
         self.assertNotIn("sick", self.states(slow))
         self.assertTrue(slow.alive)
 
+    # Regression: nodes whose disks were all slow kept exchanging leaderships and committed almost nothing.
     def test_disks_that_are_slow_together_keep_their_leaders_until_one_is_alone(self):
         cluster = self.cluster()
         last, witness = cluster.nodes[1], cluster.nodes[0]

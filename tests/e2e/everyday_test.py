@@ -26,6 +26,7 @@ class EverydayTest(CommandCase):
         self.sh("lightcone kv put $KS k --value-file -", b"two\nlines")
         self.assertEqual(self.sh("lightcone kv scan $KS", says="shown escaped"), b"k\ttwo\\nlines\n")
 
+    # Regression: a value that began with `-h` printed the help and exited with 0.
     def test_words_with_dashes(self):
         words = ["-5", "-hello", "-", "-----BEGIN KEY-----", "-- note", "-x=1"]
         self.sh("".join(f"lightcone kv put $KS '{word}' '{word}' --if-absent\n" for word in words) + "lightcone kv put $KS -- --help --help")
@@ -35,6 +36,7 @@ class EverydayTest(CommandCase):
         self.assertEqual(self.sh("lightcone kv incr $KS n -3"), b"-3\n")
         self.assertIn(b"--value-file", self.sh("lightcone kv put -h"))
 
+    # Regression: statements lost JSON quotes and everything after a quoted NUL.
     def test_statements_keep_their_data(self):
         pairs = {"a": '{"name":"Ada"}', "b": '[{"p": "C:\\\\t\\n", "n": 12345678901234567890}, "# x"]', "O'Brien": "it's", "Zürich": '5"'}
         for command in ("shell $KS", "txn run $KS -"):
@@ -48,6 +50,7 @@ class EverydayTest(CommandCase):
         self.sh("lightcone shell", b"kv import %s -\nid,v\np,inline\n" % self.keyspace.encode())
         self.assertEqual(self.rows()[b"p"], b"inline")
 
+    # Regression: the shell dropped typed non-ASCII characters.
     def test_letters_and_tabs_on_a_terminal(self):
         for locale in ("C", "C.UTF-8", "xx_XX.UTF-8"):
             terminal = Terminal({**self.environment, "TERM": "xterm", "LC_ALL": locale}, "shell", self.keyspace)
@@ -56,6 +59,7 @@ class EverydayTest(CommandCase):
             terminal.expect(b"committed")
             self.assertEqual(self.rows()[f"Müller/{locale}".encode()], "東\t京".encode())
 
+    # Regression: a reverse scan in liblightcone dropped the row at its start key.
     def test_a_range_is_the_same_in_every_command(self):
         keys = [b"a", b"l", b"m", b"m1", b"n", b"\xff\xff", b"\xff\xff1"]
         for bounds, wanted in (("--prefix m", keys[2:4]), ("--start l --end n", keys[1:4]), ("--end m", keys[:2]),
@@ -67,6 +71,7 @@ class EverydayTest(CommandCase):
                 self.assertEqual(int(self.sh("lightcone kv " + command % bounds).split()[0]), len(wanted))
             self.assertEqual(list(self.rows()), [key for key in keys if key not in wanted])
 
+    # Regression: `scan ... limit` in the shell stopped after the first full page.
     def test_large_ranges(self):
         self.sh("seq 100000 139999 | lightcone kv import $KS - --no-header")
         self.sh("lightcone kv scan $KS | head -1; lightcone kv export $KS | head -1; lightcone watch $KS --scan | head -1")

@@ -136,12 +136,14 @@ class FenceCase(unittest.TestCase):
         self.fence("FINISH", run=held.run)
         self.assertEqual(consumer.take()[0].effect.payload, b"thanks")
 
+    # Regression: a restored or swapped keyspace read as empty at earlier times, so a second undo emptied it.
     def test_no_history_after_a_restore_or_swap(self):
         self.command("backup", "restore", self.name, "--from", "live", "--at", self.past, "--into", self.name + "-copy")
         self.assert_no_history(self.name + "-copy")
         self.swap()
         self.assert_no_history(self.name)
 
+    # Regression: a re-created keyspace read as empty at times when its name had rows.
     def test_no_history_before_a_name_was_reused(self):
         self.command("keyspace", "delete", self.name)
         self.cluster.create(self.name, 2)
@@ -151,6 +153,7 @@ class FenceCase(unittest.TestCase):
         self.addCleanup(watch.cancel)
         self.assertEqual(next(change.value for page in watch for change in page.changes), b"new")
 
+    # Regression: a watch with `after` = 1 failed on a restored or swapped keyspace.
     def test_a_watch_from_the_beginning_and_other_reads_work_above_a_floor(self):
         rows = {b"%c%d" % (number % 256, number): bytes(1000) for number in range(3000)}
         self.data.Commit(pb.CommitRequest(keyspace=self.other, mutations=puts(b"overwritten")), timeout=20)
@@ -179,6 +182,8 @@ class FenceCase(unittest.TestCase):
         self.assert_fails("OK", lambda: seen.extend((it.key, it.value) for it in changes))
         self.assertTrue(sorted(seen) == sorted(rows.items()), f"{len(seen)} changes for {len(rows)} rows")
 
+    # Regression: a replaced or deleted keyspace still acknowledged commits.
+    # Regression: a swap dropped the topics.
     def test_a_swap_seals_the_old_keyspace_and_copies_topics(self):
         for topic in ("mail", "jobs"):
             self.command("outbox", "topics", "create", self.name, topic)

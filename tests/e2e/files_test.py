@@ -103,6 +103,7 @@ class ExportTest(CommandCase):
     def commit(self, mutations):
         self.node.data_service.Commit(pb.CommitRequest(keyspace=self.keyspace, mutations=mutations), timeout=30)
 
+    # Regression: an export lost the types of values.
     def test_every_type_and_key_comes_back(self):
         def merge(element):
             self.commit([pb.Mutation(merge=pb.Merge(key=b"%d" % it, type=it, **({"amount": 2 ** 60} if it < 3 else {"element": element})))
@@ -118,6 +119,7 @@ class ExportTest(CommandCase):
         merge(b"a")
         self.assertEqual(self.rows(), wanted)
 
+    # Regression: an export mixed rows from several snapshots.
     def test_one_snapshot_for_a_slow_reader(self):
         for i in range(60):
             put(self.node, self.keyspace, b"a%d" % i, b"x" * (1 << 20))
@@ -125,6 +127,7 @@ class ExportTest(CommandCase):
         last = self.sh("lightcone kv export $KS | { head -c 1; lightcone kv put $KS z new; cat; } | tail -n 1")
         self.assertEqual(json.loads(last), {"key": "z", "value": "old"})
 
+    # Regression: an export truncated its target file first.
     def test_only_a_whole_export_replaces_the_file(self):
         put(self.node, self.keyspace, b"k", b"v" * 100000)
         self.sh("echo yesterday >dump; chmod 640 dump; ln -s dump link")

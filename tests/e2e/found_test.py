@@ -25,6 +25,8 @@ class FoundTest(unittest.TestCase):
         timer.start()
         self.addCleanup(timer.join)
 
+    # Regression: a keyspace silently got one replica while the initial members were still joining.
+    # Regression: `cluster init` bootstrapped a single node while its seeds were starting.
     def test_init_waits_for_its_node_and_the_seeds(self):
         one, two, three = nodes = self.nodes()
         one.config.write_text(one.config.read_text().replace(f"- {one.peer}", f"- {one.peer.replace('127.0.0.1', 'localhost')}"))
@@ -50,6 +52,7 @@ class FoundTest(unittest.TestCase):
         self.start_late(three, 0.3)
         self.assertIn("3 replicas", cli("keyspace", "create", "c", address=one.rpc).stdout)
 
+    # Regression: `cluster init` bootstrapped a second cluster although its seeds belonged to one.
     def test_no_second_cluster_beside_one_without_a_majority(self):
         with Cluster() as cluster:
             one, two, three = cluster.found().nodes

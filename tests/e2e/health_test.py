@@ -18,6 +18,7 @@ def status(node):
 
 
 class HealthTest(unittest.TestCase):
+    # Regression: health and liveness relied on connections and the catalog instead of received messages.
     def test_a_frozen_node_then_a_lost_majority(self):
         with Cluster() as cluster:
             one, two, three = cluster.found().create("t", 1).nodes

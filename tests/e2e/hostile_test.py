@@ -306,6 +306,7 @@ class HostileTest(unittest.TestCase):
 
 
 class CatalogueTest(unittest.TestCase):
+    # Regression: the catalog could outgrow the message that carries it.
     def test_a_catalogue_that_no_message_holds_is_refused(self):
         """Legal keyspaces whose borders together are longer than a message between nodes."""
         with Cluster(2) as cluster:

@@ -36,6 +36,7 @@ class KeyspaceCase(unittest.TestCase):
 
 
 class KeyspaceTest(KeyspaceCase):
+    # Regression: the first rows could be stored outside `--regions`, and a crash could leave the keyspace without its policy.
     def test_the_first_row_stays_in_its_regions(self):
         self.command("keyspace create resident --shards 8 --regions region1,region2,region3")
         self.assertEqual(len(self.holders("resident") & {self.ids[4]}), 0)
@@ -50,6 +51,7 @@ class KeyspaceTest(KeyspaceCase):
         self.assertIn("1 of 3 replicas", self.command("keyspace create small --shards 2 --regions region2").stderr)
         self.assertEqual(self.holders("small"), {self.ids[2]})
 
+    # Regression: `--wait` ignored `--leaders`, and hung on a mistyped region.
     def test_wait_fails_on_a_mistyped_region(self):
         for line in ("create astray --leaders mars", "alter astray --leaders any --regions mars", "alter astray --regions region1,mars"):
             done = self.command(f"--quiet keyspace {line} --wait", check=False)
@@ -105,6 +107,7 @@ class KeyspaceTest(KeyspaceCase):
 
 
 class FaultTest(KeyspaceCase):
+    # Regression: `keyspace create` placed shards on a node that was down.
     def test_a_creation_needs_no_move_and_avoids_a_node_that_is_down(self):
         self.command("cluster settings repair=off balance=off")
         self.command("keyspace create before --regions region4")
@@ -120,6 +123,7 @@ class FaultTest(KeyspaceCase):
 
 
 class FullDiskTest(KeyspaceCase):
+    # Regression: `keyspace create` and manual moves used bad disks without a warning.
     def test_commands_name_a_full_disk(self):
         node, full = self.cluster.nodes[3], self.ids[4]
         if shutil.disk_usage(node.data).free >> 20 >= RESERVE_MB_MAX:

@@ -149,6 +149,7 @@ class LockTest(CommandCase):
         self.assertEqual([runs(pid) for pid in family], [False] * 3)
         self.assertEqual(self.row().value, b"f" * 32)
 
+    # Regression: a lock stayed held after its keyspace was deleted or replaced, and releasing it reported no loss.
     def test_a_lock_is_lost_with_its_keyspace(self):
         for ttl, number in (("9s", None), ("1h", signal.SIGTERM)):  # noticed by a renewal, and by the release
             self.renew()

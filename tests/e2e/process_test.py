@@ -94,6 +94,7 @@ class ProcessTest(unittest.TestCase):
         self.assertIn("at most 100 files may be open", done.stderr)
         self.assertFalse((self.path / "data").exists())
 
+    # Regression: gRPC closed its port when accept ran out of file descriptors.
     def test_more_clients_than_descriptors_cost_connections_not_the_node(self):
         process = self.start(preexec_fn=limited((256, 256)))
         self.found()
@@ -117,6 +118,7 @@ class ProcessTest(unittest.TestCase):
 
     # --- standard files
 
+    # Regression: data files reused the descriptors of closed standard streams.
     def test_closed_standard_files_never_become_data(self):
         closed = subprocess.Popen(["/bin/sh", "-c", 'exec "$0" --config "$1" 0<&- 1>&- 2>&-', LIGHTCONED, str(self.config)])
         self.addCleanup(closed.wait)

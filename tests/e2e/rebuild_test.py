@@ -155,6 +155,7 @@ class RebuildTest(unittest.TestCase):
         """Nodes 1 and 2 have each given the other up. Node 1 asks its seeds because a new peer is down."""
         self.check_former_peer(at_new_address=False)
 
+    # Regression: a former peer at the address of a new node stopped the survivor of a recovery.
     def test_a_former_peer_at_the_address_of_a_new_node(self):
         self.check_former_peer(at_new_address=True)
 

@@ -49,6 +49,7 @@ class LoadedCase(TopicCase):
 
 
 class SplitTest(LoadedCase):
+    # Regression: a shard with steady cross-shard transactions never split, because the pause was shorter than a round trip.
     def test_a_shard_splits_at_the_first_request(self):
         call = self.cluster.nodes[0].admin.ShardSplit.future(pb.ShardSplitRequest(shard=self.shards()[0].id, key=b"a/000020"), timeout=30)
         refusal = call.details() if call.code() == grpc.StatusCode.ABORTED else None

@@ -205,6 +205,7 @@ class SurvivalTest(ReplaceCase):
         past = self.node.data_service.Read.future(pb.ReadRequest(keyspace=self.name + "-old", keys=[b"same"], at=good), timeout=60)
         self.assertEqual(past.code(), grpc.StatusCode.OUT_OF_RANGE)
 
+    # Regression: an undo to a time before the keyspace existed emptied it.
     def test_an_undo_can_be_repeated_and_undone(self):
         times = [self.txn(f"put a {number}") for number in range(3)]
         previous = self.undo(times[1])["previous"]
@@ -214,6 +215,7 @@ class SurvivalTest(ReplaceCase):
         self.refused("backup restore KS --from live --at -1h --into KS --replace", "had no rows")
         self.assertEqual((self.values(), self.ask("pin list KS")["pins"]), ({b"2": 1}, []))
 
+    # Regression: `restore --replace` dropped topics, pending messages, policy and outcomes, and hid its deletes from watches.
     def test_policy_outbox_outcomes_and_watches_survive(self):
         self.command("keyspace alter KS --regions region1")
         self.command("outbox topics create KS mail")
@@ -232,6 +234,7 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual((self.commit(payment, txn_id=txn_id), self.values()), (paid, {b"100": 1}))
         self.assertEqual(self.keyspaces()[self.name]["policy"]["regions"], "region1")
 
+    # Regression: undoing an in-place restore brought the rows back but left their messages dead-lettered.
     def test_undoing_an_undo_requeues_its_dead_letters(self):
         self.command("outbox topics create KS mail")
         first, second, _ = (self.txn(f"put {key} 1", f"emit mail {key} {key}") for key in "azb")
@@ -239,6 +242,7 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual(self.undo(second)["requeued"], 1)
         self.assertEqual((set(self.effects()), set(self.effects(dead=True))), ({b"a", b"z"}, {b"b"}))
 
+    # Regression: an in-place restore from an old backup shortened the retention, which discarded history.
     def test_the_retention_never_shrinks(self):
         self.command("backup create KS --to DIR")
         for retention, expected in ("30d", 30 * 24), ("forever", 0), ("1h", 4):
@@ -266,6 +270,7 @@ class SurvivalTest(ReplaceCase):
         self.refused("backup restore KS --from live --at 2099-01-01T00:00:00Z --into KS --replace", "is in the future: the cluster's time")
         self.assertEqual(self.ask("pin list KS")["pins"], [])
 
+    # Regression: `restore --replace` returned a lock to a former owner, or gave it two holders.
     def test_locks_are_not_rolled_back(self):
         def hold(key):
             holder = self.start(f"lock KS {key} --ttl 1h")
@@ -289,6 +294,7 @@ class SurvivalTest(ReplaceCase):
         self.undo(good, "--swap")
         self.assertEqual(list(self.rows()), [b"data"])
 
+    # Regression: a restored keyspace, and the copy of the replaced rows, held the locks of former owners.
     def test_no_copy_revives_a_lock(self):
         self.start("lock KS early --ttl 1h").stdout.readline()
         good = self.txn(f"put token {'f' * 32} ttl 1h")
@@ -300,6 +306,7 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual([list(self.rows(it)) for it in ("", "-new", "-old")], [[b"early", b"late", b"token"], [b"token"], [b"token"]])
         self.assertEqual(result["locks"], 1)
 
+    # Regression: `restore --from live` accepted a time before the source existed, and refused a time when it was empty.
     def test_an_empty_past_is_restored_only_if_the_keyspace_existed(self):
         self.undo("now")
         _, emptied, _ = (self.txn(statement) for statement in ("put z 1", "delete z", "put a 2"))
@@ -368,6 +375,7 @@ class InterruptionTest(ReplaceCase):
         self.assertEqual(self.command(line + " --resume", check=False).stderr, "")
         self.assertEqual(self.values(), {b"good": 1, b"later": 1})
 
+    # Regression: `restore --at -1h --resume` started a second restore at a later time.
     def test_a_relative_time_resumes_at_the_original_one(self):
         for step in "fill", "write":
             self.setUp()
@@ -471,6 +479,7 @@ class ResumeTest(ReplaceCase):
         self.command("backup restore --into KS --resume")
         self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
 
+    # Regression: `restore --resume` with a relative time left its first staging keyspace behind.
     def test_a_relative_time_keeps_its_backup(self):
         self.txn("put a0 good", "put z-last good")
         self.command("backup create KS --to DIR")
@@ -482,6 +491,7 @@ class ResumeTest(ReplaceCase):
         self.command(line + " --resume")
         self.check_end(True)
 
+    # Regression: `restore --resume` with `--until latest` left its first staging keyspace behind.
     def test_latest_keeps_its_time_while_the_log_grows(self):
         def save(value):
             at = self.txn(f"put a0 {value}", f"put z-last {value}")
@@ -500,6 +510,7 @@ class ResumeTest(ReplaceCase):
         self.command("backup create KS --to DIR")
         self.assertIn("no log continues", self.command("backup restore DIR --until latest --into KS-new").stderr)
 
+    # Regression: `kv scan`, `export` and `checksum` ignored `--timeout`.
     def test_a_scan_at_a_fence_times_out(self):
         self.kill_at(self.spoil(), "decide")
         for verb in "scan", "export", "checksum":
@@ -508,6 +519,7 @@ class ResumeTest(ReplaceCase):
 
 
 class BackupWarningTest(ReplaceCase):
+    # Regression: a backup waited at a fence without saying why.
     def test_a_backup_at_a_fence_says_why_it_waits(self):
         self.kill_at(self.spoil(), "decide")
         for source in "KS", "--all":
@@ -525,6 +537,8 @@ class BackupWarningTest(ReplaceCase):
 
 
 class KilledAllTest(ReplaceCase):
+    # Regression: `restore --all --resume` reported success after an interrupted `--replace`, and skipped the remaining keyspaces.
+    # Regression: a killed `restore --all` lost the undo timestamps in its output buffer.
     def test_undo_times_are_printed_and_resume_needs_replace(self):
         line = "backup restore DIR --all"
         for finished in 0, 1:
@@ -546,6 +560,7 @@ class KilledAllTest(ReplaceCase):
 
 
 class ResumeAllTest(ReplaceCase):
+    # Regression: `restore --all --replace --resume` repeated a finished restore over later writes.
     def test_finished_keyspaces_keep_later_writes(self):
         def write(value):
             for name in others:
@@ -589,6 +604,7 @@ class NodeFaultTest(ReplaceCase):
             self.interrupt(step, "--resume", self.restart_all)
         self.interrupt("write", "--abort", self.restart_all)
 
+    # Regression: backups and restores waited silently at a lost shard, and errors suggested a stale keyspace or an impossible `--resume`.
     def test_a_swap_replaces_a_keyspace_with_a_lost_shard(self):
         self.name += "-single"
         self.cluster.create(self.name, 0, 1, splits=[b"h", b"p"])

@@ -43,6 +43,7 @@ class RestoreTest(unittest.TestCase):
         put(cluster.nodes[0], "t", b"after", b"v", timeout=20)
         self.assertEqual(get(cluster.nodes[1], "t", b"before"), b"kept")
 
+    # Regression: a stale copy of a data directory took part in elections.
     def test_a_copy_of_an_earlier_boot(self):
         cluster, node = self.founded()
         node.stop()

@@ -89,6 +89,7 @@ class ShellTest(unittest.TestCase):
         self.assertIn(b"c", err)
         self.assertEqual(get(self.cluster.nodes[0], "t", b"c"), b"1")
 
+    # Regression: an interrupt between two lines canceled the next line.
     def test_on_a_terminal(self):
         terminal = Terminal(self.environment, "shell", "t")
         self.addCleanup(lambda: terminal.close())

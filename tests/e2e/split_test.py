@@ -154,6 +154,7 @@ class SplitTest(unittest.TestCase):
         for key in load.keys[0]:
             self.assertGreaterEqual(int(get(self.cluster.nodes[0], self.name, key.name, timeout=30)), key.floor)
 
+    # Regression: after a split, every commit of a running import needed two phases.
     def test_an_import_follows_a_split_with_commits_of_one_shard(self):
         shard = self.keyspace()
         with subprocess.Popen([LIGHTCONE, "--address", self.cluster.addresses, "kv", "import", self.name, "-"],

@@ -91,6 +91,7 @@ class StartTest(unittest.TestCase):
 
     # --- addresses
 
+    # Regression: a node that failed to start freed memory that its event loop still used.
     def test_a_port_in_use_is_named(self):
         for name in ("peer", "client"):
             with self.subTest(name), socket.socket() as taken:
@@ -99,6 +100,7 @@ class StartTest(unittest.TestCase):
                 address = f"127.0.0.1:{taken.getsockname()[1]}"
                 self.refused(self.config(**{name: address}), address)
 
+    # Regression: the client port listened beyond loopback without `insecure`.
     def test_an_address_beyond_loopback_needs_to_be_wanted(self):
         for name in ("peer", "client"):
             with self.subTest(name):
@@ -275,6 +277,7 @@ class StoreTest(unittest.TestCase):
                     self.refused(store)
                     self.setUp()
 
+    # Regression: an initialized node replaced a missing store with an empty one.
     def test_a_store_that_is_missing_is_no_new_store(self):
         for store in ("log", "data"):
             with self.subTest(store=store):
@@ -284,6 +287,7 @@ class StoreTest(unittest.TestCase):
 
 
 class DevTest(unittest.TestCase):
+    # Regression: `lightconed dev` reported readiness before it was registered in the catalog.
     def test_a_node_without_configuration_is_usable_at_once_and_leaves_nothing(self):
         with tempfile.TemporaryDirectory(prefix="lightcone-dev-test-") as base:
             began = time.monotonic()

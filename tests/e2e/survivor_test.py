@@ -24,6 +24,7 @@ def is_flushed(node):
 
 
 class SurvivorTest(unittest.TestCase):
+    # Regression: the last node of three served no reads after a restart, because only a leader raised its closed timestamp.
     def test_the_export_is_the_same_after_a_restart_and_days_later(self):
         self.check_export(Node.stop)
 

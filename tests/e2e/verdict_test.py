@@ -82,6 +82,7 @@ class VerdictTest(unittest.TestCase):
         node.start()
         wait(lambda: is_ready(node), 60, "the restart")
 
+    # Regression: a node with a full disk kept its leaderships and refused commits although a quorum had space.
     def test_a_full_node_leads_nothing_and_adds_to_no_margin(self):
         one, _, three = self.begin()
         self.command("keyspace alter t --leaders region3")
@@ -100,12 +101,14 @@ class VerdictTest(unittest.TestCase):
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
         self.assertRegex(self.command("node show 3").stdout, r"space +[\d.]+ .iB free, reserve .*\nwrites +refused")
 
+    # Regression: the health verdict was only `degraded` when a quorum had full disks.
     def test_full_disks_count_towards_no_quorum(self):
         _, two, three = self.begin()
         self.fill_disk(two)
         self.fill_disk(three)
         self.expect("unavailable", disk="3 shards without disk space")
 
+    # Regression: the health verdict was `unavailable` when a deleted keyspace had no leader.
     def test_a_deleted_keyspace_causes_no_outage(self):
         _, _, three = self.begin()
         self.command("keyspace create gone --regions region3 --voters 1")
@@ -113,6 +116,7 @@ class VerdictTest(unittest.TestCase):
         three.kill()
         self.expect("degraded", leaders="1 shard of deleted keyspaces")
 
+    # Regression: `cluster status --check` passed with a full disk.
     def test_a_single_node_is_healthy_until_its_disk_fills(self):
         node, = self.begin(1)
         self.assertRegex(self.command("cluster status").stdout, r"notice +3 shards under-replicated: 16, 17, 18\n")
@@ -121,6 +125,7 @@ class VerdictTest(unittest.TestCase):
         self.fill_disk(node)
         self.expect("unavailable", disk="3 shards without disk space")
 
+    # Regression: `cluster status --check` passed with missing replicas or a violated policy.
     def test_policies_lost_copies_and_lost_regions(self):
         _, two, three = self.begin()
         self.command("keyspace alter t --regions europe")
@@ -135,6 +140,7 @@ class VerdictTest(unittest.TestCase):
         two.kill()
         self.expect("unavailable", leaders="3 shards without a leader: 1, 17, 18")
 
+    # Regression: a decommissioned node stayed in the metrics as a peer that is down.
     def test_the_last_node_of_a_region_is_decommissioned(self):
         nodes = self.begin()
         one, _, three = nodes
@@ -157,6 +163,7 @@ class VerdictTest(unittest.TestCase):
         wait(lambda: not any('peer="3"' in name for name in series(one)), 60, "metrics without node 3")
         self.assertIn('peer_up{peer="2"}', series(one))
 
+    # Regression: `node list` did not show a quarantine.
     def test_a_wrong_clock_and_cluster_time_that_is_ahead(self):
         nodes = self.begin()
 
@@ -176,6 +183,7 @@ class VerdictTest(unittest.TestCase):
         until, = re.findall(r"until (\S+ \S+) UTC", " ".join(self.expect("degraded", cluster_time="nothing expires until")))
         self.assertAlmostEqual(datetime.datetime.fromisoformat(until + "Z").timestamp(), time.time() + 3600, delta=600)
 
+    # Regression: `cluster status --check` passed for two seconds after nodes froze.
     def test_the_first_check_after_a_freeze_fails(self):
         _, two, three = self.begin()
         three.pause()
@@ -185,6 +193,7 @@ class VerdictTest(unittest.TestCase):
         shown = json.loads(done.stdout)
         self.assertEqual((done.returncode, shown["health"], shown["away"]), (1, "unavailable", [2, 3]))
 
+    # Regression: the health verdict was `unavailable` during a leadership transfer.
     def test_a_leader_transfer_between_regions_is_no_outage(self):
         cluster = self.enterContext(cluster_apart(100))
         cli("cluster", "settings", "leaders=off", address=cluster.addresses)
@@ -212,6 +221,7 @@ class VerdictTest(unittest.TestCase):
         wait(lambda: not try_put(one, b"a"), 60, "a failed write")
         self.expect("unavailable", leaders="without a leader: .*16")
 
+    # Regression: a wrong clock hid the node's slow disk, which then counted toward safety margins.
     def test_a_wrong_clock_hides_no_slow_disk(self):
         one, _, three = self.begin(slow_disks=True)
         three.admin.DevClock(pb.DevClockRequest(offset_ms=3600000), timeout=30)
@@ -264,6 +274,7 @@ class VerdictTest(unittest.TestCase):
             return sum(traffic["read_buckets"]), sum(traffic["commit_buckets"]), traffic["failed"]
         wait(lambda: counts() == (3, 1, 0), 30, "three reads, a commit and no failure")
 
+    # Regression: `cluster status --check` passed with an expired certificate.
     def test_a_certificate_expires(self):
         node = self.begin(kind=SecureCluster)[2]
         install(self.cluster.pki.node("n3", days=(-1, 8 / DAY)), tls_dir(node))

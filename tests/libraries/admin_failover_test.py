@@ -28,6 +28,7 @@ class AdminTest(JobCase):
             cli(*words, address=f"{first.address},{second.address}")
             self.assertEqual((first.calls[method], second.calls[method]), (0, 1), method)
 
+    # Regression: the CLI resent an admin change to the next address after a lost response, so it could apply twice.
     def test_a_change_whose_answer_is_lost_is_not_sent_again(self):
         for method, words in self.changes().items():
             relays = [self.relay(), self.relay()]

@@ -172,6 +172,7 @@ class OwnClusterTest(JobCase):
     def setUp(self):
         self.name = "bench"
 
+    # Regression: clients of a distant node kept dialing the other nodes.
     def test_distance_causes_no_failover(self):
         self.cluster = self.enterContext(cluster_apart(50))
         for language in ("c", "cli", "python", "javascript"):
@@ -204,6 +205,7 @@ class OwnClusterTest(JobCase):
             job.process.stdin.close()
         self.assertEqual([job.process.wait(30) for job in jobs], [0] * len(jobs))
 
+    # Regression: a Node.js process did not exit while its TLS handshake with a frozen node was pending.
     def test_clients_fail_over_and_exit(self):
         self.cluster = self.enterContext(Cluster()).found().create(self.name, shards=1)
         self.check_failover_and_exit()

@@ -483,6 +483,7 @@ static void expect_torn(struct command_restore run, enum fence_goal last_step) {
     assert_int_equal(read_all((struct command_snapshot){0}).status, STATUS_UNAVAILABLE);
 }
 
+// Regression: after an unsafe recovery, a resume or abort could reopen a partial restore.
 static void test_a_survivor_lacks_the_writes(void **state) {
     for (uint32_t i = 0; i < 3; i++) {
         (void)setup(state);

@@ -248,6 +248,7 @@ static bool a_learner_has_the_new_log(void) {
 
 // Goal: the survivor answers a second plan just before it carries out the first. Its new learner
 // then seems to lack a majority, and must not be recovered too (RECOVER_STALE_ANSWER).
+// Regression: a second recovery used a stale reply, chose a learner, and made two leaders.
 static void test_recovery_refuses_an_outdated_answer(void **state) {
     (void)state;
     fleet_stop(fleet, 5);

@@ -515,6 +515,7 @@ class UpgradeTest(RollingCase):
                 self.assertEqual(get(node, "some", b"a"), b"good")
                 cli(*"outbox show some mail".split(), address=node.rpc)
 
+    # Regression: below cluster version 11, a keyspace with `--regions` could only be restored with `--ignore-policy`.
     def test_a_restore_waits_for_its_regions_below_version_11(self):
         with begin([FORMER[10].daemon()] * 3) as cluster:
             node = cluster.found().create("some", 3, replicas=1).nodes[0]

@@ -108,6 +108,7 @@ static void *live_on(void *unused) {
 
 // Goal: a process whose first thread is gone has not ended while another one lives: it may still
 // hold its locks.
+// Regression: `dev kill` returned as soon as the first thread of the process had exited.
 static void test_dev_process_lives_as_long_as_its_last_thread(void **state) {
     struct fixture *f = *state;
     const pid_t pid = fork();

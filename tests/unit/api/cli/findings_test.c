@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+// Regression: `cluster status` repeated the warning about cluster time.
 static void test_findings_name_cluster_time_once_with_the_latest_time(void **state) {
     (void)state;
     json_t *list = json_array();

@@ -127,6 +127,7 @@ static void test_pipeline_follows_a_split_and_keeps_the_order(void **state) {
     pipeline_destroy(pipeline);
 }
 
+// Regression: an import retried a row only when another row followed.
 static void test_pipeline_repeats_under_one_id_while_the_caller_is_quiet(void **state) {
     (void)state;
     struct pipeline *pipeline = make("AU", 100, 60000);
@@ -158,6 +159,7 @@ static void test_pipeline_stops_at_the_wrong_row(void **state) {
 }
 
 // Goal: refusals of later attempts do not make a lost answer an abort.
+// Regression: a row was reported as not written when only its last attempt was refused.
 static void test_pipeline_gives_up_with_what_is_known(void **state) {
     (void)state;
     struct pipeline *pipeline = make("AUUUUU", 100, 350);

@@ -127,6 +127,7 @@ static void test_client_reads_must_stand(void **state) {
 }
 
 // Goal: an outcome that nobody knows is settled, and then the commit cannot happen any more.
+// Regression: an id settled as aborted looked like a node shutdown, and was retried.
 static void test_client_settles(void **state) {
     struct world *world = *state;
     struct lc_reply reply;

@@ -182,6 +182,7 @@ static void test_place_a_near_node_that_fails(void **state) {
 
 // Goal: a leader that has moved is asked where it is now, though somebody still answers at its old
 // address.
+// Regression: a client kept using a node's old address.
 static void test_place_of_a_leader_that_moved(void **state) {
     struct world *world = *state;
     open_two(world, 0);
@@ -203,6 +204,7 @@ static void test_place_of_a_leader_that_moved(void **state) {
 }
 
 // Node 1 holds a read until its deadline, and meanwhile the client learns that node 2 leads.
+// Regression: after a renewal timeout, a client avoided the new leader and lost its lock.
 static void test_place_a_slow_node_gets_no_retries_and_its_successor_no_blame(void **state) {
     struct world *world = *state;
     open_two(world, 1);

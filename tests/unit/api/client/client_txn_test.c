@@ -433,6 +433,7 @@ static void test_client_txn_run_knows_when_to_stop(void **state) {
 
 // Goal: out of time, the last reason is told, and that nothing happened: also by a try that the
 // deadline cut short.
+// Regression: a timeout in the last attempt hid the conflicts of earlier attempts.
 static void test_client_txn_run_out_of_time(void **state) {
     struct world *world = *state;
     struct lc_reply reply;

@@ -38,6 +38,7 @@ static uint32_t count_idle_probes(struct lc_liveness *node) {
     return count;
 }
 
+// Regression: calls waited for a frozen node until the deadline, and then chose it again.
 static void test_liveness_a_silent_node_is_left_until_it_answers(void **state) {
     (void)state;
     struct lc_liveness node = {0};
@@ -81,6 +82,7 @@ static void test_liveness_one_long_freeze_does_not_hide_the_next(void **state) {
     assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
 }
 
+// Regression: each freeze made a client slower to detect the next one.
 static void test_liveness_repeated_freezes_do_not_raise_the_timeout(void **state) {
     (void)state;
     struct lc_liveness node = {0};

@@ -401,6 +401,7 @@ static void test_batch_large_replies_are_bounded(void **state) {
 }
 
 // Goal: many small answers are as much as a few large ones. One message may ask for 64 MiB.
+// Regression: small replies were not counted against the stream's buffer.
 static void test_batch_many_small_replies_are_bounded(void **state) {
     struct world *world = *state;
     struct replies *replies = mem_alloc(sizeof(*replies));

@@ -236,6 +236,7 @@ static void *ask_until_stopped(void *arg) {
 
 // Goal: a call that was accepted by one queue while the server ended in another meets no queue that
 // is shut down.
+// Regression: at shutdown with several pollers, an accepted call hit a closed queue.
 static void test_poller_stops_under_load(void **state) {
     (void)state;
     for (uint32_t round = 0; round < ROUNDS; round++) {

@@ -295,6 +295,7 @@ static void test_catalog_cancel_too_late(void **state) {
 
 // Goal: an operation that a cancel crossed, so that it waits for a node that is gone for good, can
 // be cancelled again: the shard stays with the voters that it has, never with fewer.
+// Regression: a move could not be canceled once a voter was added, and hung on a lost node.
 static void test_catalog_cancel_after_the_voters_changed(void **state) {
     struct catalog *catalog = *state;
     struct catalog_place_shard place = place_move(catalog, 2);
@@ -400,6 +401,7 @@ static void test_catalog_shard_commands_survive_noise(void **state) {
 
 // Goal: a shard can have more members than fit into a list of targets. A cancel then keeps all
 // voters, or is refused if the configuration is joint.
+// Regression: canceling a move overflowed the target list with more than nine members.
 static void test_catalog_cancel_with_more_members_than_targets(void **state) {
     (void)state;
     struct catalog *catalog = kit_cluster(SHARD_MEMBERS_MAX);

@@ -250,6 +250,7 @@ static bool all_hold_the_catalog(const struct node *self) {
 
 // Goal: no node counts as holding the raised version before it goes by it, so a request that
 // follows the answer to an upgrade may use what the version brings.
+// Regression: `cluster upgrade` returned before the nodes had persisted the new version.
 static void test_node_holds_a_raised_version_once_it_is_durable(void **state) {
     struct world *self = *state;
     struct node *slow = &self->nodes[1];

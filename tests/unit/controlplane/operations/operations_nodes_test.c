@@ -228,6 +228,7 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
     world_destroy(world);
 }
 
+// Regression: full or slow voters counted as healthy, so a drain could stop all writes.
 static void test_operations_drain_does_not_count_on_a_bad_disk(void **state) {
     (void)state;
     struct world *world = settled("aaa", 3);

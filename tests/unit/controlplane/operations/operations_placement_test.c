@@ -227,6 +227,7 @@ static void test_operations_switches_stop_each_part(void **state) {
 }
 
 // A late report can leave a shard with more members than one order holds. Only repair drops them.
+// Regression: rebalancing overflowed the target list with more than nine members.
 static void test_operations_balance_skips_a_shard_with_too_many_members(void **state) {
     (void)state;
     struct world *world = world_create("a");
@@ -276,6 +277,7 @@ static struct world *world_with_policy(const char *first, const char *later,
     return world;
 }
 
+// Regression: the cooldown after a move hid a violated survival goal and delayed its fix.
 static void test_operations_restore_survival_when_a_region_returns(void **state) {
     (void)state;
     static const enum catalog_survive goals[] = {CATALOG_SURVIVE_REGION, CATALOG_SURVIVE_AUTO};
@@ -336,6 +338,7 @@ static void test_operations_auto_goal_counts_only_allowed_regions(void **state) 
     world_destroy(world);
 }
 
+// Regression: each repair restarted the cooldown.
 static void test_operations_repair_does_not_renew_a_rest(void **state) {
     (void)state;
     struct world *world = world_with_policy("aac", "aa", (struct catalog_policy){.leaders = "c"});
@@ -367,6 +370,7 @@ static void test_operations_restore_survival_before_other_policy_moves(void **st
     world_destroy(world);
 }
 
+// Regression: a mistyped region was accepted silently and stopped all repairs.
 static void test_operations_repair_in_place_under_an_unknown_region(void **state) {
     (void)state;
     struct world *world = world_with_policy("aaa", "bca", (struct catalog_policy){.allowed = "x"});
@@ -396,6 +400,7 @@ static enum catalog_survive goal_missed_by_catalogue(const struct world *world) 
     return audit.catalog;
 }
 
+// Regression: a catalog quorum in one region went unreported, and its repair waited 30 s.
 static void test_operations_report_and_repair_an_exposed_catalogue(void **state) {
     (void)state;
     struct world *world =
@@ -411,6 +416,7 @@ static void test_operations_report_and_repair_an_exposed_catalogue(void **state)
     world_destroy(world);
 }
 
+// Regression: the catalog's group could grow until one region held its quorum.
 static void test_operations_catalogue_grows_only_if_it_still_survives(void **state) {
     (void)state;
     struct world *world = world_with_policy("abc", "aa", (struct catalog_policy){0});
@@ -422,6 +428,7 @@ static void test_operations_catalogue_grows_only_if_it_still_survives(void **sta
     world_destroy(world);
 }
 
+// Regression: a repair could prefer a slow disk to a healthy one.
 static void test_operations_repair_prefers_a_healthy_disk(void **state) {
     (void)state;
     struct world *world = world_with_policy("aab", "ba", (struct catalog_policy){.leaders = "b"});
@@ -435,6 +442,7 @@ static void test_operations_repair_prefers_a_healthy_disk(void **state) {
     world_destroy(world);
 }
 
+// Regression: `keyspace show` reported "ok" without a quorum.
 static void test_operations_report_unfit_voters_and_a_lost_quorum(void **state) {
     (void)state;
     struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});

@@ -210,6 +210,7 @@ static void test_skew_without_a_majority_nobody_is_isolated(void **state) {
 }
 
 // The witnesses fall silent: that makes the clock no better. It is over when they agree with it.
+// Regression: a quarantined node resumed coordinating once it was partitioned.
 static void test_skew_quarantine_outlasts_silence(void **state) {
     (void)state;
     struct world w;
@@ -238,6 +239,7 @@ static void test_skew_quarantine_outlasts_silence(void **state) {
 }
 
 // The first answer contradicts this clock: which of the two is right, only the third can tell.
+// Regression: one peer's reply was enough to confirm a clock step.
 static void test_skew_one_witness_settles_nothing(void **state) {
     (void)state;
     struct world w;
@@ -341,6 +343,7 @@ static void test_skew_slow_peers_are_no_witnesses(void **state) {
 
 // Goal: nodes that are known to be far away are witnesses all the same, as far as distance lets
 // them see: healthy clocks are synced, and a wrong one is found.
+// Regression: clocks measured over a long round trip were ignored.
 static void test_skew_far_peers_are_witnesses(void **state) {
     (void)state;
     const uint64_t ways_us[] = {75 * MS, 100 * MS, 150 * MS, 250 * MS};

@@ -119,6 +119,7 @@ static void test_hlc_observe_accepts_what_is_already_reached(void **state) {
     assert_true(hlc_equal(clock.last, token));
 }
 
+// Regression: clients could advance the HLC faster than real time, by 16 us per call.
 static void test_hlc_small_leads_do_not_outrun_time(void **state) {
     (void)state;
     struct hlc_clock clock = clock_new();
@@ -143,6 +144,7 @@ static void test_hlc_lag_admits_peers_and_delays_clients(void **state) {
 
 // Goal: clocks that stand far above their walls, because all have adopted what was decided there,
 // go on hearing each other; one that is far ahead of those is refused still.
+// Regression: a peer's timestamp was compared only with the wall clock.
 static void test_hlc_observe_far_above_the_wall(void **state) {
     (void)state;
     const uint64_t far_us = WALL + UINT64_C(3600000000);

@@ -146,6 +146,7 @@ static void freeze_and_go_on(struct job *job) {
 
 // Goal: an idle thread that gets no processor, as one of low priority on a busy machine, holds up
 // neither the loop nor a job. A signal's handler stands for that.
+// Regression: submitting a job blocked the loop on an idle low-priority thread.
 static void test_jobs_pass_an_idle_thread_that_does_not_run(void **state) {
     (void)state;
     static struct counted counted = {

@@ -185,6 +185,8 @@ static void test_log_long_flood_gets_fewer_lines_until_it_ends(void **state) {
 // --- Readers that sleep ---
 
 // Goal: lines are lost, not time; the reader gets whole lines, and hears how many are missing.
+// Regression: logging blocked on a terminal that could not be reopened.
+// Regression: a full socket or terminal tore a log line.
 static void test_log_full_descriptor_drops_and_tells(void **state) {
     struct scene *self = *state;
     const int flags = fcntl(self->writer, F_GETFL);

@@ -65,6 +65,7 @@ static uint32_t expected_ms(uint32_t way_ms) {
 static const uint32_t WAYS[] = {1, 35, 100, 150, 250};
 enum { WAY_COUNT = sizeof(WAYS) / sizeof(WAYS[0]) };
 
+// Regression: election timeouts were shorter than two round trips between regions.
 static void test_raft_far_voters_elect_within_two_round_trips(void **state) {
     (void)state;
     for (size_t i = 0; i < WAY_COUNT; i++) {
@@ -131,6 +132,7 @@ static void test_raft_five_regions_elect_though_links_work_one_way(void **state)
 
 // The former leader has the longest log, is heard, and hears nobody. After its restart it knows no
 // distances, so it asks for pre-votes several times within each round trip of the others.
+// Regression: a replica with the longest log that could only send disrupted all elections.
 static void test_raft_far_voters_elect_despite_a_deaf_rival(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -153,6 +155,7 @@ static void test_raft_far_voters_elect_despite_a_deaf_rival(void **state) {
     }
 }
 
+// Regression: repeated transfers to a voter that could only send blocked writes for 10 s.
 static void test_raft_voter_that_cannot_receive_is_not_ready_to_lead(void **state) {
     (void)state;
     for (size_t i = 0; i < WAY_COUNT; i++) {
@@ -173,6 +176,7 @@ static void test_raft_voter_that_cannot_receive_is_not_ready_to_lead(void **stat
 
 // Entries under way are no lost entries: each crosses each link once, though answers take longer
 // than the leader's patience in one rack.
+// Regression: slow replies were treated as lost, so entries were sent many times.
 static void test_raft_far_followers_get_each_entry_once(void **state) {
     (void)state;
     for (size_t i = 0; i < WAY_COUNT; i++) {
@@ -213,6 +217,7 @@ static void test_raft_far_followers_get_what_was_lost_again(void **state) {
 // A process that stood still seems to be a second away. If it falls silent then, it is asked as
 // often as one that was near: the driver sleeps until the instant that it was told, though the peer
 // may be back long before.
+// Regression: the interval between probes of an unresponsive follower grew to 32 s.
 static void test_raft_silent_follower_is_asked_as_often_wherever_it_is(void **state) {
     (void)state;
     struct world *w = make_world(3, 5);
@@ -230,6 +235,7 @@ static void test_raft_silent_follower_is_asked_as_often_wherever_it_is(void **st
 }
 
 // Under load, a distant follower always has a round trip's worth of entries to acknowledge.
+// Regression: entries in flight counted as lag, which blocked splits, transfers and moves.
 static void test_raft_entries_in_flight_to_a_far_follower_are_not_lag(void **state) {
     (void)state;
     for (uint32_t way_ms = 0; way_ms <= 100; way_ms += 100) {

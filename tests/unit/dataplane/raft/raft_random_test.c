@@ -447,6 +447,9 @@ static void run(uint64_t seed) {
     world_destroy(w);
 }
 
+// Regression: a sole voter led while a promise from its previous boot was still valid.
+// Regression: entries were acknowledged before the log after a snapshot was durable.
+// Regression: a leader that had left the group kept changing its membership.
 static void test_raft_random_histories_stay_safe_and_heal(void **state) {
     (void)state;
     for (uint64_t seed = first_seed; seed <= last_seed; seed++) {

@@ -48,6 +48,7 @@ static void propose_unsynced(struct cluster *cluster, struct write *out) {
     cluster_run(cluster, 10);
 }
 
+// Regression: a follower's ack of a later entry made a slow sync look like replication.
 static void test_each_proposal_of_a_turn_has_its_own_cause(void **state) {
     (void)state;
     struct cluster *cluster = cluster_create(1, CLUSTER_NODES);

@@ -148,6 +148,7 @@ static void test_replica_brake_slows_an_import_evenly(void **state) {
 
 // Sends 25 MiB/s round eight shards on three nodes, each commit after the one before. The debt
 // rests where the share is 1. In second 70, node 2 gets five of the shards, from two.
+// Regression: a node that gained leaders kept its low admission rate and slowed an import.
 static void test_replica_brake_keeps_the_rate_when_leaders_move(void **state) {
     (void)state;
     static const uint32_t leaders[2][8] = {{0, 1, 2, 0, 1, 2, 0, 1}, {2, 1, 2, 0, 2, 2, 0, 2}};

@@ -293,6 +293,7 @@ static void test_digest_walk_ends_on_a_full_disk(void **state) {
 }
 
 // A view of the store keeps all files that compactions replace meanwhile.
+// Regression: a digest pinned replaced files for minutes; deleting them stalled the disk.
 static void test_digest_walk_ends_when_writes_outrun_it(void **state) {
     (void)state;
     struct world *world = make(3);
@@ -403,6 +404,7 @@ static void test_digest_passes_over_while_a_walk_goes_on(void **state) {
 }
 
 // Goal: what is asked for in ten seconds is what the rate allows, not what the interval would.
+// Regression: all digests shared one due time and were proposed every 10 ms.
 static void test_digest_is_paced(void **state) {
     (void)state;
     struct world *world = start_paced(3, 16 << 10);  // the least that a shard costs: one a second

@@ -182,6 +182,7 @@ static void test_members_keep_a_majority_alive(void **state) {
     assert_true(plan.decision.propose);
 }
 
+// Regression: a move to a live but damaged quorum left the shard without a leader forever.
 static void test_members_keep_a_majority_whole(void **state) {
     (void)state;
     struct plan plan;
@@ -226,6 +227,7 @@ static void test_members_leaving_leader_transfers_first(void **state) {
     assert_true(plan.decision.propose);
 }
 
+// Regression: a leader kept choosing a successor that ignored it, blocking writes for 10 s.
 static void test_members_leaving_leader_asks_each_fit_voter_once(void **state) {
     (void)state;
     struct plan plan;
@@ -243,6 +245,7 @@ static void test_members_leaving_leader_asks_each_fit_voter_once(void **state) {
 }
 
 // Goal: no able voter is given up for an impaired one, but a majority of those can be replaced.
+// Regression: voters with a full or slow disk counted toward the safety margin.
 static void test_members_impaired_voters_add_no_margin(void **state) {
     (void)state;
     struct plan plan;

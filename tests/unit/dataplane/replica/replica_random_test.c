@@ -185,6 +185,7 @@ static void run_seed(uint64_t seed) {
     world_destroy(world);
 }
 
+// Regression: a crash during a replica's removal left a log without its state.
 static void test_random_schedules_end_with_equal_replicas(void **state) {
     (void)state;
     for (uint64_t seed = first_seed; seed <= last_seed; seed++) {

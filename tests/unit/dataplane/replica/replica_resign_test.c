@@ -89,6 +89,7 @@ static void test_replica_resign_offer_that_is_not_taken_ends_in_a_step_down(void
     assert_int_equal(cluster_led(cluster, 2) + cluster_led(cluster, 3), SHARDS);
 }
 
+// Regression: another reason to resign cleared the flag for an unhealthy disk.
 static void test_replica_resign_sick_table_neither_asks_nor_leads(void **state) {
     struct cluster *cluster = *state;
     struct cluster_node *node = &cluster->nodes[0];

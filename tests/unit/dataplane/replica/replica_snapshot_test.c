@@ -123,6 +123,7 @@ static void test_snapshot_waits_for_a_flush_that_began_after_it(void **state) {
 
 // The receiver crashes after n further turns of the clock, for each n, and with either outcome of
 // what was written and not told.
+// Regression: a resent header started a second snapshot transfer.
 static void test_snapshot_receiver_crashes_at_each_step(void **state) {
     (void)state;
     for (uint32_t n = 0; n < 120; n++) {
@@ -270,6 +271,7 @@ static void test_snapshot_to_a_peer_that_went_away_is_given_up(void **state) {
 
 // The receiver stands still for a second again and again, so that its support lapses each time: the
 // transfer goes on where it stopped.
+// Regression: a snapshot made the receiver's liveness lease lapse, and then started over.
 static void test_snapshot_goes_on_after_each_lapse_of_support(void **state) {
     struct world *world = *state;
     world->chunk_pad = 300 << 10;
@@ -346,6 +348,7 @@ static bool delay_third(struct world *world, const struct world_letter *letter) 
 }
 
 // The first replies of support come too late to be held, and later ones bring no new epoch.
+// Regression: an idle leader never probed a replica whose first lease arrived expired.
 static void test_snapshot_heals_a_damaged_log_after_late_support(void **state) {
     struct world *world = *state;
     world_puts(world, 10);
@@ -491,6 +494,7 @@ static uint32_t hollow_count(struct world *world) {
 }
 
 // Two of five come back together: the second one keeps its old state until the first one is whole.
+// Regression: two voters discarded their state for snapshots at the same time.
 static void test_snapshot_never_leaves_two_voters_hollow(void **state) {
     (void)state;
     mark_reset_all();
@@ -625,6 +629,7 @@ static void test_snapshot_successor_of_a_removed_replica_begins_empty(void **sta
 
 // Whose log is it? Its hard state cannot be read, so no incarnation may go on with it, and none may
 // take it for the remains of an older one: it may hold what a quorum needs.
+// Regression: a log without a hard state was mistaken for an older replica's leftovers.
 static void test_snapshot_anonymous_log_is_neither_used_nor_wiped(void **state) {
     (void)state;
     struct world *world = world_create(4, 3, 22);
@@ -646,6 +651,7 @@ static void test_snapshot_anonymous_log_is_neither_used_nor_wiped(void **state) 
 
 // What an older incarnation had received by half is not held against one that has heard of a term,
 // and of nothing else, before the crash.
+// Regression: a removed replica's partial snapshot made its successor await a snapshot.
 static void test_snapshot_half_a_state_of_a_removed_replica_is_wiped(void **state) {
     (void)state;
     mark_reset_all();

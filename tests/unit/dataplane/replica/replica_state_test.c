@@ -41,6 +41,7 @@ static void take_snapshot_in(struct world *world, uint32_t more) {
 // Goal: what a removed replica had closed is not closed for its successor. The crash brings back
 // the whole state of the one that was removed, with the base of the snapshot it once took in,
 // beside a log that is empty and has heard of a term.
+// Regression: a wiped state kept its closed timestamp, and served an empty shard.
 static void test_state_of_a_removed_replica_closes_nothing_for_its_successor(void **state) {
     (void)state;
     mark_reset_all();

@@ -604,8 +604,7 @@ static void test_replica_transfer_moves_leadership(void **state) {
 }
 
 // Each new leader starts its clock at the ceiling: that must not push the clocks a window ahead
-// each time
-// (docs/BUGS.md, 4), or peers refuse them in the end.
+// each time, or peers refuse them in the end.
 static void test_replica_many_transfers_do_not_push_the_clocks_ahead(void **state) {
     struct world *world = *state;
     run(world, 500);

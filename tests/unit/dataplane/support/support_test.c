@@ -52,6 +52,7 @@ static uint64_t exchange(struct support *a, struct support *b, uint64_t now_ns) 
 }
 
 // With a round trip of 750 ms, each grant is held for only 50 of the 100 ms until the next one.
+// Regression: short gaps between leases looked like dead peers and blocked member changes.
 static void test_support_peer_is_answering_in_the_gaps_of_its_support(void **state) {
     (void)state;
     struct support a;
@@ -308,6 +309,7 @@ static void test_support_boot_quiet_lasts_one_duration(void **state) {
 // After the machine was suspended nothing counts that was agreed before: neither what a peer
 // granted, nor its answer to an earlier request. And this node votes for nobody for a duration,
 // because what it granted may have lasted longer than its clock says.
+// Regression: leases were timed by a clock that stops while the machine is suspended.
 static void test_support_of_a_machine_that_slept_is_void(void **state) {
     (void)state;
     struct support a;

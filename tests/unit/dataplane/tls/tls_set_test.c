@@ -28,6 +28,7 @@ static void use_openssl_and_exit(void *ctx) {
 }
 
 // Goal: a gRPC thread that starts a handshake while the program exits does not crash it.
+// Regression: OpenSSL freed its locks at exit while a gRPC thread still used them.
 static void test_tls_stays_usable_while_the_program_exits(void **state) {
     (void)state;
     assert_int_equal(death_of(use_openssl_and_exit, NULL).exit_status, USABLE);

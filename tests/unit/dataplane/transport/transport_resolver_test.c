@@ -54,6 +54,7 @@ static void name_of(const struct mesh *mesh, uint32_t place, char out[TRANSPORT_
 
 // Goal: of a name with two addresses the second one is reached, though the resolver always gives
 // the same order; and after the peer was away it is reached again.
+// Regression: only the first address of a host name was dialed.
 static void test_transport_each_address_of_a_name_is_tried(void **state) {
     (void)state;
     struct mesh mesh;
@@ -147,6 +148,7 @@ static void resolve_never(void *ctx, const struct transport_address *address,
 }
 
 // Goal: the loop ends while a name server that does not answer is still being asked.
+// Regression: shutdown waited for an unresponsive name server.
 static void test_transport_end_does_not_wait_for_the_resolver(void **state) {
     (void)state;
     struct dead_server server = {0};

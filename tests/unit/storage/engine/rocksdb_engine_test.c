@@ -502,6 +502,7 @@ static int count_tables(const char *path) {
 
 // Goal: the loop's cursor is often the last user of a compaction's inputs, and deleting a gigabyte
 // takes a second.
+// Regression: the last cursor to use compacted files deleted them on the shard loop.
 static void test_rocksdb_cursor_leaves_the_deleting_of_files_to_another_thread(void **state) {
     struct fixture *f = *state;
     struct engine *engine = must_open(f, f->path, ROCKSDB_ENGINE_DATA);

@@ -141,6 +141,7 @@ static bool reports_the_free_space(struct fixture *f) {
 
 // Goal: `data` refuses with NO_SPACE, keeps and serves what it took, and takes more as soon as
 // there is room, without being opened anew.
+// Regression: after a full disk, RocksDB reported a running flush as finished.
 static void test_rocksdb_data_comes_back_when_there_is_room(void **state) {
     struct fixture *f = *state;
     if (f == NULL) { skip(); }

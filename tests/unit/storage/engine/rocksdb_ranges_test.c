@@ -188,6 +188,7 @@ static void assert_damage_is_told(struct fixture *f, enum rocksdb_engine_use use
 }
 
 // Goal: the first block of any file of a level is damaged: no scan ends well.
+// Regression: RocksDB dropped a read error at the boundary between two files.
 static void test_rocksdb_cursor_damaged_first_block_of_a_file_is_told(void **state) {
     struct fixture *f = *state;
     make_store(f, ROCKSDB_ENGINE_DATA);

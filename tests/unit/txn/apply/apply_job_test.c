@@ -131,6 +131,7 @@ static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
     job_abandon(apply_middle_start(f.apply, ONE, NULL, NULL));
 }
 
+// Regression: the loop read every file's index to size shards, and lost its leaderships.
 static void test_recent_size_is_that_of_a_job_for_the_present_range(void **state) {
     (void)state;
     const struct shard_id two = {2};

@@ -234,6 +234,7 @@ static void test_apply_merges_share_a_key_and_one_entry(void **state) {
 
 // Hundreds in flight on one counter, resolved the last first: every one changes all above it. What
 // the store has is looked up once a turn, and each version is written once.
+// Regression: each late merge read and rewrote all versions above it.
 static void test_apply_merges_resolved_backwards_over_turns(void **state) {
     (void)state;
     enum { MERGES = 60, A_TURN = 15 };
@@ -258,6 +259,7 @@ static void test_apply_merges_resolved_backwards_over_turns(void **state) {
 
 // Whoever is forgotten was committed in the same turn: to find its record the batch is written in
 // the middle of the entry's preparations, and what the merges had gathered lies in the store then.
+// Regression: a lookup wrote the batch while merges were pending, and lost an increment.
 static void test_apply_merge_beside_one_that_is_forgotten(void **state) {
     (void)state;
     const struct command_merge one = {.type = COMMAND_MERGE_COUNTER, .amount = 1};

@@ -45,6 +45,7 @@ static struct apply_result commit(uint64_t id, const struct op *ops, bool named)
 
 // Goal: a client that keeps its writes in a map repeats them in another order. It is the same
 // request.
+// Regression: retries were compared by their bytes instead of their operations.
 static void test_apply_repeat_in_another_order_gets_the_first_outcome(void **state) {
     (void)state;
     struct apply_result result = commit(1, OPS(PUT("a", "1"), PUT("b", "2"), PUT("c", "3")), true);
@@ -147,6 +148,7 @@ static struct hlc_ts committed(const struct part *part) {
 
 // Goal: a participant that is not the home notices another request under the id, whether it comes
 // to this shard alone, begins here or comes here as well. The same request gets its outcome.
+// Regression: only the home shard knew which request had committed under an id.
 static void test_apply_participant_knows_the_request(void **state) {
     (void)state;
     const struct hlc_ts at = committed(&(struct part){1, 10, 1, 3, true});

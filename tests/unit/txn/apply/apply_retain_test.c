@@ -496,6 +496,7 @@ static void test_a_shard_that_splits_under_its_sweep_keeps_its_expiries(void **s
 }
 
 // Goal: a node that falls silent flushes no more, so its last flush has to count for every shard.
+// Regression: a shard that became due behind others was not swept until the next flush.
 static void test_a_shard_that_falls_due_while_others_wait_is_swept(void **state) {
     (void)state;
     (void)frontier(&f, run(&f, OPS(PUT("a", "1"), PUT("x", "1"))));

@@ -349,6 +349,7 @@ static void run_step(struct fixture *f, const struct step *step) {
     lock_table_check(apply_locks(f->apply, shard));
 }
 
+// Regression: an id that occurred twice in one entry wrote the batch in mid-entry.
 static void test_apply_txn_any_grouping_gives_the_same(void **state) {
     (void)state;
     mark_reset_all();

@@ -572,6 +572,7 @@ static void test_apply_records_are_dropped_behind_the_horizon(void **state) {
 
 // Another participant had resolved, forgotten and dropped it when a probe from before came there:
 // whoever probed takes it for aborted.
+// Regression: a late probe got ABORTED from a shard that had dropped its committed record.
 static void test_apply_abort_of_what_committed_long_ago_changes_nothing(void **state) {
     (void)state;
     apply_set_kept(f.apply, 1000);
@@ -589,6 +590,7 @@ static void test_apply_abort_of_what_committed_long_ago_changes_nothing(void **s
 }
 
 // Nobody said FORGET, so the record outlives the outcome: a repeat is told by the record.
+// Regression: retries were refused forever if the outcome expired before its record.
 static void test_apply_repeat_after_the_outcome_has_aged(void **state) {
     (void)state;
     apply_set_kept(f.apply, 1000);

@@ -105,6 +105,7 @@ static void test_admission_and_decoding_refuse_the_same(void **state) {
     assert_int_equal(command_commit_verify(slice_make(whole.data, whole.size - 1)), STATUS_CORRUPT);
 }
 
+// Regression: a version 1 commit retried under a new default TTL was refused as different.
 static void test_only_a_default_is_left_out_of_what_names_a_request(void **state) {
     (void)state;
     for (uint32_t count = 1; count <= 2; count++) {

@@ -220,6 +220,7 @@ static void test_command_attempts_are_ordered(void **state) {
 }
 
 // Goal: no resolution has a shard keep an outcome that does not decode.
+// Regression: the index of a failed condition was stored without a range check.
 static void test_resolution_names_a_condition_that_a_commit_can_have(void **state) {
     (void)state;
     for (uint32_t place = COMMAND_OPS_MAX - 1; place <= COMMAND_OPS_MAX; place++) {

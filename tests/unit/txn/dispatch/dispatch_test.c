@@ -495,6 +495,7 @@ static void test_a_page_of_effects_waits_for_a_prepared_emit(void **state) {
     buf_deinit(&value);
 }
 
+// Regression: the timeout of a subscription ignored round-trip times.
 static void test_a_subscription_waits_longer_for_distant_nodes(void **state) {
     (void)state;
     world->far_ns = 800000000;

@@ -86,6 +86,7 @@ static void test_settle_goes_to_the_shard_when_no_other_knows(void **state) {
 }
 
 // Goal: what committed is never called aborted.
+// Regression: a shard that had never seen an id settled it as aborted.
 static void test_settle_tells_what_committed_elsewhere(void **state) {
     struct fixture *f = *state;
     settle(f);

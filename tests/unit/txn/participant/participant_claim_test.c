@@ -239,6 +239,7 @@ static void test_lease_keeps_writers_for_a_while_only(void **state) {
     world_call_deinit(&call);
 }
 
+// Regression: the wait for a key locked for update ignored round-trip times.
 static void test_a_prepare_waits_longer_for_a_distant_holder(void **state) {
     (void)state;
     const struct world_part part = {9, 9, hlc_from_wall(1700000000000000), KEY("b"),

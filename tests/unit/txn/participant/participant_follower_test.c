@@ -113,6 +113,7 @@ static bool lose_requests_to_3(struct world *self, const struct world_letter *le
 
 // One that hears nothing costs a call half of its time at most, and not each call: the gateway
 // remembers, also when calls end sooner than an attempt.
+// Regression: a gateway forgot between calls that a replica was unresponsive.
 static void test_follower_that_hears_nothing_is_passed_by(void **state) {
     (void)state;
     (void)put(KEY("a"), SLICE_LITERAL("1"));
@@ -230,6 +231,7 @@ static bool lose_raft(struct world *self, const struct world_letter *letter) {
 }
 
 // Goal: on a shard that was idle, a bounded read awaits no round of the log, which may take long.
+// Regression: a bounded read of an idle shard replicated a new ceiling first.
 static void test_follower_bounded_read_of_an_idle_shard_is_a_strong_one(void **state) {
     (void)state;
     (void)put(KEY("a"), SLICE_LITERAL("1"));

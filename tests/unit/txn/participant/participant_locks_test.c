@@ -708,6 +708,7 @@ static void test_locks_a_waiter_has_its_holder_recovered(void **state) {
     world_call_deinit(&read);
 }
 
+// Regression: the leader's wait limit was reported as the caller's deadline.
 static void test_locks_asking_for_an_outcome_finds_it(void **state) {
     (void)state;
     struct world_part part = {.id = 1,

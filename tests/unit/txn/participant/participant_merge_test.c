@@ -152,6 +152,7 @@ static void race(struct command_merge first, bool commits, struct command_merge 
     expect(waiter, status);
 }
 
+// Regression: a bounded counter refused a withdrawal after the deposit was acknowledged.
 static void test_merge_withdrawal_waits_for_a_prepared_deposit(void **state) {
     (void)state;
     race(add(100), false, withdraw(30), STATUS_CONDITION_FAILED);
@@ -159,6 +160,7 @@ static void test_merge_withdrawal_waits_for_a_prepared_deposit(void **state) {
     expect_stored("70");
 }
 
+// Regression: a withdrawal was refused because of another one that later aborted.
 static void test_merge_withdrawal_waits_for_a_prepared_withdrawal(void **state) {
     (void)state;
     expect(commit(add(100)), STATUS_OK);
@@ -168,6 +170,7 @@ static void test_merge_withdrawal_waits_for_a_prepared_withdrawal(void **state) 
 }
 
 // The prepared withdrawal may commit at a later timestamp, where its bound must still hold.
+// Regression: a merge could commit ahead of a prepared one and violate its bound.
 static void test_merge_respects_a_prepared_bound(void **state) {
     (void)state;
     expect(commit(add(100)), STATUS_OK);
@@ -175,6 +178,7 @@ static void test_merge_respects_a_prepared_bound(void **state) {
     expect_stored("-10");
 }
 
+// Regression: an acknowledged merge was lost when a concurrent one hit the 64-bit limit.
 static void test_merge_overflow_waits(void **state) {
     (void)state;
     expect(commit(add(INT64_MAX - 10)), STATUS_OK);
@@ -184,6 +188,7 @@ static void test_merge_overflow_waits(void **state) {
     expect_stored("9223372036854775807");
 }
 
+// Regression: merges of two types on an absent key were both acknowledged; one was lost.
 static void test_merge_another_type_waits(void **state) {
     (void)state;
     race(insert("x"), false, add(1), STATUS_OK);
@@ -210,6 +215,7 @@ static void fill_set(void) {
     buf_deinit(&set);
 }
 
+// Regression: an acknowledged merge was lost when a concurrent one filled the set.
 static void test_merge_full_set_drops_nothing(void **state) {
     (void)state;
     fill_set();

@@ -69,6 +69,7 @@ static void test_clock_of_one_moves_no_majority(void **state) {
 
 // Goal: a node that joins after all clocks were ahead serves at once. It holds no replica, so no
 // entry has told it.
+// Regression: a node without replicas could not adopt timestamps ahead of its wall clock.
 static void test_clock_of_a_majority_is_followed(void **state) {
     (void)state;
     for (uint32_t i = 1; i <= WORLD_REPLICAS; i++) {
@@ -140,6 +141,7 @@ static bool lose_first_request(struct world *self, const struct world_letter *le
 
 // Goal: a request that lay about for longer than clocks may differ is refused for its timestamp,
 // and sent again: no clock is wrong, and the caller hears nothing of it.
+// Regression: a prepare that had waited for a second failed the clock check.
 static void test_clock_of_an_old_request_is_no_reason_to_fail(void **state) {
     (void)state;
     struct world_call call;

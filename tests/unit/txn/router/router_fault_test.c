@@ -204,6 +204,7 @@ static void test_router_refusals_do_not_settle_a_lost_attempt(void **state) {
 
 // Calls whose time is shorter than an attempt, and so few that the leader's silence is a new one
 // each time: what sent a call to a dead leader does not send the next one there.
+// Regression: a gateway forgot between calls that a leader was unresponsive.
 static void test_router_short_calls_leave_a_dead_leader_too(void **state) {
     (void)state;
     assert_int_equal(read_back(4, KEY("a")), STATUS_NOT_FOUND);  // the gateway knows the leader
@@ -652,6 +653,7 @@ static void test_router_done_may_start_the_next_call(void **state) {
 
 // --- Peers ---
 
+// Regression: a mutation's kind was read before its decode status (needs a sanitizer).
 static void test_router_garbage_from_peers_is_refused(void **state) {
     (void)state;
     struct prng prng;

@@ -397,6 +397,7 @@ static void test_waitroom_reports_the_silent(void **state) {
 }
 
 // The wall was set back: by it the holder is not born yet.
+// Regression: a prepare ahead of the wall clock never became old enough to be recovered.
 static void test_waitroom_reports_what_was_prepared_ahead_of_the_wall(void **state) {
     (void)state;
     const uint64_t hour_us = UINT64_C(3600000000);

@@ -206,6 +206,7 @@ static void expect_recovery_from_a_wrong_clock(uint64_t after) {
     assert_int_equal(replica_mark(replica), mark);
 }
 
+// Regression: a watch kept waiting for a future time after the clock was corrected.
 static void test_a_watch_from_now_opens_once_its_clock_is_corrected(void **state) {
     (void)state;
     expect_recovery_from_a_wrong_clock(0);
