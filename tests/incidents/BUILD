@@ -17,7 +17,7 @@ filegroup(
 DATA = [
     ":fixtures",
     "//:docs/how-to/production-checklist.md",
-    "//:docs/reference/fault-model.md",
+    "//:docs/reference/partitions.md",
     "//:docs/how-to/incidents.md",
 ]
 

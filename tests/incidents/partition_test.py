@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each row of the tables in docs/reference/fault-model.md holds on both sides of a network that drops packets."""
+"""Each row of the tables in docs/reference/partitions.md holds on both sides of a network that drops packets."""
 import concurrent.futures
 import dataclasses
 import re
@@ -16,7 +16,7 @@ DEADLINE_S = 3  # of the calls that the page says to run into it
 
 def rows():
     """Yields service, method, mode, and the words that each side may show."""
-    for service, body in re.findall(r"(?m)^\| `(\w+)` \|.*\n\|-.*\n((?:\|.*\n)+)", section("reference/fault-model.md", "## Both sides of a partition")):
+    for service, body in re.findall(r"(?m)^\| `(\w+)` \|.*\n\|-.*\n((?:\|.*\n)+)", section("reference/partitions.md", "## Both sides of a partition")):
         for line in body.splitlines():
             methods, mode, *sides = (cell.strip() for cell in line.strip("|").split("|"))
             for method in re.findall(r"`(\w+)`", methods):
