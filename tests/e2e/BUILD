@@ -20,10 +20,7 @@ DATA = {
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "distance_test": ["//tests/bench:load"],
     "drill_test": ["//:docs/how-to/disaster-drill.md"],
-    "everyday_test": [
-        "//:README.md",
-        "//:docs/how-to/use-the-cli.md",
-    ],
+    "everyday_test": ["//:docs/how-to/use-the-cli.md"],
     "expiry_command_test": ["//:docs/how-to/ttl.md"],
     "found_test": [
         "//:docs/how-to/backup.md",
@@ -36,6 +33,10 @@ DATA = {
     "outbox_test": ["//tests/bench:load"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
+    "tutorial_test": [
+        "//:README.md",
+        "//:docs/tutorial/getting-started.md",
+    ],
     "users_test": ["//:docs/how-to/audit-log.md"],
 }
 

@@ -11,10 +11,8 @@ from terminal import Terminal
 
 class EverydayTest(CommandCase):
     def test_the_examples_of_the_manual(self):
-        for page, section, last in (("README.md", "From a CSV file to a query", b'{"name":"Ada","city":"London"}'),
-                                    ("docs/how-to/use-the-cli.md", "Keys and values", b"1 key deleted\n")):
-            script = re.search(rf"(?s)## {section}\n.*?```sh\n(?:eval[^\n]*)?(.*?)```", (ROOT / page).read_text())[1]
-            self.assertTrue(self.sh(script.replace("/tmp/", ""), says="1 of 3 replicas").endswith(last))
+        script = re.search(r"(?s)## Keys and values\n.*?```sh\n(.*?)```", (ROOT / "docs/how-to/use-the-cli.md").read_text())[1]
+        self.assertTrue(self.sh(script, says="1 of 3 replicas").endswith(b"1 key deleted\n"))
 
     def test_values_through_pipes(self):
         for value in (b"", b"no newline", b"a\r\nb\r\n", bytes(range(256)), b"\xef\xbb\xbfmarked"):

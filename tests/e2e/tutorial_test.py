@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the tutorial and the README's example as they are printed."""
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from cluster import LIGHTCONE, LIGHTCONED, ROOT
+from command_case import CommandCase
+from ports import dev_port
+from topic_case import PACKAGE
+
+
+class TutorialTest(unittest.TestCase):
+    def test_each_step_prints_what_the_page_shows(self):
+        page = (ROOT / "docs/tutorial/getting-started.md").read_text().replace("8401", str(dev_port()))
+        steps = re.findall(r"(?s)```sh\n(.*?)```\n(?:```text\n(.*?)```)?", page)
+        self.assertEqual(2 * sum(bool(block) for step in steps for block in step), page.count("```"), "a block would be ignored")
+        done = subprocess.run(["bash", "-ec", "printf '\\f'\n".join(script for script, _ in steps)],
+                              env={"PATH": f"{os.path.dirname(LIGHTCONE)}:{os.environ['PATH']}", "LIGHTCONED": LIGHTCONED},
+                              cwd=self.enterContext(tempfile.TemporaryDirectory()), stdout=subprocess.PIPE, text=True, timeout=300)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        for (script, shown), printed in zip(steps, done.stdout.split("\f"), strict=True):
+            if shown:
+                self.assertRegex(printed, r"\A" + ".*".join(map(re.escape, shown.strip().split("..."))) + r"\s*\Z", script)
+
+
+class ReadmeTest(CommandCase):
+    def test_the_example_books_one_seat_and_queues_one_message(self):
+        page = (ROOT / "README.md").read_text().replace("127.0.0.1:7401", self.node.rpc)
+        self.sh(re.search(r"(?s)```sh\neval[^\n]*(.*?)```", page)[1], says="1 of 3 replicas")
+        program = re.search(r"(?s)```python\n(.*?)```", page)[1].encode()
+        self.environment["PYTHONPATH"] = PACKAGE
+        self.assertEqual([self.sh(f"{sys.executable} -B -", program) for _ in range(2)], [b"booked\n", b"sold out\n"])
+        messages = json.loads(self.sh("lightcone outbox show shop mail --format json"))["effects"]
+        self.assertEqual([message["payload"] for message in messages], ["It is yours"])
