@@ -194,7 +194,7 @@ class HostileTest(unittest.TestCase):
                 threads = [threading.Thread(target=self.talk, args=(begin() + body,)) for _ in range(3)]
                 for thread in threads:
                     thread.start()
-                self.served(40)  # one thread serves all connections of a node: see docs/reference/limits.md
+                self.served(40)  # one thread serves all connections of a node: see api/rpc/README.md
                 for thread in threads:
                     thread.join()
                 self.served(5)

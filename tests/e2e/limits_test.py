@@ -247,7 +247,7 @@ class LimitsTest(unittest.TestCase):
             leader.admin.ShardTransferLeader(request, timeout=10)
             wait(lambda: self.cluster.leader_of(shard, self.node) is target, 10, "the transfer")
             put(leader, "t", b"\x50-transfer", b"x")
-            time.sleep(0.5)  # changes that follow faster push the shard's clock ahead (docs/reference/limits.md)
+            time.sleep(0.5)  # changes that follow faster push the shard's clock ahead
 
     def test_a_transfer_waits_for_a_target_that_was_silent(self):
         shard = Cluster.shards("t", self.node)[2].id

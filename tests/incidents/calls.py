@@ -38,9 +38,9 @@ class Side:
         name, _, detail = mode.partition(", ")
         more: dict[str, dict[str, int]] = {
             "": {},
-            "token from before the cut": {"at_least": self.before}, "token from after the cut": {"at_least": self.after},
-            "a time before the cut": {"at": self.before}, "a time after the cut": {"at": self.after},
-            "bound longer than the cut": {"max_staleness_us": 3600 * 10**6}, "bound shorter than the cut": {"max_staleness_us": 1},
+            "token from before the partition": {"at_least": self.before}, "token from during the partition": {"at_least": self.after},
+            "a time before the partition": {"at": self.before}, "a time during the partition": {"at": self.after},
+            "bound longer than the partition": {"max_staleness_us": 3600 * 10**6}, "bound shorter than the partition": {"max_staleness_us": 1},
         }
         return {"keyspace": "shop", "consistency": "CONSISTENCY_" + name.strip("`"), **more[detail]}
 

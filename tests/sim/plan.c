@@ -425,7 +425,7 @@ static void draw_operations(struct sim_plan *self) {
     if (self->seed % 2 == 0) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
     if (self->seed % 3 == 0 && self->old_version == 0) { self->member_count = 1; }
     // A grant covers a round trip by the granter's clock and two intervals. Clocks that differ by
-    // more over that trip give no lease, and a move waits for one (docs/reference/limits.md).
+    // more over that trip give no lease, and a move waits for one (dataplane/support/README.md).
     const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
     if (self->id >= SIM_PLAN_V7 && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
     self->disasters = self->id >= SIM_PLAN_V7 && self->seed % 3 != 0 && self->old_version == 0;

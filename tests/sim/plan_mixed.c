@@ -145,7 +145,7 @@ static void resolve_conflicts(struct sim_plan *self) {
     self->halves = !self->effects && !self->streams && !self->ids && self->txn_client_count == 0;
     // After an hour of drift no two clocks would agree.
     if (self->sleeper) { self->drift_ppm = 0; }
-    // Two documented limits of leases over distance (docs/reference/limits.md).
+    // Two documented limits of leases over distance (dataplane/support/README.md).
     if (self->far_ns_max > 0 && sim_plan_version(self) < CLUSTER_VERSION_3) {
         self->support_ns = 700 * MS;
     }

@@ -449,7 +449,7 @@ static void load(struct sim_world *self) {
 
 // Whether a set of nodes leaves a group the majority of its voters. One that is hollow counts as
 // missed, as a damaged node does: it votes and stores and cannot lead or answer, so a group most of
-// whose voters are hollow waits for those that are not (docs/reference/limits.md), which must not
+// whose voters are hollow waits for those that are not (dataplane/raft/README.md), which must not
 // be broken for good then. (v5 seed 104886: two of three were receiving snapshots from the third.)
 static bool spares(const struct sim_world *self, const struct shard_descriptor *at,
                    uint32_t broken) {
