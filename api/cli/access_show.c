@@ -81,7 +81,8 @@ void access_show_change(struct cli *cli, json_t *object, struct access_change ch
     for (size_t i = 0; i < change.behind_count; i++) {
         (void)json_array_append_new(behind, json_integer(change.nodes_behind[i]));
         cli_warn(cli,
-                 "node %" PRIu32 " has not confirmed the change; it follows once it is reached",
+                 "node %" PRIu32
+                 " has not confirmed the change; it will apply it when it is reachable again",
                  change.nodes_behind[i]);
     }
     cli_json_u64(object, "auth_version", change.auth_version);

@@ -38,11 +38,11 @@ static enum cli_exit run(struct cli *cli) {
                                         .rate = args_number(args, "rate"),
                                         .object_size = args_number(args, "object-size")};
     if (all == (args->operand_count > 0)) {
-        return cli_usage(cli, "give either KEYSPACE or --all");
+        return cli_usage(cli, "specify either KEYSPACE or --all");
     }
-    if (!args_has(args, "to")) { return cli_usage(cli, "give the directory: --to DIR"); }
+    if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
     if (all && order.since != NULL && strcmp(order.since, "last") != 0) {
-        return cli_usage(cli, "with --all, --since takes only `last`");
+        return cli_usage(cli, "with --all, --since must be `last`");
     }
     enum cli_exit exit =
         session_open(cli, &(struct session_options){.keyspace = args_operand(args, 0)}, &session);
@@ -63,23 +63,24 @@ static const struct args_option options[] = {
     {.name = "to",
      .kind = ARGS_TEXT,
      .placeholder = "DIR",
-     .help = "a directory, which is created if missing, or s3://BUCKET/PREFIX"},
+     .help = "backup destination: a directory (created if missing) or s3://BUCKET/PREFIX"},
     {.name = "all",
      .kind = ARGS_FLAG,
-     .help = "every keyspace at one timestamp, with settings, grants and token hashes"},
+     .help = "back up every keyspace at one timestamp, along with cluster settings, grants and "
+             "token hashes"},
     {.name = "since",
      .kind = ARGS_TEXT,
      .placeholder = "last|ID",
-     .help = "write only what differs from that backup"},
-    {.name = "resume",
-     .kind = ARGS_FLAG,
-     .help = "go on with the latest backup if it is unfinished"},
+     .help = "take an incremental backup of the changes since this backup"},
+    {.name = "resume", .kind = ARGS_FLAG, .help = "resume the latest backup if it is unfinished"},
     BACKUP_RATE_OPTION,
     {.name = "object-size",
      .kind = ARGS_NUMBER,
-     .placeholder = "BYTES",
-     .help = "of each file; --resume goes on behind the last whole one",
-     .fallback = "64M",
+     .placeholder = "SIZE",
+     .unit = UNITS_BYTES,
+     .bare_unit = UNITS_BYTES,
+     .help = "target size of each backup file; --resume continues after the last complete file",
+     .fallback = "64MB",
      .number_min = 1000,
      .number_max = 4000000000},
     {.name = "compress", .kind = ARGS_FLAG, .help = "compress the rows with zstd"},
@@ -94,11 +95,12 @@ const struct cli_command commands_backup_create = {
     .noun = "backup",
     .verb = "create",
     .operands = "[KEYSPACE]",
-    .summary = "save a keyspace, or all, at one timestamp",
+    .summary = "back up one keyspace or the whole cluster",
     .details =
-        "Writes continue; each transaction is in the backup completely or not at all. A backup\n"
-        "holds the rows with their types and expiry times, topics, pending messages, dead\n"
-        "letters, transaction outcomes, placement policy and grants.",
+        "Takes a consistent snapshot without blocking writes. Each transaction is either fully "
+        "included or not included at all. A backup contains the rows with their types and expiry "
+        "times, topics, pending outbox messages, dead letters, transaction outcomes, the placement "
+        "policy and grants.",
     .examples = "  lightcone backup create users --to /srv/backups\n"
                 "  lightcone backup create --all --to /srv/backups --since last --resume\n",
     .operand_max = 1,

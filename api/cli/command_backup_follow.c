@@ -15,8 +15,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define INTERVAL_US_MIN UINT64_C(1000000)
-#define INTERVAL_US_MAX UINT64_C(3600000000)
 enum { OBJECT_SIZE = 64000000, PAUSE_S_MAX = 10 };
 
 struct following {
@@ -45,7 +43,7 @@ static enum status find_keyspace(struct following *self) {
     }
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
     if (id == 0) {
-        return err_set(&self->err, STATUS_NOT_FOUND, "there is no keyspace %s",
+        return err_set(&self->err, STATUS_NOT_FOUND, "keyspace %s does not exist",
                        self->follow.keyspace);
     }
     if (id != session->keyspace && self->log.pin != 0) {
@@ -153,7 +151,7 @@ static enum cli_exit follow(struct following *self) {
     struct cli *cli = self->follow.cli;
     char time[TEXT_SIZE];
     if (!backup_has_version(&self->session, CLUSTER_VERSION_CHANGE_TYPES)) {
-        (void)err_set(&self->err, STATUS_FAILED_PRECONDITION, "this needs cluster version %d",
+        (void)err_set(&self->err, STATUS_FAILED_PRECONDITION, "this requires cluster version %d",
                       CLUSTER_VERSION_CHANGE_TYPES);
         return cli_fail_err(cli, &self->err, "lightcone cluster upgrade");
     }
@@ -169,7 +167,7 @@ static enum cli_exit follow(struct following *self) {
         (void)cli_fail_err(cli, &self->err, NULL);  // unlike a warning, also with --quiet and JSON
         (void)sleep(pause_s);
     }
-    cli_warn(cli, "saved up to %s. To stop for good: lightcone pin release %s %016" PRIx64,
+    cli_warn(cli, "saved up to %s. To stop permanently: lightcone pin release %s %016" PRIx64,
              text_format_timestamp(self->follow.saved, time), self->follow.keyspace, self->log.pin);
     return CLI_OK;
 }
@@ -177,14 +175,9 @@ static enum cli_exit follow(struct following *self) {
 static enum cli_exit run(struct cli *cli) {
     const struct args *args = &cli->args;
     struct following self = {0};
-    uint64_t interval_us = 0;
-    if (!args_has(args, "to")) { return cli_usage(cli, "give the directory: --to DIR"); }
-    if (text_parse_duration(args_text(args, "interval"), &interval_us) != STATUS_OK ||
-        interval_us < INTERVAL_US_MIN || interval_us > INTERVAL_US_MAX) {
-        return cli_usage(cli, "--interval: expected a duration from 1s to 1h");
-    }
+    if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
     self.follow = (struct backup_follow){cli, &self.session, args_operand(args, 0), &self.log,
-                                         .interval_ns = interval_us * 1000};
+                                         .interval_ns = args_number(args, "interval") * 1000};
     const struct session_options options = {.keyspace = self.follow.keyspace, .patient = true};
     if (backup_store_open(args, args_text(args, "to"), true, &self.store, &self.err) != STATUS_OK) {
         return cli_fail_err(cli, &self.err, NULL);
@@ -203,13 +196,18 @@ static const struct args_option options[] = {
     {.name = "to",
      .kind = ARGS_TEXT,
      .placeholder = "DIR",
-     .help = "a directory, which is created if missing, or s3://BUCKET/PREFIX"},
+     .help = "backup destination: a directory (created if missing) or s3://BUCKET/PREFIX"},
     {.name = "interval",
-     .kind = ARGS_TEXT,
+     .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
-     .help = "how often changes are saved",
+     .unit = UNITS_US,
+     .number_min = ARGS_SECOND_US,
+     .number_max = ARGS_HOUR_US,
+     .help = "how often to save changes, from 1s to 1h",
      .fallback = "10s"},
-    {.name = "compress", .kind = ARGS_FLAG, .help = "compress the first backup; the log always is"},
+    {.name = "compress",
+     .kind = ARGS_FLAG,
+     .help = "compress the initial backup; the change log is always compressed"},
     BACKUP_RATE_OPTION,
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
@@ -219,10 +217,11 @@ const struct cli_command commands_backup_follow = {
     .noun = "backup",
     .verb = "follow",
     .operands = "KEYSPACE",
-    .summary = "save every change, for point-in-time recovery",
-    .details = "Takes a backup if it needs one, and then appends all changes to a log, which\n"
-               "`backup restore --until` replays. It retries through outages, and after a restart\n"
-               "continues where the log ends. JSON output is one line for each saved interval.",
+    .summary = "log every change for point-in-time recovery",
+    .details =
+        "Takes an initial backup if necessary, then continuously appends changes to a log that "
+        "`backup restore --until` can replay. Retries during outages, and resumes from the end of "
+        "the log after a restart. JSON output has one line per saved interval.",
     .examples = "  lightcone backup follow shop --to s3://backups/prod --key-file backup.key\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -26,7 +26,7 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf, const
         table_cell(&table, "%s", it->id);
         table_cell(&table, "%s", text_format_timestamp(it->timestamp, text));
         table_cell(&table, "%" PRIu64, it->state.rows);
-        table_cell(&table, "%s", text_format_size(backup_manifest_size(it), text));
+        table_cell(&table, "%s", units_format_size(backup_manifest_size(it), text));
         table_cell(&table, "%s%s%s", it->finished ? "" : "unfinished, ",
                    it->parent[0] != '\0' ? "on top of " : "full", it->parent);
         table_cell(&table, "%.8s", it->cluster_id[0] != '\0' ? it->cluster_id : "-");
@@ -96,9 +96,10 @@ const struct cli_command commands_backup_list = {
     .noun = "backup",
     .verb = "list",
     .operands = "DIR",
-    .summary = "the backups of a directory, the oldest first",
-    .details = "ROWS are those of the keyspace; SIZE is that of the backup's own files.\n"
-               "`backup restore --until` takes any time from TIMESTAMP to LOG UNTIL.",
+    .summary = "list backups, oldest first",
+    .details =
+        "ROWS is the number of rows in the keyspace. SIZE counts the backup's own files, excluding "
+        "its parents. `backup restore --until` accepts any time from TIMESTAMP to LOG UNTIL.",
     .examples = "  lightcone backup list /srv/backups\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -112,7 +112,7 @@ static enum status spare_ancestors(struct pruning *self) {
     const struct backup_shelf *shelf = &self->shelf;
     if (shelf->unreadable > 0) {
         return err_set(&self->err, shelf->why.status,
-                       "%.190s; it may need other backups, so none was removed",
+                       "%.190s; it may depend on other backups, so nothing was removed",
                        shelf->why.message);
     }
     for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_TAKES_PARENT); i++) {
@@ -185,14 +185,10 @@ static void report(const struct pruning *self, bool dry_run) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct pruning self = {.cli = cli};
-    const char *age = args_text(&cli->args, "older-than");
+    struct pruning self = {.cli = cli, .age_us = args_number(&cli->args, "older-than")};
     const bool dry_run = args_flag(&cli->args, "dry-run");
-    if (age == NULL && !args_has(&cli->args, "keep")) {
-        return cli_usage(cli, "give --keep, --older-than or both");
-    }
-    if (age != NULL && text_parse_duration(age, &self.age_us) != STATUS_OK) {
-        return cli_usage(cli, "--older-than: expected a duration such as 12h or 30d");
+    if (!args_has(&cli->args, "older-than") && !args_has(&cli->args, "keep")) {
+        return cli_usage(cli, "specify --keep, --older-than or both");
     }
     self.victims = json_object();
     self.removed = json_array();
@@ -215,14 +211,18 @@ static const struct args_option options[] = {
      .number_min = 1,
      .number_max = 1000000},
     {.name = "older-than",
-     .kind = ARGS_TEXT,
+     .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_max = UINT64_MAX,
      .help = "remove only backups older than this, such as 30d"},
     {.name = "keyspace",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
      .help = "remove only backups of this keyspace"},
-    {.name = "dry-run", .kind = ARGS_FLAG, .help = "only list what would be removed"},
+    {.name = "dry-run",
+     .kind = ARGS_FLAG,
+     .help = "list the backups that would be removed, without removing them"},
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
 };
@@ -232,8 +232,9 @@ const struct cli_command commands_backup_prune = {
     .verb = "prune",
     .operands = "DIR",
     .summary = "remove old backups that no other backup needs",
-    .details = "Unfinished backups stay, and so do the parents of every backup that stays. Take a\n"
-               "full backup regularly, so that older chains and their logs can be removed.",
+    .details =
+        "Keeps unfinished backups and the parents of every retained backup. Take a full backup "
+        "regularly so that older incremental chains and their logs can be removed.",
     .examples = "  lightcone backup prune /srv/backups --keep 7 --older-than 30d\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -64,9 +64,12 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
     struct backup_replay replay;
     struct err err = {0};
     if (!backup->records.saved && !args_flag(&cli->args, "rows-only")) {
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
-                      "backup %s has no messages and outcomes for the log to continue", backup->id);
-        return cli_fail_err(cli, &err, "give --rows-only, or choose an earlier one with --backup");
+        (void)err_set(
+            &err, STATUS_FAILED_PRECONDITION,
+            "backup %s lacks the outbox messages and transaction outcomes needed to replay the log",
+            backup->id);
+        return cli_fail_err(cli, &err,
+                            "use --rows-only, or choose an earlier backup with --backup");
     }
     enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, shelf, backup, &until) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
@@ -74,7 +77,7 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
                ? restore(cli, &replay.state, replay.rows, replay.records)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
     if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
-        cli_warn(cli, "warning: no log continues backup %s, so later commits are not restored",
+        cli_warn(cli, "warning: backup %s has no change log, so later commits are not restored",
                  backup->id);
     }
     backup_replay_close(&replay);
@@ -111,7 +114,7 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
     const struct backup_manifest *any = NULL;  // of whichever cluster
     if (shelf->unreadable > 0 && (id == NULL || backup_shelf_find(shelf, id) == NULL)) {
         return err_set(err, shelf->why.status, "%.220s%s", shelf->why.message,
-                       shelf->count > 0 ? "; name another with --backup" : "");
+                       shelf->count > 0 ? "; choose another with --backup" : "");
     }
     for (size_t n = 0; n < shelf->count; n++) {
         const struct backup_manifest *it = &shelf->items[n];
@@ -123,8 +126,8 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
         }
         if (any != NULL && strcmp(any->keyspace, it->keyspace) != 0) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "there are backups of %s and of %s: give --keyspace", any->keyspace,
-                           it->keyspace);
+                           "found backups of both %s and %s: choose one with --keyspace",
+                           any->keyspace, it->keyspace);
         }
         any = it;
         if (backup_origin_fits(it, wanted->origin)) { *out = it; }
@@ -132,7 +135,7 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
     if (*out == NULL && any != NULL) { return backup_origin_ambiguous(err); }
     return *out != NULL
                ? STATUS_OK
-               : err_set(err, STATUS_NOT_FOUND, "there is no such finished backup%s",
+               : err_set(err, STATUS_NOT_FOUND, "no matching finished backup%s",
                          wanted->at != 0 && wanted->at != BACKUP_LATEST ? " at or before that time"
                                                                         : "");
 }
@@ -175,26 +178,27 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
 static const char *misuse_of(const struct args *args) {
     const struct backup_restore order = order_of(args);
     if (order.abort && (order.resume || args_flag(args, "all"))) {
-        return "--abort excludes --resume and --all";
+        return "--abort cannot be used with --resume or --all";
     }
     if (args->operand_count == 0 && (args_flag(args, "all") || args_has(args, "at") ||
                                      args_has(args, "backup") || !(order.resume || order.abort))) {
-        return "name the source: DIR, or KEYSPACE with --from live";
+        return "specify a source: DIR, or KEYSPACE with --from live";
     }
     if (args_has(args, "until") && (args->operand_count == 0 || args_has(args, "at") ||
                                     strcmp(args_text(args, "from"), "live") == 0)) {
-        return "--until needs DIR, and excludes --at and --from live";
+        return "--until requires DIR and cannot be used with --at or --from live";
     }
     if (order.all && order.resume && order.relative && !order.latest) {
-        return "--all --resume needs the time that the first run printed: a relative one has moved";
+        return "--all --resume requires the absolute time that the first run printed, not a "
+               "relative time";
     }
     if (order.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
-        return "--allow-empty needs --from live";
+        return "--allow-empty requires --from live";
     }
     if (!order.replace && (order.swap || order.include_locks || args_has(args, "effects"))) {
-        return "--swap, --include-locks and --effects need --replace";
+        return "--swap, --include-locks and --effects require --replace";
     }
-    return order.swap && args_has(args, "effects") ? "--swap excludes --effects" : NULL;
+    return order.swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
 }
 
 // An unfinished restore is looked for first, since its source may be gone by now.
@@ -205,10 +209,10 @@ static enum cli_exit from_source(struct cli *cli, uint64_t at) {
     const bool any_time = source == NULL || order.relative;
     enum cli_exit exit = CLI_OK;
     if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
-        return cli_usage(cli, "--from live excludes --backup and --keyspace");
+        return cli_usage(cli, "--from live cannot be used with --backup or --keyspace");
     }
     if (live && at == 0 && !order.resume && !order.abort) {
-        return cli_usage(cli, "--from live needs --at");
+        return cli_usage(cli, "--from live requires --at");
     }
     if (order.into != NULL && (live || any_time || order.abort) &&
         backup_replace_take_over(cli, &order, any_time ? 0 : at, &exit)) {
@@ -226,11 +230,13 @@ static enum cli_exit run(struct cli *cli) {
     const bool all = args_flag(&cli->args, "all");
     if (all && (args_has(&cli->args, "into") || args_has(&cli->args, "keyspace") ||
                 strcmp(args_text(&cli->args, "from"), "live") == 0)) {
-        return cli_usage(cli, "--all excludes --into, --keyspace and --from live");
+        return cli_usage(cli, "--all cannot be used with --into, --keyspace or --from live");
     }
-    if (!all && args_flag(&cli->args, "tokens")) { return cli_usage(cli, "--tokens needs --all"); }
+    if (!all && args_flag(&cli->args, "tokens")) {
+        return cli_usage(cli, "--tokens requires --all");
+    }
     if (!all && !args_has(&cli->args, "into")) {
-        return cli_usage(cli, "name the new keyspace: --into NAME");
+        return cli_usage(cli, "specify the target keyspace with --into NAME");
     }
     const char *until = args_text(&cli->args, "until");
     if (until != NULL && strcmp(until, "latest") == 0) { return from_source(cli, BACKUP_LATEST); }
@@ -238,7 +244,7 @@ static enum cli_exit run(struct cli *cli) {
     const enum cli_exit exit = read_options_timestamp(cli, time, &at);
     if (exit != CLI_OK) { return exit; }
     if (at == 0 && args_has(&cli->args, time)) {
-        return cli_usage(cli, "--%s: 0 is no time to restore", time);
+        return cli_usage(cli, "--%s: 0 is not a valid restore time", time);
     }
     return from_source(cli, at);
 }
@@ -251,29 +257,32 @@ static const struct args_option options[] = {
     {.name = "from",
      .kind = ARGS_CHOICE,
      .placeholder = "backup|live",
-     .help = "a directory of backups, or a keyspace as it was within its retention",
+     .help = "source type: a backup directory, or a past state of a live keyspace within its "
+             "retention period",
      .fallback = "backup",
      .choices = "backup|live"},
     {.name = "at",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help = "that moment, or the last backup up to it; as in kv get"},
+     .help =
+         "restore the last backup at or before this time, or with --from live the state at this "
+         "time; accepts the same formats as `kv get --at`"},
     {.name = "until",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP|latest",
-     .help = "replay the log of `backup follow` up to exactly that time"},
+     .help = "replay the change log from `backup follow` up to exactly this time"},
     {.name = "backup",
      .kind = ARGS_TEXT,
      .placeholder = "ID",
-     .help = "this one; the newest when not given"},
+     .help = "backup to restore (default: the newest)"},
     {.name = "keyspace",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
-     .help = "whose backup, where the directory has several"},
+     .help = "keyspace to restore, if the directory contains backups of several"},
     {.name = "replace", .kind = ARGS_FLAG, .help = "overwrite the rows of an existing keyspace"},
     {.name = "swap",
      .kind = ARGS_FLAG,
-     .help = "with --replace: swap in a new keyspace, if the old one has lost a shard"},
+     .help = "with --replace: swap in a new keyspace; use this if the old one has lost a shard"},
     {.name = "include-locks",
      .kind = ARGS_FLAG,
      .help = "with --replace: also restore keys that look like locks of older clients"},
@@ -291,21 +300,22 @@ static const struct args_option options[] = {
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "as in keyspace create",
+     .help = "number of replicas per shard of the new keyspace; must be odd",
      .number_min = 1,
      .number_max = 7},
     {.name = "ignore-policy",
      .kind = ARGS_FLAG,
-     .help = "place the rows as in a new keyspace, even outside the saved regions"},
+     .help =
+         "ignore the saved placement policy, even if that places data outside the saved regions"},
     {.name = "rows-only",
      .kind = ARGS_FLAG,
      .help = "omit outbox messages and transaction outcomes"},
     {.name = "all",
      .kind = ARGS_FLAG,
-     .help = "restore the keyspaces, settings and grants of `backup create --all`"},
+     .help = "restore the keyspaces, settings and grants saved by `backup create --all`"},
     {.name = "tokens",
      .kind = ARGS_FLAG,
-     .help = "with --all: also the tokens, including those revoked since the backup"},
+     .help = "with --all: also restore access tokens, including those revoked since the backup"},
     BACKUP_RATE_OPTION,
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
@@ -315,13 +325,14 @@ const struct cli_command commands_backup_restore = {
     .noun = "backup",
     .verb = "restore",
     .operands = "[DIR|KEYSPACE]",
-    .summary = "make a keyspace from a backup or a past moment",
-    .details = "The new keyspace has the shards, settings, topics and grants of the old one. From\n"
-               "a backup it also gets the pending messages and transaction outcomes.\n"
-               "Keys keep their expiry times. The rows are verified before clients see them.\n"
-               "With --replace, the existing keyspace is unavailable while the rows that differ\n"
-               "are written. It keeps its topics, policy, grants, outcomes, watches and locks.\n"
-               "If that is interrupted, it stays unavailable until --resume or --abort.",
+    .summary = "restore a keyspace from a backup or a past time",
+    .details =
+        "The new keyspace gets the shards, settings, topics and grants of the source. Restoring "
+        "from a backup also restores pending outbox messages and transaction outcomes. Keys keep "
+        "their expiry times. Rows are verified before clients can see them. With --replace, the "
+        "existing keyspace is unavailable while the changed rows are written. It keeps its topics, "
+        "policy, grants, outcomes, watches and locks. If the replacement is interrupted, the "
+        "keyspace stays unavailable until you use --resume or --abort.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
                 "  lightcone backup restore /srv/backups --all --tokens --until latest\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"

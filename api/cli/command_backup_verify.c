@@ -113,7 +113,8 @@ static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, c
             verify(cli, shelf, backup_cluster_member(shelf, it, json_array_get(keyspaces, k)), out);
         }
         if (cli->format == CLI_TABLE) {
-            (void)fprintf(cli->out, "%s: %s\n", id, complete ? "has all its files" : err.message);
+            (void)fprintf(cli->out, "%s: %s\n", id,
+                          complete ? "all files are present" : err.message);
         }
     }
     json_decref(list);
@@ -143,7 +144,7 @@ static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shel
         exit = cli_fail_err(cli, &verdicts.first, "lightcone backup list DIR");
     } else if (verdicts.newest == NULL && !args_flag(&cli->args, "clean")) {
         exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND,
-                                                 .message = "there is no such finished backup",
+                                                 .message = "no matching finished backup",
                                                  .hint = "lightcone backup list DIR"});
     } else if (verdicts.newest != NULL && args_flag(&cli->args, "live")) {
         exit = compare_live(cli, verdicts.newest);
@@ -170,14 +171,14 @@ static const struct args_option options[] = {
     {.name = "backup",
      .kind = ARGS_TEXT,
      .placeholder = "ID",
-     .help = "only this one, with its parents"},
+     .help = "verify only this backup and its parents"},
     {.name = "live",
      .kind = ARGS_FLAG,
-     .help =
-         "also compare the newest with the cluster; its timestamp must be within the retention"},
+     .help = "also compare the newest backup with the cluster; its timestamp must be within the "
+             "retention period"},
     {.name = "clean",
      .kind = ARGS_FLAG,
-     .help = "remove unfinished backups that no process is writing; in S3, after a day"},
+     .help = "remove unfinished backups that no process is writing (in S3, only after a day)"},
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
 };
@@ -186,8 +187,10 @@ const struct cli_command commands_backup_verify = {
     .noun = "backup",
     .verb = "verify",
     .operands = "DIR",
-    .summary = "read backups back and check every byte",
-    .details = "The exit code is 1 if a backup could not be restored, or if there is none.",
+    .summary = "verify the integrity of backups",
+    .details =
+        "Reads and checks every byte. Exits with code 1 if a backup cannot be restored or if there "
+        "are no backups.",
     .examples = "  lightcone backup verify /srv/backups\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -129,9 +129,9 @@ static void add_row(struct table *table, const char *name, const struct bench_re
     table_cell(table, "%s", text_format_count((uint64_t)rate(result, histogram->count), text));
     for (size_t i = 0; i < PERCENTILE_COUNT; i++) {
         uint64_t ns = histogram_percentile(histogram, percentiles[i]);
-        table_cell(table, "%s", text_format_duration(ns, text));
+        table_cell(table, "%s", units_format_duration(ns, text));
     }
-    table_cell(table, "%s", text_format_duration(histogram->ns_max, text));
+    table_cell(table, "%s", units_format_duration(histogram->ns_max, text));
 }
 
 static void print_table(struct cli *cli, const struct bench *bench) {
@@ -146,6 +146,7 @@ static void print_table(struct cli *cli, const struct bench *bench) {
         {.title = "MAX", .right = true},
     };
     const struct bench_result *result = &bench->result;
+    char size[TEXT_SIZE];
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
@@ -154,11 +155,11 @@ static void print_table(struct cli *cli, const struct bench *bench) {
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
     (void)fprintf(cli->out,
-                  "\n%" PRIu32 " in flight, values of %" PRIu32 " bytes, %s mode; longest pause "
+                  "\n%" PRIu32 " in flight, values of %s, %s mode; longest pause "
                   "%s\n",
-                  bench->options.outstanding, bench->options.value_size,
+                  bench->options.outstanding, units_format_size(bench->options.value_size, size),
                   args_text(&cli->args, "mode"),
-                  text_format_duration(result->longest_pause_ns, text));
+                  units_format_duration(result->longest_pause_ns, text));
     if (result->aborted + result->unknown > 0) {
         (void)fprintf(cli->out,
                       "%" PRIu64 " aborted, %" PRIu64 " with unknown outcome; first: %s\n",
@@ -171,7 +172,7 @@ static enum cli_exit report(struct cli *cli, const struct bench *bench) {
     if (result->put.count + result->get.count == 0) {
         struct err err = result->first_error;
         if (err.status == STATUS_OK) {
-            (void)err_set(&err, STATUS_DEADLINE_EXCEEDED, "no request was answered in time");
+            (void)err_set(&err, STATUS_DEADLINE_EXCEEDED, "no request completed in time");
         }
         return cli_fail_err(cli, &err, "lightcone cluster status");
     }
@@ -204,8 +205,8 @@ static enum cli_exit measure(struct cli *cli, const struct session *session,
                           .journal = journal,
                           .value_size = (uint32_t)args_number(&cli->args, "value-size"),
                           .timeout_ms = cli->timeout_ms,
-                          .warmup_ms = args_number(&cli->args, "warmup") * 1000,
-                          .measured_ms = args_number(&cli->args, "seconds") * 1000,
+                          .warmup_ms = args_number(&cli->args, "warmup"),
+                          .measured_ms = args_number(&cli->args, "seconds"),
                           .progress = show,
                           .ctx = &progress,
                       });
@@ -234,10 +235,11 @@ static enum cli_exit run_bench(struct cli *cli, const struct session *session) {
 static enum cli_exit run(struct cli *cli) {
     bool puts_only = strcmp(args_text(&cli->args, "op"), "put") == 0;
     if (!puts_only && (args_flag(&cli->args, "unique") || args_has(&cli->args, "journal"))) {
-        return cli_usage(cli, "--unique and --journal go with --op put");
+        return cli_usage(cli, "--unique and --journal require --op put");
     }
     if (args_has(&cli->args, "journal") && !args_flag(&cli->args, "unique")) {
-        return cli_usage(cli, "--journal goes with --unique: a later put would replace an earlier");
+        return cli_usage(
+            cli, "--journal requires --unique, because later puts would overwrite earlier ones");
     }
     bool unary = strcmp(args_text(&cli->args, "mode"), "unary") == 0;
     struct session_options options = {
@@ -258,62 +260,68 @@ static const struct args_option options_all[] = {
     {.name = "op",
      .kind = ARGS_CHOICE,
      .placeholder = "put|get|mixed",
-     .help = "what to do; mixed is half and half",
+     .help = "operation to measure; mixed is 50% puts and 50% gets",
      .fallback = "put",
      .choices = "put|get|mixed"},
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "requests in flight",
+     .help = "number of concurrent requests",
      .fallback = "64",
      .number_min = 1,
      .number_max = BENCH_OUTSTANDING_MAX},
     {.name = "seconds",
      .kind = ARGS_NUMBER,
-     .placeholder = "S",
-     .help = "measured time",
-     .fallback = "10",
+     .placeholder = "DURATION",
+     .unit = UNITS_MS,
+     .bare_unit = UNITS_SECONDS,
      .number_min = 1,
-     .number_max = 86400},
+     .number_max = 86400000,
+     .help = "how long to measure; a bare number means seconds",
+     .fallback = "10s"},
     {.name = "warmup",
      .kind = ARGS_NUMBER,
-     .placeholder = "S",
-     .help = "seconds before that do not count",
-     .fallback = "1",
-     .number_max = 3600},
+     .placeholder = "DURATION",
+     .unit = UNITS_MS,
+     .bare_unit = UNITS_SECONDS,
+     .number_max = 3600000,
+     .help = "how long to run before measuring; a bare number means seconds",
+     .fallback = "1s"},
     {.name = "keys",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "different keys; get and mixed load them first",
+     .help = "number of distinct keys; get and mixed load them first",
      .fallback = "10k",
      .number_min = 1,
      .number_max = 1000000000},
     {.name = "value-size",
      .kind = ARGS_NUMBER,
-     .placeholder = "BYTES",
-     .help = "of the values, random bytes",
-     .fallback = "100",
+     .placeholder = "SIZE",
+     .unit = UNITS_BYTES,
+     .bare_unit = UNITS_BYTES,
+     .help = "size of each randomly generated value",
+     .fallback = "100B",
      .number_max = BENCH_VALUE_SIZE_MAX},
     {.name = "mode",
      .kind = ARGS_CHOICE,
      .placeholder = "batch|unary",
-     .help = "requests gathered on streams, or a gRPC call each",
+     .help = "batch requests on streams, or make one gRPC call per request",
      .fallback = "batch",
      .choices = "batch|unary"},
     {.name = "gateway",
      .kind = ARGS_FLAG,
-     .help = "everything through the first node, which forwards; else to the leaders"},
+     .help = "send all requests through the first node instead of directly to the leaders"},
     {.name = "unique",
      .kind = ARGS_FLAG,
-     .help = "every put to a key of its own, different in every run (--op put)"},
+     .help = "write each value to a new key, unique across runs; requires --op put"},
     {.name = "journal",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
-     .help = "a line for each acknowledged put, for kv verify (--unique)"},
+     .help = "record each acknowledged put in this file for `kv verify`; requires --unique"},
     {.name = "keyspace",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
-     .help = "created with 8 shards when it is missing",
+     .help = "keyspace to use; created with 8 shards if it does not exist",
      .fallback = "bench"},
 };
 
@@ -321,12 +329,11 @@ const struct cli_command commands_bench = {
     .noun = "bench",
     .operands = "",
     .summary = "measure latency and throughput",
-    .details =
-        "A closed loop: each answer starts the next request. The longest pause tells what the\n"
-        "percentiles of a closed loop hide.",
+    .details = "Runs a closed-loop workload: each response triggers the next request. Closed-loop "
+               "percentiles hide stalls, so the longest pause is reported as well.",
     .examples = "  lightcone bench --op put --outstanding 64\n"
-                "  lightcone bench --op get --outstanding 512 --seconds 30 --format json\n"
-                "  lightcone bench --op mixed --mode unary --value-size 1000 --keys 100k\n",
+                "  lightcone bench --op get --outstanding 512 --seconds 30s --format json\n"
+                "  lightcone bench --op mixed --mode unary --value-size 1KiB --keys 100k\n",
     .options = {options_all, sizeof(options_all) / sizeof(options_all[0])},
     .run = run,
 };

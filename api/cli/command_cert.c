@@ -194,7 +194,7 @@ static bool add_exchange(struct job *job, const char *ca) {
         }
     }
     if (ca_count > 1) {
-        text_add_string(&job->next, "; when all have it:");
+        text_add_string(&job->next, "; once they all have it, run:");
         if (add_reissue(job, &all, ca) == 0) { add_command(job, "ca --retire"); }
     }
     cert_list_deinit(&all);
@@ -207,18 +207,18 @@ static enum cli_exit run_retire(struct job *job) {
     const enum status st = cert_ca_retire(&job->request, &job->list, &job->err);
     if (st == STATUS_OK) {
         text_add_string(&job->next,
-                        "copy ca.crt to every node and client; the exchange is then over");
+                        "copy ca.crt to every node and client to complete the rotation");
     }
     if (st != STATUS_FAILED_PRECONDITION || job->list.count == 0) { return report(job, st); }
     struct buf message;
     buf_init(&message, TEXT_BUF_MAX);
-    text_add_string(&message, "an old CA has signed these, which would stop working:");
+    text_add_string(&message,
+                    "these certificates were signed by an old CA and would stop working:");
     for (size_t i = 0; i < job->list.count; i++) {
         text_add_string(&message, " ");
         text_add_string(&message, job->list.items[i].source);
     }
-    text_add_string(&job->next,
-                    "remove the folders that are out of use, and issue the others anew:");
+    text_add_string(&job->next, "remove unused directories and reissue the other certificates:");
     (void)add_reissue(job, &job->list, "");
     const enum cli_exit exit =
         cli_fail(job->cli, &(struct cli_error){st, .message = text_string(&message),
@@ -240,10 +240,10 @@ static enum cli_exit run_ca(struct cli *cli) {
     const bool renews = args_flag(&cli->args, "renew");
     const bool retires = args_flag(&cli->args, "retire");
     if (retires && (renews || args_has(&cli->args, "days"))) {
-        return cli_usage(cli, "--retire makes no CA: it goes without --renew and --days");
+        return cli_usage(cli, "--retire cannot be used with --renew or --days");
     }
     if (!renews && !retires && cli->args.operand_count == 0) {
-        return cli_usage(cli, "wants CLUSTER, a name for the cluster such as prod-eu");
+        return cli_usage(cli, "expected CLUSTER, a cluster name such as prod-eu");
     }
     struct job job = begin(cli);
     job.request.cluster = args_operand(&cli->args, 0);
@@ -252,11 +252,12 @@ static enum cli_exit run_ca(struct cli *cli) {
     if (retires) { return run_retire(&job); }
     const enum status st = cert_ca_create(&job.request, &job.list, &job.err);
     if (st == STATUS_OK) {
-        text_add_string(&job.next, "keep ca.key secret and off the nodes, and make certificates:");
+        text_add_string(&job.next,
+                        "keep ca.key secret and off the nodes, then issue certificates:");
         add_command(&job, "node n1 n2 n3");
         add_command(&job, "client root");
     } else if (st == STATUS_ALREADY_EXISTS) {
-        text_add_string(&job.next, "take another --dir for another cluster, or exchange this CA:");
+        text_add_string(&job.next, "use a different --dir for another cluster, or rotate this CA:");
         add_command(&job, "ca --renew");
     }
     return report(&job, st);
@@ -281,13 +282,14 @@ static enum cli_exit issue(struct cli *cli, enum tls_kind kind) {
     if (st != STATUS_OK) { return report(&job, st); }
     const struct cert_info *first = &job.list.items[0];
     if (days_left(&job, first) + 1 < request->days) {
-        cli_warn(cli, "the CA expires in %" PRId64 " days, and so does what it signs",
+        cli_warn(cli, "the CA expires in %" PRId64 " days, and so do the certificates it signs",
                  days_left(&job, first));
     }
-    text_add_string(&job.next,
-                    kind == TLS_NODE
-                        ? "copy each folder to its node, as tls.dir"
-                        : "copy each folder to its user, for --certs or LIGHTCONE_CERTS");
+    text_add_string(
+        &job.next,
+        kind == TLS_NODE
+            ? "copy each directory to its node and set tls.dir to it"
+            : "copy each directory to its user, for use with --certs or LIGHTCONE_CERTS");
     if (!add_exchange(&job, first->issuer) && kind == TLS_USER &&
         (job.list.count > 1 || strcmp(first->name.name, "root") != 0)) {
         text_add_string(&job.next, "; users other than root need `lightcone grant add`");
@@ -306,7 +308,7 @@ static enum cli_exit run_client(struct cli *cli) {
 static enum cli_exit run_show(struct cli *cli) {
     const char *what = args_operand(&cli->args, 0);
     if (what != NULL && args_has(&cli->args, "dir")) {
-        return cli_usage(cli, "give either --dir or an operand");
+        return cli_usage(cli, "specify either --dir or an operand, not both");
     }
     struct job job = begin(cli);
     const int64_t now_s = job.request.now_s;
@@ -321,40 +323,44 @@ static enum cli_exit run_show(struct cli *cli) {
 #define OPTION_DIR                                                                       \
     {                                                                                    \
         .name = "dir", .kind = ARGS_TEXT, .placeholder = "DIR", .fallback = DEFAULT_DIR, \
-        .help = "the folder of the CA"                                                   \
+        .help = "directory that contains the CA"                                         \
     }
-#define OPTION_DAYS(days)                                                            \
-    {                                                                                \
-        .name = "days", .kind = ARGS_NUMBER, .placeholder = "N", .fallback = (days), \
-        .number_min = 1, .number_max = CERT_DAYS_MAX, .help = "how long it is valid" \
+#define OPTION_DAYS(days)                                                                          \
+    {                                                                                              \
+        .name = "days", .kind = ARGS_NUMBER, .placeholder = "DURATION", .unit = UNITS_DAYS,        \
+        .bare_unit = UNITS_DAYS, .fallback = (days), .number_min = 1, .number_max = CERT_DAYS_MAX, \
+        .help = "validity period of the certificate, in whole days"                                \
     }
 
 static const struct args_option ca_options[] = {
     OPTION_DIR,
-    OPTION_DAYS("3650"),
-    {.name = "renew", .kind = ARGS_FLAG, .help = "add a new CA, which signs from now on"},
-    {.name = "retire", .kind = ARGS_FLAG, .help = "stop trusting the old CAs"},
+    OPTION_DAYS("3650d"),
+    {.name = "renew",
+     .kind = ARGS_FLAG,
+     .help = "start a rotation: add a new CA that signs all future certificates"},
+    {.name = "retire", .kind = ARGS_FLAG, .help = "finish a rotation: stop trusting the old CAs"},
 };
 
 // A client has the first two, `show` the first.
 static const struct args_option node_options[] = {
     OPTION_DIR,
-    OPTION_DAYS("365"),
+    OPTION_DAYS("365d"),
     {.name = "host",
      .kind = ARGS_LIST,
      .placeholder = "HOST",
-     .help = "one more DNS name or IP address to vouch for"},
+     .help = "additional DNS name or IP address to include in the certificate; may be repeated"},
 };
 
 const struct cli_command commands_cert_ca = {
     .noun = "cert",
     .verb = "ca",
     .operands = "[CLUSTER]",
-    .summary = "make or exchange the certificate authority of a cluster",
-    .details = "Writes ca.crt and ca.key. All that the CA signs carries the name CLUSTER.\n"
-               "An exchange has three steps, and after each the files go to all nodes and\n"
-               "clients: --renew puts a new CA beside the old one into every ca.crt; `cert node`\n"
-               "and `cert client` issue anew; --retire takes the old CA out.",
+    .summary = "create or rotate the cluster's certificate authority",
+    .details =
+        "Writes ca.crt and ca.key. Every certificate that the CA signs contains the name CLUSTER. "
+        "CA rotation has three steps. First, --renew adds a new CA to every ca.crt. Next, `cert "
+        "node` and `cert client` reissue the certificates. Finally, --retire removes the old CA. "
+        "After each step, distribute the files to all nodes and clients.",
     .examples = "  lightcone cert ca prod-eu\n"
                 "  lightcone cert ca --renew\n"
                 "  lightcone cert ca --retire\n",
@@ -367,14 +373,15 @@ const struct cli_command commands_cert_node = {
     .noun = "cert",
     .verb = "node",
     .operands = "NAME...",
-    .summary = "make or replace the certificates of nodes",
-    .details = "Writes ca.crt, node.crt and node.key into the subfolder NAME: the node's tls.dir.\n"
-               "The name '*' makes one certificate for all nodes, in the subfolder any.\n"
-               "Lightcone's clients verify the name node.lightcone, so only other clients need\n"
-               "--host. Without it, a new certificate keeps the hosts of the one it replaces.",
+    .summary = "issue or renew node certificates",
+    .details =
+        "Writes ca.crt, node.crt and node.key to the subdirectory NAME, for use as the node's "
+        "tls.dir. The name '*' creates one certificate for all nodes in the subdirectory `any`. "
+        "Lightcone's clients verify the name node.lightcone, so --host is needed only for other "
+        "clients. Without --host, a renewed certificate keeps its existing hosts.",
     .examples = "  lightcone cert node n1 n2 n3\n"
                 "  lightcone cert node n4 --host db4.example.com --host 192.0.2.4\n"
-                "  lightcone cert node '*'  # for the pods of Kubernetes\n",
+                "  lightcone cert node '*'  # for Kubernetes pods\n",
     .operand_min = 1,
     .operand_max = NAMES_MAX,
     .options = {node_options, 3},
@@ -385,9 +392,10 @@ const struct cli_command commands_cert_client = {
     .noun = "cert",
     .verb = "client",
     .operands = "NAME...",
-    .summary = "make or replace the certificates of users",
-    .details = "Writes ca.crt, client.crt and client.key into the subfolder NAME, which --certs\n"
-               "takes. The user root may do everything; others may do what they are granted.",
+    .summary = "issue or renew client certificates",
+    .details =
+        "Writes ca.crt, client.crt and client.key to the subdirectory NAME, for use with --certs. "
+        "The user root has full access. Other users need grants.",
     .examples = "  lightcone cert client root\n"
                 "  lightcone cert client app --days 90\n",
     .operand_min = 1,
@@ -400,14 +408,15 @@ const struct cli_command commands_cert_show = {
     .noun = "cert",
     .verb = "show",
     .operands = "[DIR|FILE|HOST:PORT]",
-    .summary = "list certificates, with their names and when they expire",
-    .details = "Lists a folder with its subfolders, a file, or what a node presents at a port.\n"
-               "The state is valid, expired or not-yet-valid. In a folder it may also be old-ca\n"
-               "(a newer CA exists), unknown-ca (not signed by the ca.crt beside it) or\n"
-               "wrong-key (the key beside it is missing or does not fit).",
+    .summary = "list certificates with their names and expiry times",
+    .details =
+        "Shows the certificates in a directory and its subdirectories, in a file, or presented by "
+        "a node. The state is valid, expired or not-yet-valid. For a directory, it can also be "
+        "old-ca (a newer CA exists), unknown-ca (not signed by the accompanying ca.crt) or "
+        "wrong-key (the private key is missing or does not match).",
     .examples = "  lightcone cert show\n"
                 "  lightcone cert show /etc/lightcone/tls\n"
-                "  lightcone cert show 127.0.0.1:7401  # has the node loaded its new one?\n",
+                "  lightcone cert show 127.0.0.1:7401  # the certificate a node is using\n",
     .operand_max = 1,
     .options = {node_options, 1},
     .run = run_show,

@@ -11,8 +11,9 @@ static const struct args_option init_options[] = {
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "1|3|5",
-     .help = "nodes that keep the catalogue; 3 when not given, or 1 with fewer "
-             "nodes. Needed to found while a node of `join` is silent",
+     .help =
+         "number of catalog replicas (default 3, or 1 with fewer than three nodes); required if a "
+         "node in the `join` list is unreachable",
      .number_min = 1,
      .number_max = 5},
 };
@@ -40,7 +41,7 @@ static enum cli_exit run_init(struct cli *cli) {
     Lightcone__V1__ClusterInitRequest request = LIGHTCONE__V1__CLUSTER_INIT_REQUEST__INIT;
     request.replicas = (uint32_t)args_number(&cli->args, "replicas");
     if (request.replicas != 0 && request.replicas % 2 == 0) {
-        return cli_usage(cli, "--replicas: an odd number is wanted, a majority must be clear");
+        return cli_usage(cli, "--replicas: expected an odd number");
     }
     struct lc_admin_call call = {
         .method = "ClusterInit",
@@ -56,12 +57,13 @@ static enum cli_exit run_init(struct cli *cli) {
     admin_json_cluster_id(object, response->cluster_id);
     if (response->replicas != 0) { cli_json_u64(object, "replicas", response->replicas); }
     if (request.replicas == 0 && response->replicas == 1) {
-        cli_warn(cli, "the catalogue has one replica: the cluster is lost with this node");
+        cli_warn(cli, "the catalog has only one replica: losing this node loses the cluster");
     }
     json_t *missing = json_array();
     for (size_t i = 0; i < response->n_missing; i++) {
         (void)json_array_append_new(missing, json_string(response->missing[i]));
-        cli_warn(cli, "founded, but the member at %s has not answered yet", response->missing[i]);
+        cli_warn(cli, "initialized, but the member at %s has not responded yet",
+                 response->missing[i]);
     }
     (void)json_object_set_new(object, "missing", missing);
     lightcone__v1__cluster_init_response__free_unpacked(response, NULL);
@@ -79,10 +81,11 @@ const struct cli_command commands_cluster_init = {
     .noun = "cluster",
     .verb = "init",
     .operands = "",
-    .summary = "make a cluster of the node asked and those it knows of",
+    .summary = "bootstrap a new cluster",
     .details =
-        "Once in the life of a cluster, at one node. Waits up to --timeout for that node and\n"
-        "for those that its `join` list names. Nodes that come later join by themselves.",
+        "Run this once, against one node. The cluster is formed from that node and the nodes it "
+        "knows. Waits up to --timeout for the node and for those in its `join` list. Nodes started "
+        "later join automatically.",
     .examples = "  lightcone --address 127.0.0.1:7401 cluster init\n"
                 "  lightcone cluster init --replicas 3\n",
     .options = {init_options, 1},

@@ -29,7 +29,7 @@ static void print_versions(struct table *table,
         }
     }
     table_cell(table, "cluster version");
-    table_cell(table, "%" PRIu32 " (spoken: %s)", status->cluster_version, list);
+    table_cell(table, "%" PRIu32 " (supported: %s)", status->cluster_version, list);
 }
 
 enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_NS = 200000000 };
@@ -160,7 +160,7 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     print_verdict(&table, object);
     table_cell(&table, "nodes live");
     table_cell(&table, "%" PRIu32 " of %" PRIu32, status->node_live_count, status->node_count);
-    print_ids(&table, "away", "node", json_object_get(object, "away"),
+    print_ids(&table, "unreachable", "node", json_object_get(object, "away"),
               status->node_count - status->node_live_count);
     table_cell(&table, "keyspaces");
     table_cell(&table, "%" PRIu32, status->keyspace_count);
@@ -168,12 +168,12 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     table_cell(&table, "%" PRIu64, status->shard_count);
     print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
               status->shard_leaderless_count);
-    print_ids(&table, "without a whole copy", "shard", json_object_get(object, "incomplete"), 0);
+    print_ids(&table, "under-replicated", "shard", json_object_get(object, "incomplete"), 0);
     for (size_t i = 0; i < status->n_remarks; i++) {
-        table_cell(&table, "remark");
+        table_cell(&table, "note");
         table_cell(&table, "%s", status->remarks[i]);
     }
-    table_cell(&table, "catalogue");
+    table_cell(&table, "catalog");
     if (status->catalog_leader != 0) {
         table_cell(&table, "version %" PRIu64 ", led by node %" PRIu32, status->catalog_version,
                    status->catalog_leader);
@@ -232,11 +232,11 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
 
 static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
                             size_t incomplete_count) {
-    if (status->initialized == 0) { return "the node belongs to no cluster yet"; }
-    if (status->node_count == 0) { return "the node has no catalogue yet"; }
+    if (status->initialized == 0) { return "the node has not joined a cluster yet"; }
+    if (status->node_count == 0) { return "the node has not received the catalog yet"; }
     if (status->shard_leaderless_count > 0) { return "not every shard has a leader"; }
-    if (status->node_live_count < status->node_count) { return "not every node is alive"; }
-    return incomplete_count > 0 ? "not every replica has a whole copy" : NULL;
+    if (status->node_live_count < status->node_count) { return "not every node is live"; }
+    return incomplete_count > 0 ? "not every shard is fully replicated" : NULL;
 }
 
 // Returns the worst fault, or NULL. A node of an older release, or without a cluster, has no
@@ -249,7 +249,7 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
         const bool serves = status->node_count > 0 && status->shard_leaderless_count == 0;
         findings_add(findings, "nodes", serves ? "warning" : "critical", fault, "cluster status");
     } else if (incomplete_count > 0 && findings_fault(findings) == NULL) {
-        findings_add(findings, "replication", "warning", "a replica awaits a snapshot",
+        findings_add(findings, "replication", "warning", "a replica is waiting for a snapshot",
                      "shard list --worst");
     }
     cli_json_string(object, "health", findings_verdict(findings));
@@ -274,7 +274,7 @@ static enum status check_node(const struct session_addresses *addresses, struct 
     const char *fault = fault_of(status, status->n_incomplete);
     for (size_t i = 0; i < status->n_findings && fault == NULL; i++) {
         if (strcmp(status->findings[i]->check, "disk") == 0) {
-            fault = "not every disk is able to take writes";
+            fault = "not every disk can accept writes";
         }
     }
     protobuf_c_message_free_unpacked(message, NULL);
@@ -356,10 +356,10 @@ static enum cli_exit run_status(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_incref(object));
     } else if (status->initialized == 0) {
-        exit = cli_fail(
-            cli, &(struct cli_error){.status = STATUS_FAILED_PRECONDITION,
-                                     .message = "the node runs, but belongs to no cluster yet",
-                                     .hint = "lightcone cluster init, once the nodes are up"});
+        exit = cli_fail(cli, &(struct cli_error){
+                                 .status = STATUS_FAILED_PRECONDITION,
+                                 .message = "the node is running but has not joined a cluster yet",
+                                 .hint = "lightcone cluster init, once the nodes are up"});
     } else {
         print_status(cli, status, object);
     }
@@ -372,26 +372,27 @@ static enum cli_exit run_status(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "check", .kind = ARGS_FLAG, .help = "exit with 1 unless the cluster is healthy"},
+    {.name = "check", .kind = ARGS_FLAG, .help = "exit with code 1 unless the cluster is healthy"},
     {.name = "wait-healthy",
      .kind = ARGS_FLAG,
-     .help = "wait until a node may be restarted: all answer, no disk is full or slow, and "
-             "every shard has a leader and complete replicas; with --timeout, exit with 1 "
-             "after that time"},
+     .help =
+         "wait until it is safe to restart a node: all nodes respond, no disk is full or slow, and "
+         "no shard is leaderless or under-replicated; with --timeout, exit with code 1 "
+         "after that time"},
 };
 
 const struct cli_command commands_cluster_status = {
     .noun = "cluster",
     .verb = "status",
     .operands = "",
-    .summary = "nodes, shards and the catalogue at a glance",
+    .summary = "show the health of nodes, shards and the catalog",
     .details =
-        "HEALTH is `unavailable` with a critical finding, `degraded` with a warning, and else\n"
-        "`healthy`. WITHOUT A WHOLE COPY names shards with a replica that awaits a snapshot, so\n"
-        "they tolerate fewer failures. `shard show` has the progress.",
+        "Health is `unavailable` if there is a critical finding, `degraded` if there is a warning, "
+        "and `healthy` otherwise. Under-replicated shards have a replica that is waiting for a "
+        "snapshot, so they tolerate fewer failures. Use `shard show` to follow the progress.",
     .examples = "  lightcone cluster status\n"
                 "  lightcone cluster status --check\n"
-                "  lightcone cluster status --wait-healthy --timeout 300000\n"
+                "  lightcone cluster status --wait-healthy --timeout 5m\n"
                 "  lightcone cluster status --format json\n",
     .options = {options, 2},
     .run = run_status,

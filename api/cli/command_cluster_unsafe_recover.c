@@ -104,9 +104,9 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
     print_restores(cli->out, plan);
     (void)fprintf(
         cli->out,
-        "\n- Later commits may be lost, even acknowledged ones. A later transaction over\n"
+        "\n- Later commits may be lost, even acknowledged ones. A later transaction across\n"
         "  several shards may be partial. The log of `backup follow` may still have them.\n"
-        "- The catalogue is complete until: %s\n"
+        "- The catalog is complete until: %s\n"
         "  Later changes may be undone, so revoked tokens and grants may work again.\n",
         time_text(plan->catalog_complete_until, text));
     (void)fprintf(cli->out,
@@ -119,12 +119,12 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
                       ". Older releases cannot join.\n",
                       plan->upgrades_to);
     }
-    (void)fprintf(
-        cli->out,
-        "- If the other nodes still run, they continue as a second cluster. With --force\n"
-        "  you state that they are off and will stay off.\n\n"
-        "To go ahead, add: --confirm %016" PRIx64 " --force --reason TEXT\n",
-        plan->token);
+    (void)fprintf(cli->out,
+                  "- If the other nodes are running, they continue as a second cluster. With\n"
+                  "  --force, you confirm that they are off and will stay off.\n"
+                  "\n"
+                  "To proceed, add: --confirm %016" PRIx64 " --force --reason TEXT\n",
+                  plan->token);
 }
 
 static void print(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
@@ -134,8 +134,8 @@ static void print(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResp
         print_plan(cli, answer);
     } else {
         (void)fprintf(cli->out,
-                      "The cluster is recovered from node %" PRIu32 ".\n"
-                      "Take a backup, then join new nodes with empty data directories.\n",
+                      "The cluster was recovered from node %" PRIu32
+                      ".\nTake a backup, then join new nodes with empty data directories.\n",
                       answer->survivor);
         print_lost(cli->out, answer);
         print_restores(cli->out, answer);
@@ -168,7 +168,7 @@ static enum cli_exit parse(struct cli *cli, Lightcone__V1__ClusterUnsafeRecoverR
         return cli_usage(cli, "--confirm expects the token that the plan prints");
     }
     if (!args_has(&cli->args, "force") || !args_has(&cli->args, "reason")) {
-        return cli_usage(cli, "--confirm needs --force and --reason");
+        return cli_usage(cli, "--confirm requires --force and --reason");
     }
     request->reason = (char *)args_text(&cli->args, "reason");
     return CLI_OK;
@@ -192,7 +192,7 @@ static enum cli_exit run(struct cli *cli) {
         .only_reads = true,  // a token is valid at one node, and takes effect once
     };
     const uint64_t end_ns =
-        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
+        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
     do {
         ProtobufCMessage *message = NULL;
         exit = session_direct(cli, &call, &message);
@@ -212,25 +212,27 @@ static const struct args_option options[] = {
     {.name = "gone",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
-     .help = "all other nodes; they can never come back"},
+     .help = "ids of all other nodes; they can never rejoin the cluster"},
     {.name = "confirm",
      .kind = ARGS_TEXT,
      .placeholder = "TOKEN",
-     .help = "carry out the plan that printed this token"},
+     .help = "execute the plan that printed this token"},
     {.name = "force",
      .kind = ARGS_FLAG,
-     .help = "state that the other nodes are off and will stay off"},
+     .help = "confirm that the other nodes are off and will stay off"},
     {.name = "reason",
      .kind = ARGS_TEXT,
      .placeholder = "TEXT",
-     .help = "why; recorded for `shard show`"},
+     .help = "reason for the recovery; recorded and displayed by `shard show`"},
     {.name = "wait-seconds",
      .kind = ARGS_NUMBER,
-     .placeholder = "S",
-     .fallback = "600",
+     .placeholder = "DURATION",
+     .unit = UNITS_MS,
+     .bare_unit = UNITS_SECONDS,
      .number_min = 1,
-     .number_max = 86400,
-     .help = "how long to wait for the recovery"},
+     .number_max = 86400000,
+     .fallback = "10m",
+     .help = "how long to wait for the recovery; a bare number means seconds"},
 };
 
 const struct cli_command commands_cluster_recover = {
@@ -238,10 +240,11 @@ const struct cli_command commands_cluster_recover = {
     .verb = "unsafe-recover",
     .operands = "",
     .summary = "rebuild from one node; may lose writes",
-    .details = "For a cluster whose catalogue has permanently lost its quorum. If a lost node can\n"
-               "be started again, do that instead. Point --address at the survivor. Without\n"
-               "--confirm it only prints the plan, which says what may be lost. Once confirmed,\n"
-               "the recovery cannot be undone, and the node finishes it even after a restart.",
+    .details =
+        "Recovers a cluster whose catalog has permanently lost its quorum. If you can restart a "
+        "lost node, do that instead. Point --address at the surviving node. Without --confirm, the "
+        "command only prints a plan that shows what may be lost. Once confirmed, the recovery "
+        "cannot be undone, and the node completes it even after a restart.",
     .examples = "  lightcone cluster unsafe-recover --gone 2,3\n"
                 "  lightcone cluster unsafe-recover --gone 2,3 --confirm TOKEN --force \\\n"
                 "    --reason fire\n",

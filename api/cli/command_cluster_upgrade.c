@@ -10,8 +10,8 @@ static const struct args_option upgrade_options[] = {
     {.name = "without",
      .kind = ARGS_TEXT,
      .placeholder = "NODES",
-     .help = "nodes that are gone for good, as in 3,5: they are not asked, and never let in again "
-             "with the former release"},
+     .help = "permanently lost nodes to skip, such as 3,5; they can never rejoin with the "
+             "previous release"},
 };
 
 static enum cli_exit run_upgrade(struct cli *cli) {
@@ -43,7 +43,7 @@ static enum cli_exit run_upgrade(struct cli *cli) {
     } else {
         (void)fprintf(cli->out,
                       "the cluster is at version %" PRIu32
-                      ": programs that do not speak it are refused\n",
+                      "; binaries that do not support it cannot join\n",
                       version);
     }
     return CLI_OK;
@@ -53,11 +53,12 @@ const struct cli_command commands_cluster_upgrade = {
     .noun = "cluster",
     .verb = "upgrade",
     .operands = "",
-    .summary = "use what the release that all nodes run has brought",
+    .summary = "finalize a rolling upgrade; cannot be undone",
     .details =
-        "After a rolling upgrade, once all nodes run the new release and you will not go back:\n"
-        "until then every node can be started with the former one again. Changes nothing\n"
-        "while a node does not speak the new version; `cluster status` shows which.",
+        "Raises the cluster version, which enables the features of the new release. Run this once "
+        "all nodes run the new release and you no longer need to roll back. Until then, any node "
+        "can be restarted with the previous release. Nothing changes if a node does not support "
+        "the new version. `cluster status` shows which version each node supports.",
     .examples = "  lightcone cluster upgrade\n"
                 "  lightcone cluster upgrade --without 3\n",
     .options = {upgrade_options, 1},

@@ -95,17 +95,19 @@ static enum status wait_for(const struct asking *self, pid_t pid, struct err *er
             char text[TEXT_SIZE];
             (void)kill(pid, SIGKILL);
             (void)waitpid(pid, NULL, 0);
-            if (interrupt_came()) { return err_set(err, STATUS_UNAVAILABLE, "the console stops"); }
+            if (interrupt_came()) {
+                return err_set(err, STATUS_UNAVAILABLE, "the console is shutting down");
+            }
             return err_set(err, STATUS_DEADLINE_EXCEEDED, "no result within %s",
-                           text_format_duration(limit_ns, text));
+                           units_format_duration(limit_ns, text));
         }
         (void)poll(NULL, 0, LOOK_MS);
     }
     if (!WIFEXITED(how)) {
-        return err_set(err, STATUS_IO, "the command was ended by signal %d", WTERMSIG(how));
+        return err_set(err, STATUS_IO, "the command was terminated by signal %d", WTERMSIG(how));
     }
     if (WEXITSTATUS(how) == CLI_OK) { return STATUS_OK; }
-    return err_set(err, STATUS_IO, "the command ended with exit code %d", WEXITSTATUS(how));
+    return err_set(err, STATUS_IO, "the command exited with code %d", WEXITSTATUS(how));
 }
 
 static enum status read_output(int fd, struct buf *out, struct err *err) {
@@ -155,8 +157,9 @@ static bool read_source(void *ctx, const struct console_source *source, uint64_t
     const int error = outputs[0] < 0 || outputs[1] < 0
                           ? EMFILE
                           : spawn(self, source->what, number, outputs, &pid);
-    enum status st = error == 0 ? wait_for(self, pid, &err)
-                                : err_set(&err, STATUS_IO, "run lightcone: %s", strerror(error));
+    enum status st = error == 0
+                         ? wait_for(self, pid, &err)
+                         : err_set(&err, STATUS_IO, "cannot run lightcone: %s", strerror(error));
     if (st == STATUS_OK) { st = read_output(outputs[0], body, &err); }
     if (st != STATUS_OK) {
         json_t *reported = reported_error(outputs[1]);
@@ -180,7 +183,8 @@ static enum cli_exit serve(struct cli *cli, struct asking *asking) {
     struct console *console = NULL;
     struct err err = {0};
     if (console_start(&config, &console, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, config.port != 0 ? "leave --port out for a free one" : NULL);
+        return cli_fail_err(cli, &err,
+                            config.port != 0 ? "omit --port to use any free port" : NULL);
     }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:s}", "url", console_url(console)));
@@ -189,7 +193,7 @@ static enum cli_exit serve(struct cli *cli, struct asking *asking) {
     }
     (void)fflush(cli->out);
     const enum cli_exit exit = cli_written(cli);
-    cli_note(cli, "open this address in a browser, and keep it to yourself; Ctrl-C ends");
+    cli_note(cli, "open this URL in a browser and keep it secret; press Ctrl-C to stop");
     while (exit == CLI_OK && !interrupt_came()) {
         (void)poll(NULL, 0, INTERRUPT_LOOK_MS);
     }
@@ -222,7 +226,7 @@ static const struct args_option options[] = {
     {.name = "port",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "of 127.0.0.1, for the page; by default any free one",
+     .help = "port to listen on at 127.0.0.1 (default: any free port)",
      .number_min = 1,
      .number_max = UINT16_MAX},
 };
@@ -230,12 +234,12 @@ static const struct args_option options[] = {
 const struct cli_command commands_console = {
     .noun = "console",
     .operands = "",
-    .summary = "the cluster on one page in a browser",
-    .details = "Prints the address of a page on this machine, and serves it until Ctrl-C. The\n"
-               "page shows health, traffic, nodes, capacity, keyspaces, shards and more with your\n"
-               "rights, and changes nothing. The address holds a secret that is new at each\n"
-               "start. Name several nodes in --address, so that the page outlives one of them.\n"
-               "Without --timeout a request may take 3 s.",
+    .summary = "serve a read-only web console",
+    .details =
+        "Prints a local URL and serves the console there until you press Ctrl-C. The console uses "
+        "your credentials to show health, traffic, nodes, capacity, keyspaces, shards and more. "
+        "The URL contains a secret that changes on every start. List several nodes in --address so "
+        "that the console survives a node failure. For this command, --timeout defaults to 3s.",
     .examples = "  lightcone console\n"
                 "  lightcone console --port 7380 --address n1:7401,n2:7401 --certs certs/ada\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -12,9 +12,10 @@ static enum cli_exit wipe(struct cli *cli, struct dev_cluster *cluster) {
     struct err err = {0};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         if (dev_cluster_state(cluster, &cluster->nodes[i], NULL) == DEV_DOWN) { continue; }
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION, "node %u still runs; nothing was deleted",
+        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                      "node %u is still running; nothing was deleted",
                       dev_cluster_name(&cluster->nodes[i]));
-        return cli_fail_err(cli, &err, "lightcone dev down --wipe, again");
+        return cli_fail_err(cli, &err, "run lightcone dev down --wipe again");
     }
     if (dev_cluster_wipe(cluster, &err) != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
     return CLI_OK;
@@ -30,7 +31,7 @@ static enum cli_exit run(struct cli *cli) {
     struct err err = {0};
     // The relay goes last: nodes that stop still talk to each other.
     if (dev_relay_stop(&cluster, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, "lightcone dev down, again");
+        exit = cli_fail_err(cli, &err, "run lightcone dev down again");
     }
     if (wiped && exit == CLI_OK) { exit = wipe(cli, &cluster); }
     dev_cluster_close(&cluster);
@@ -40,7 +41,7 @@ static enum cli_exit run(struct cli *cli) {
                                       (json_int_t)killed, "wiped", (int)wiped));
     } else {
         (void)fprintf(cli->out, "%" PRIu32 " %s down%s\n", nodes,
-                      nodes == 1 ? "node is" : "nodes are", wiped ? ", their data is deleted" : "");
+                      nodes == 1 ? "node is" : "nodes are", wiped ? "; all data was deleted" : "");
         if (killed > 0) {
             cli_warn(cli, "%" PRIu32 " of them had to be killed after %d s", killed,
                      DOWN_TERM_MS / 1000);
@@ -58,12 +59,13 @@ const struct cli_command commands_dev_down = {
     .noun = "dev",
     .verb = "down",
     .operands = "",
-    .summary = "stop the cluster; its data stays",
+    .summary = "stop the development cluster, keeping its data",
     .details =
-        "SIGTERM, and SIGKILL to what is left after 10 seconds. Only processes that `dev up`\n"
-        "and `dev start` started are signalled: pid and start time must match.",
+        "Sends SIGTERM, then SIGKILL to any process still running after 10 seconds. Only processes "
+        "started by `dev up` or `dev start` are signaled: both the pid and the start time "
+        "must match.",
     .examples = "  lightcone dev down\n"
-                "  lightcone dev down --wipe   # the next dev up begins anew\n",
+                "  lightcone dev down --wipe   # the next dev up creates a new cluster\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
 };

@@ -18,8 +18,8 @@ struct choice {
 static const struct choice choices[] = {
     {"KILL", SIGKILL, true, "was killed"},
     {"TERM", SIGTERM, true, "was stopped"},
-    {"STOP", SIGSTOP, false, "stands still; --signal CONT lets it go on"},
-    {"CONT", SIGCONT, false, "goes on"},
+    {"STOP", SIGSTOP, false, "is paused; resume it with --signal CONT"},
+    {"CONT", SIGCONT, false, "was resumed"},
 };
 
 static const struct choice *chosen(const struct cli *cli) {
@@ -56,12 +56,12 @@ static enum cli_exit signal_node(struct cli *cli, const struct dev_cluster *clus
         (void)!dev_process_signal(&process, SIGCONT);
     }
     if (st != STATUS_OK) {
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION, "node %u does not run",
+        (void)err_set(&err, STATUS_FAILED_PRECONDITION, "node %u is not running",
                       dev_cluster_name(node));
         return cli_fail_err(cli, &err, "lightcone dev start; lightcone dev status");
     }
     if (choice->ends && !dev_process_wait(&process, KILL_WAIT_MS)) {
-        (void)err_set(&err, STATUS_DEADLINE_EXCEEDED, "node %u still runs after %d s",
+        (void)err_set(&err, STATUS_DEADLINE_EXCEEDED, "node %u is still running after %d s",
                       dev_cluster_name(node), KILL_WAIT_MS / 1000);
         return cli_fail_err(cli, &err, "lightcone dev kill NODE --signal KILL");
     }
@@ -83,7 +83,7 @@ static const struct args_option options[] = {
     {.name = "signal",
      .kind = ARGS_CHOICE,
      .placeholder = "KILL|TERM|STOP|CONT",
-     .help = "what to send",
+     .help = "signal to send to the node's process",
      .fallback = "KILL",
      .choices = "KILL|TERM|STOP|CONT"},
     DEV_OPTION_DIR,
@@ -95,7 +95,7 @@ const struct cli_command commands_dev_kill = {
     .operands = "NODE",
     .summary = "crash, stop or freeze a node's process",
     .examples = "  lightcone dev kill 2\n"
-                "  lightcone dev kill 2 --signal STOP   # a machine that hangs\n"
+                "  lightcone dev kill 2 --signal STOP   # simulate a hung machine\n"
                 "  lightcone dev kill 2 --signal CONT\n",
     .operand_min = 1,
     .operand_max = 1,

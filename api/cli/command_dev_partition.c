@@ -21,7 +21,7 @@ static enum cli_exit read_sides(struct cli *cli, struct dev_cluster *cluster, st
         out->named[node - cluster->nodes] = true;
     }
     if (count == cluster->node_count) {
-        return cli_usage(cli, "all nodes are on one side; name fewer than %" PRIu32,
+        return cli_usage(cli, "all nodes are on one side; specify fewer than %" PRIu32,
                          cluster->node_count);
     }
     return CLI_OK;
@@ -46,13 +46,13 @@ static enum cli_exit tell_all(struct cli *cli, const struct dev_cluster *cluster
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct err err = {0};
         if (dev_cluster_state(cluster, &cluster->nodes[i], NULL) != DEV_RUNNING) {
-            cli_warn(cli, "node %u does not run and was not told",
+            cli_warn(cli, "node %u is not running and was skipped",
                      dev_cluster_name(&cluster->nodes[i]));
             continue;
         }
         if (tell(cluster, i, sides, &err) != STATUS_OK) {
             err_wrap(&err, "node %u", dev_cluster_name(&cluster->nodes[i]));
-            return cli_fail_err(cli, &err, "lightcone dev heal, then again");
+            return cli_fail_err(cli, &err, "run lightcone dev heal, then try again");
         }
         told++;
     }
@@ -61,7 +61,8 @@ static enum cli_exit tell_all(struct cli *cli, const struct dev_cluster *cluster
                                       (int)(sides != NULL)));
     } else {
         (void)fprintf(cli->out, "%s\n",
-                      sides != NULL ? "partitioned; lightcone dev heal ends it" : "healed");
+                      sides != NULL ? "partitioned; run lightcone dev heal to reconnect the nodes"
+                                    : "healed");
     }
     return CLI_OK;
 }
@@ -92,11 +93,11 @@ const struct cli_command commands_dev_partition = {
     .noun = "dev",
     .verb = "partition",
     .operands = "NODE...",
-    .summary = "cut these nodes off from the others",
+    .summary = "simulate a network partition",
     .details =
-        "The named nodes reach each other, and so do the others; between the two sides every\n"
-        "message is dropped. It replaces an earlier partition. Clients reach all nodes. A\n"
-        "node that is restarted is no longer cut off on its own side.",
+        "Drops every message between the given nodes and the other nodes. Nodes on the same side "
+        "can still communicate, and clients can reach all nodes. Replaces any earlier partition. A "
+        "restarted node no longer enforces its side of the partition.",
     .examples = "  lightcone dev partition 3\n"
                 "  lightcone dev partition 1 2 && lightcone dev heal\n",
     .operand_min = 1,
@@ -109,7 +110,7 @@ const struct cli_command commands_dev_heal = {
     .noun = "dev",
     .verb = "heal",
     .operands = "",
-    .summary = "end a partition",
+    .summary = "remove a simulated network partition",
     .examples = "  lightcone dev heal\n",
     .options = {options, 1},
     .run = run_heal,

@@ -53,7 +53,7 @@ static enum cli_exit read_wires(struct cli *cli, struct relay_config *config) {
         for (uint32_t from = 0; from < config->wire_count; from++) {
             // A circle of wires would open connections without end.
             if (wire->target_port == config->wires[from].port) {
-                return cli_usage(cli, "the target %u is a port of the relay itself",
+                return cli_usage(cli, "target %u is one of the relay's own ports",
                                  wire->target_port);
             }
             wire->from_us[from] = regions[from] != NULL && regions[to] != NULL
@@ -76,12 +76,7 @@ static void on_ready(void *ctx) {
 
 static enum cli_exit run(struct cli *cli) {
     struct relay_config config = {.on_ready = on_ready, .ctx = cli};
-    const char *delay = args_text(&cli->args, "delay");
-    if (text_parse_duration(delay, &config.delay_us) != STATUS_OK ||
-        config.delay_us > DELAY_S_MAX * UINT64_C(1000000)) {
-        return cli_usage(cli, "--delay: \"%.40s\" is no time like 250us or 40ms, up to %ds", delay,
-                         DELAY_S_MAX);
-    }
+    config.delay_us = args_number(&cli->args, "delay");
     const enum cli_exit exit = read_wires(cli, &config);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
@@ -90,9 +85,11 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     {.name = "delay",
-     .kind = ARGS_TEXT,
-     .placeholder = "TIME",
-     .help = "one way, where regions do not set it",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_max = DELAY_S_MAX * ARGS_SECOND_US,
+     .help = "one-way delay, up to 10m, for connections whose delay is not determined by regions",
      .fallback = "0ms"},
 };
 
@@ -100,13 +97,14 @@ const struct cli_command commands_dev_relay = {
     .noun = "dev",
     .verb = "relay",
     .operands = "WIRE...",
-    .summary = "forward ports of this machine with a delay",
-    .details = "A WIRE is PORT=TARGET, two ports of 127.0.0.1. Each byte arrives --delay after "
-               "it was sent, in both directions. PORT=TARGET@REGION stands before the peer port "
-               "of a node that advertises PORT; between two such nodes the delay follows from "
-               "their regions. Prints \"ready\" once it listens, and runs until Ctrl-C. "
-               "`dev up --distance` starts a relay by itself.",
-    .examples = "  lightcone dev relay --delay 40ms 8401=7401   # 80 ms there and back\n"
+    .summary = "forward local ports with added latency",
+    .details =
+        "A WIRE has the form PORT=TARGET, where both are ports on 127.0.0.1. Traffic is delayed by "
+        "--delay in each direction. Use PORT=TARGET@REGION to forward to the peer port of a node "
+        "that advertises PORT. The delay between two such nodes is derived from their regions. "
+        "Prints \"ready\" once it is listening, and runs until Ctrl-C. `dev up --distance` starts "
+        "a relay automatically.",
+    .examples = "  lightcone dev relay --delay 40ms 8401=7401   # 80 ms round trip\n"
                 "  lightcone dev relay 7701=7501@us-east 7702=7502@eu-west\n",
     .operand_min = 1,
     .operand_max = RELAY_WIRES_MAX,

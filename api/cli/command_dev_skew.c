@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // The node adds the offset to what its machine's clock says; other processes see nothing of it.
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/dev_ask.h"
 
-#include <errno.h>
-#include <inttypes.h>
-#include <stdlib.h>
-
-// "+500", "-250", "0".
+// "+500", "-1.5s", "0".
 static enum cli_exit read_offset(struct cli *cli, int64_t *out_ms) {
     const char *text = cli->args.operands[1];
-    char *end = NULL;
-    errno = 0;
-    const long long value = strtoll(text, &end, 10);
-    if (errno != 0 || end == text || *end != '\0') {
-        return cli_usage(cli, "MS: \"%s\" is no whole number of milliseconds, as in +500", text);
+    const struct units_range range = {.unit = UNITS_MS, .max = UINT64_MAX};
+    struct err err = {0};
+    uint64_t ms = 0;
+    if (units_parse(text + (text[0] == '+' || text[0] == '-'), range, &ms, &err) != STATUS_OK) {
+        return cli_usage(cli, "OFFSET: %s, with an optional sign", err.message);
     }
-    *out_ms = value;
+    // The node checks the range.
+    const int64_t magnitude = ms < INT64_MAX ? (int64_t)ms : INT64_MAX;
+    *out_ms = text[0] == '-' ? -magnitude : magnitude;
     return CLI_OK;
 }
 
@@ -35,8 +34,9 @@ static enum cli_exit shift(struct cli *cli, struct dev_cluster *cluster) {
         cli_print_json(cli, json_pack("{s:I,s:I}", "node", (json_int_t)dev_cluster_name(node),
                                       "offset_ms", (json_int_t)offset_ms));
     } else {
-        (void)fprintf(cli->out, "the clock of node %u is shifted by %+" PRId64 " ms\n",
-                      dev_cluster_name(node), offset_ms);
+        char text[TEXT_SIZE];
+        (void)fprintf(cli->out, "the clock of node %u is shifted by %s\n", dev_cluster_name(node),
+                      text_format_offset(offset_ms * 1000, text));
     }
     return CLI_OK;
 }
@@ -55,13 +55,15 @@ static const struct args_option options[] = {DEV_OPTION_DIR};
 const struct cli_command commands_dev_skew = {
     .noun = "dev",
     .verb = "skew",
-    .operands = "NODE MS",
-    .summary = "shift the clock of a node",
-    .details = "The offset replaces an earlier one; 0 ends it, and so does a restart of the node.\n"
-               "`node skew` shows what the nodes make of it. A negative one goes behind `--`.",
-    .examples = "  lightcone dev skew 3 +800\n"
+    .operands = "NODE OFFSET",
+    .summary = "simulate clock skew on a node",
+    .details =
+        "OFFSET is a signed duration of up to a day, such as +800ms or -2h. A bare number means "
+        "milliseconds. It replaces any earlier offset. An offset of 0 or a node restart removes "
+        "the skew. Use `node skew` to see how the cluster reacts.",
+    .examples = "  lightcone dev skew 3 +800ms\n"
                 "  lightcone dev skew 3 0\n"
-                "  lightcone dev skew -- 3 -800\n",
+                "  lightcone dev skew 3 -1.5s\n",
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, 1},

@@ -21,7 +21,7 @@ static enum cli_exit start_node(struct cli *cli, const struct dev_cluster *clust
         cli_print_json(cli, json_pack("{s:I,s:I}", "node", (json_int_t)dev_cluster_name(node),
                                       "pid", (json_int_t)process.pid));
     } else {
-        (void)fprintf(cli->out, "node %u runs (pid %d)\n", dev_cluster_name(node),
+        (void)fprintf(cli->out, "node %u is running (pid %d)\n", dev_cluster_name(node),
                       (int)process.pid);
     }
     return CLI_OK;
@@ -44,7 +44,7 @@ const struct cli_command commands_dev_start = {
     .noun = "dev",
     .verb = "start",
     .operands = "NODE",
-    .summary = "start a node again that was killed or stopped",
+    .summary = "restart a killed or stopped node",
     .examples = "  lightcone dev kill 2 && lightcone dev start 2\n",
     .operand_min = 1,
     .operand_max = 1,

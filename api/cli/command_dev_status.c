@@ -13,7 +13,7 @@ static enum cli_exit run(struct cli *cli) {
         st = err_set(&err, STATUS_NOT_FOUND, "no development cluster in %.180s", dir);
     }
     if (st != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone dev up; --dir names another directory");
+        return cli_fail_err(cli, &err, "lightcone dev up; use --dir for a different directory");
     }
     dev_ask_print(cli, &cluster);
     return CLI_OK;
@@ -25,9 +25,10 @@ const struct cli_command commands_dev_status = {
     .noun = "dev",
     .verb = "status",
     .operands = "",
-    .summary = "processes, addresses and leaders",
-    .details = "After `dev up --distance` it also shows the round trip between each two nodes: "
-               "what the relay adds, and what the nodes last measured.",
+    .summary = "show the development cluster's nodes and addresses",
+    .details =
+        "For a cluster started with `dev up --distance`, also shows the simulated and the last "
+        "measured round-trip time between each pair of nodes.",
     .examples = "  lightcone dev status\n"
                 "  lightcone dev status --format json\n",
     .options = {options, 1},

@@ -65,7 +65,7 @@ static enum cli_exit node_failed(struct cli *cli, const struct dev_cluster *clus
     char hint[DEV_FILE_SIZE + 32];
     char path[DEV_FILE_SIZE];
     dev_cluster_path(cluster, node, "log", path);
-    (void)snprintf(hint, sizeof(hint), "its log is %s", path);
+    (void)snprintf(hint, sizeof(hint), "see the log at %s", path);
     enum cli_exit exit = cli_fail_err(cli, err, hint);
     show_log(cli, cluster, node);
     return exit;
@@ -73,7 +73,8 @@ static enum cli_exit node_failed(struct cli *cli, const struct dev_cluster *clus
 
 // --- Steps
 
-static const char ANEW_HINT[] = "lightcone dev down --wipe deletes it; --dir names another one";
+static const char ANEW_HINT[] =
+    "delete it with lightcone dev down --wipe, or use a different --dir";
 
 // Takes --distance and --port for a new cluster. One that exists keeps the addresses it has.
 static enum cli_exit choose_addresses(struct cli *cli, struct dev_cluster *cluster) {
@@ -87,11 +88,12 @@ static enum cli_exit choose_addresses(struct cli *cli, struct dev_cluster *clust
     struct err err = {0};
     if (distance && !cluster->distance) {
         (void)err_set(&err, STATUS_ALREADY_EXISTS,
-                      "the cluster in %.150s was made without --distance", cluster->dir);
+                      "the cluster in %.150s was created without --distance", cluster->dir);
     } else if (port != 0 && port != cluster->first_port) {
-        (void)err_set(&err, STATUS_ALREADY_EXISTS,
-                      "the cluster in %.150s was made without --port %u, and keeps its ports",
-                      cluster->dir, port);
+        (void)err_set(
+            &err, STATUS_ALREADY_EXISTS,
+            "the cluster in %.150s was created without --port %u, and its ports cannot be changed",
+            cluster->dir, port);
     } else {
         return CLI_OK;
     }
@@ -102,13 +104,14 @@ static enum cli_exit choose_addresses(struct cli *cli, struct dev_cluster *clust
 static enum cli_exit choose_security(struct cli *cli, struct dev_cluster *cluster) {
     if (!args_flag(&cli->args, "secure")) { return CLI_OK; }
     if (args_flag(&cli->args, "distance")) {
-        return cli_usage(cli, "--secure and --distance do not go together: the relay finds each "
-                              "delay in the nodes' greetings, which TLS hides");
+        return cli_usage(
+            cli, "--secure cannot be used with --distance: the relay must read the peer handshake, "
+                 "which TLS encrypts");
     }
     if (cluster->exists && !cluster->secure) {
         struct err err = {0};
         (void)err_set(&err, STATUS_ALREADY_EXISTS,
-                      "the cluster in %.150s was made without --secure", cluster->dir);
+                      "the cluster in %.150s was created without --secure", cluster->dir);
         return cli_fail_err(cli, &err, ANEW_HINT);
     }
     cluster->secure = true;
@@ -123,7 +126,7 @@ static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
     if (cluster->exists && same) { return CLI_OK; }
     if (cluster->exists && nodes < cluster->node_count) {
         (void)err_set(&err, STATUS_ALREADY_EXISTS,
-                      "the cluster in %.150s has %u nodes, and nodes are not taken away again",
+                      "the cluster in %.150s has %u nodes, and `dev up` cannot remove nodes",
                       cluster->dir, cluster->node_count);
         return cli_fail_err(cli, &err, ANEW_HINT);
     }
@@ -217,11 +220,11 @@ static struct missing find_missing_node(struct dev_cluster *cluster, uint64_t *o
         struct err ignored = {0};
         enum status st =
             dev_ask_status(cluster, &cluster->nodes[i], DEV_STATUS_MS, &answer, &ignored);
-        if (st != STATUS_OK) { return (struct missing){i, "does not answer"}; }
+        if (st != STATUS_OK) { return (struct missing){i, "is not responding"}; }
         if (answer.node_id == 0) { return (struct missing){i, "has not joined the cluster"}; }
         cluster->nodes[i].id = answer.node_id;
         if (answer.node_count < cluster->node_count) {
-            return (struct missing){i, "does not know all nodes"};
+            return (struct missing){i, "has not discovered all nodes"};
         }
         *out_shards = answer.shard_count;
     }
@@ -235,12 +238,12 @@ static struct missing find_missing_leader(const struct dev_cluster *cluster, uin
         Lightcone__V1__NodeShowResponse *show = NULL;
         struct err ignored = {0};
         if (dev_ask_show(cluster, &cluster->nodes[i], UP_ASK_MS, &show, &ignored) != STATUS_OK) {
-            return (struct missing){i, "does not answer"};
+            return (struct missing){i, "is not responding"};
         }
         led += show->leader_count;
         lightcone__v1__node_show_response__free_unpacked(show, NULL);
     }
-    return (struct missing){0, led < shards ? "runs, but some shards have no leader" : NULL};
+    return (struct missing){0, led < shards ? "is running, but some shards have no leader" : NULL};
 }
 
 static struct missing find_missing(struct dev_cluster *cluster) {
@@ -285,14 +288,17 @@ static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
     if (exit != CLI_OK) { return exit; }
     dev_ask_print(cli, cluster);
     if (cluster->secure) {
-        cli_note(cli, "TLS, on loopback, for development; data and logs in %s", cluster->dir);
-        cli_note(cli, "commands act as root; for programs: LIGHTCONE_CERTS=%s/certs/" DEV_ROOT,
+        cli_note(cli, "development cluster with TLS, loopback only; data and logs in %s",
+                 cluster->dir);
+        cli_note(cli,
+                 "commands run as the user root; for applications, set "
+                 "LIGHTCONE_CERTS=%s/certs/" DEV_ROOT,
                  cluster->dir);
     } else {
-        cli_note(
-            cli,
-            "insecure: plain text and no users, on loopback, for development; data and logs in %s",
-            cluster->dir);
+        cli_note(cli,
+                 "insecure development cluster: no TLS or authentication, loopback only; data and "
+                 "logs in %s",
+                 cluster->dir);
     }
     return CLI_OK;
 }
@@ -303,7 +309,9 @@ static enum cli_exit run(struct cli *cli) {
     struct err err = {0};
     enum status st = dev_cluster_directory(args_text(&cli->args, "dir"), dir, &err);
     if (st == STATUS_OK) { st = dev_cluster_open(&cluster, dir, &err); }
-    if (st != STATUS_OK) { return cli_fail_err(cli, &err, "name another directory with --dir"); }
+    if (st != STATUS_OK) {
+        return cli_fail_err(cli, &err, "choose a different directory with --dir");
+    }
     enum cli_exit exit = bring_up(cli, &cluster);
     dev_cluster_close(&cluster);
     return exit;
@@ -313,26 +321,28 @@ static const struct args_option options[] = {
     {.name = "nodes",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "of the cluster; more than it has adds nodes to it",
+     .help = "number of nodes; a larger number adds nodes to an existing cluster",
      .fallback = "3",
      .number_min = 1,
      .number_max = DEV_NODES_MAX},
     {.name = "regions",
      .kind = ARGS_TEXT,
      .placeholder = "A,B,C",
-     .help = "names of regions, given to the nodes in turn (default "
-             "eu-central,us-east,ap-southeast)"},
+     .help =
+         "regions to assign to the nodes, round-robin (default eu-central,us-east,ap-southeast)"},
     {.name = "distance",
      .kind = ARGS_FLAG,
-     .help = "delay what the nodes send each other, by the places of their regions"},
+     .help = "simulate network latency between nodes based on their regions"},
     {.name = "secure",
      .kind = ARGS_FLAG,
-     .help = "speak TLS and check users; makes a CA, and certificates for the nodes and root"},
+     .help = "enable TLS and access control; creates a CA and certificates for the nodes and "
+             "the user root"},
     {.name = "port",
      .kind = ARGS_NUMBER,
      .placeholder = "PORT",
-     .help = "of the first node for clients, counting up; peers, metrics and the relay are "
-             "100, 200 and 300 above (default: free ports from 7401)",
+     .help =
+         "client port of the first node; other nodes use consecutive ports, and the peer, metrics "
+         "and relay ports are 100, 200 and 300 higher (default: free ports from 7401)",
      .number_min = DEV_FIRST_PORT_MIN,
      .number_max = DEV_FIRST_PORT_MAX},
     DEV_OPTION_DIR,
@@ -342,16 +352,16 @@ const struct cli_command commands_dev_up = {
     .noun = "dev",
     .verb = "up",
     .operands = "",
-    .summary = "start a cluster of real processes on this machine",
+    .summary = "start a local development cluster",
     .details =
-        "Writes configurations, starts lightconed once a node, makes them a cluster when they\n"
-        "are new, and waits until all serve. Nodes that run already are left alone; nodes\n"
-        "that were killed are started again. Loopback only, and plain text unless --secure is\n"
-        "given: then the certificates lie in certs/ of the state directory, and commands that\n"
-        "find the cluster use root's. A cluster keeps the regions, the distance, the ports and\n"
-        "the security that it was made with.",
+        "Writes configuration files, starts one lightconed process per node, initializes the "
+        "cluster if it is new, and waits until all nodes are ready. Running nodes are left alone, "
+        "and killed nodes are restarted. Nodes listen on loopback only and use plaintext by "
+        "default. With --secure, certificates are stored under certs/ in the state directory, and "
+        "commands that discover the cluster use root's certificate. The regions, simulated "
+        "latency, ports and security mode are fixed when the cluster is created.",
     .examples = "  lightcone dev up\n"
-                "  lightcone dev up && lightcone dev up --nodes 4   # a node more\n"
+                "  lightcone dev up && lightcone dev up --nodes 4   # add a node\n"
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"
                 "  lightcone dev up --regions us-east,eu-west,ap-south --distance\n"
                 "  lightcone dev up --secure && lightcone whoami\n"

@@ -53,7 +53,7 @@ static enum cli_exit observe(struct cli *cli, const struct session *session, str
         struct err err = {0};
         const enum status st = lc_observer_next(observer, WAIT_MS, &holder, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_warn(cli, "no node serves the key, trying on: %s", err.message);
+            cli_warn(cli, "the key is unavailable, retrying: %s", err.message);
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(cli, &err, NULL);
         } else if (holder != NULL) {
@@ -71,12 +71,15 @@ static enum cli_exit look_on(struct cli *cli) {
     const bool observes = args_flag(&cli->args, "observe");
     const char *own = observes ? "observe" : "leader";
     if (observes && args_flag(&cli->args, "leader")) {
-        return cli_usage(cli, "wants either --observe or --leader");
+        return cli_usage(cli, "--observe cannot be used with --leader");
     }
-    if (cli->args.operand_count > 2) { return cli_usage(cli, "--%s runs no COMMAND", own); }
+    if (cli->args.operand_count > 2) {
+        return cli_usage(cli, "--%s cannot be used with a COMMAND", own);
+    }
     for (size_t i = 0; i < sizeof(of_candidates) / sizeof(of_candidates[0]); i++) {
         if (args_has(&cli->args, of_candidates[i])) {
-            return cli_usage(cli, "--%s is for candidates, not for --%s", of_candidates[i], own);
+            return cli_usage(cli, "--%s applies to candidates and cannot be used with --%s",
+                             of_candidates[i], own);
         }
     }
     struct session session = {0};
@@ -108,20 +111,25 @@ static const struct args_option options[] = {
     {.name = "text",
      .kind = ARGS_TEXT,
      .placeholder = "TEXT",
-     .help = "what others learn of this leader, such as its address; default the host's name"},
-    {.name = "leader", .kind = ARGS_FLAG, .help = "print the leader; exit code 1 if there is none"},
-    {.name = "observe", .kind = ARGS_FLAG, .help = "print the leader, and each one after it"},
+     .help = "text to publish while this candidate is the leader, such as its address (default: "
+             "the hostname)"},
+    {.name = "leader",
+     .kind = ARGS_FLAG,
+     .help = "print the current leader; exit with code 1 if there is none"},
+    {.name = "observe",
+     .kind = ARGS_FLAG,
+     .help = "print the current leader and every leader change"},
     LOCK_HOLD_OPTIONS,
 };
 
 const struct cli_command commands_elect = {
     .noun = "elect",
     .operands = "KEYSPACE KEY [-- COMMAND...]",
-    .summary = "run a command as the one leader, or show the leader",
-    .details = "A candidate does what `lock` does, with the same variables and exit codes, and\n"
-               "shows others a text. --leader and --observe print owner and text, with a tab\n"
-               "between them; the owner is - while there is no leader. Their JSON is one object\n"
-               "a line.",
+    .summary = "run a command as the elected leader, or show the leader",
+    .details =
+        "A candidate behaves like `lock`, with the same environment variables and exit codes, and "
+        "also publishes --text. --leader and --observe print the owner and its text, separated by "
+        "a tab. The owner is - when there is no leader. Their JSON output has one object per line.",
     .examples = "  lightcone elect jobs scheduler --text 10.0.0.7:8080 -- ./scheduler\n"
                 "  lightcone elect jobs scheduler --leader | cut -f2\n"
                 "  lightcone elect jobs scheduler --observe --format json\n",

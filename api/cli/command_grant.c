@@ -18,17 +18,17 @@ static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *
         }
     }
     if (request->role == LIGHTCONE__V1__ROLE__ROLE_UNSPECIFIED) {
-        return cli_usage(cli, "ROLE: \"%.40s\" is none of reader, writer, operator and admin",
+        return cli_usage(cli, "ROLE: \"%.40s\" is not one of reader, writer, operator or admin",
                          role);
     }
     const bool has_keyspace = cli->args.operand_count > 2;
     if (request->role <= LIGHTCONE__V1__ROLE__ROLE_WRITER && !has_keyspace) {
-        return cli_usage(cli, "a %s needs a KEYSPACE, or '*' for all", role);
+        return cli_usage(cli, "the %s role requires a KEYSPACE, or '*' for all keyspaces", role);
     }
     if (request->role > LIGHTCONE__V1__ROLE__ROLE_WRITER &&
         (has_keyspace || args_has(&cli->args, "prefix"))) {
-        return cli_usage(cli, "an %s acts on the whole cluster: give no KEYSPACE or --prefix",
-                         role);
+        return cli_usage(
+            cli, "the %s role applies to the whole cluster: omit KEYSPACE and --prefix", role);
     }
     if (has_keyspace) { request->keyspace = cli->args.operands[2]; }
     return CLI_OK;
@@ -47,7 +47,7 @@ static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequ
         json_t *object = access_show_grant_json(response->grant);
         cli_json_bool(object, "existed", response->existed);
         if (cli->format == CLI_TABLE) { access_show_grants(cli, &response->grant, 1); }
-        if (response->existed) { cli_warn(cli, "%s has this grant already", request->user); }
+        if (response->existed) { cli_warn(cli, "%s already has this grant", request->user); }
         access_show_change(cli, object, ACCESS_CHANGE(response));
     }
     protobuf_c_message_free_unpacked(message, NULL);
@@ -65,7 +65,9 @@ static enum cli_exit run_add(struct cli *cli) {
     const char *text = args_text(&cli->args, "prefix");
     if (text == NULL) { return send_add(cli, &request); }
     // A variable that a script has not set must not grant the whole keyspace.
-    if (text[0] == '\0') { return cli_usage(cli, "--prefix is empty: leave it out for all keys"); }
+    if (text[0] == '\0') {
+        return cli_usage(cli, "--prefix is empty: omit it to grant access to all keys");
+    }
     struct buf prefix;
     buf_init(&prefix, TEXT_BUF_MAX);
     exit = session_key(cli, text, args_flag(&cli->args, "literal"), &prefix);
@@ -79,7 +81,7 @@ static const struct args_option add_options[] = {
     {.name = "prefix",
      .kind = ARGS_TEXT,
      .placeholder = "PREFIX",
-     .help = "only keys that begin with this; up to 256 bytes"},
+     .help = "restrict the grant to keys with this prefix (up to 256 bytes)"},
     SESSION_OPTION_LITERAL,
 };
 
@@ -87,11 +89,12 @@ const struct cli_command commands_grant_add = {
     .noun = "grant",
     .verb = "add",
     .operands = "USER ROLE [KEYSPACE]",
-    .summary = "give a user a role",
-    .details = "A reader reads and a writer also writes, in KEYSPACE or with '*' in all.\n"
-               "An operator sees the cluster's state and changes nothing; an admin may do all.\n"
-               "A grant stays with its keyspace through a new name, and passes to a keyspace\n"
-               "that replaces it. Nodes check grants only when they have tls.dir.",
+    .summary = "grant a role to a user",
+    .details =
+        "A reader can read KEYSPACE, and a writer can read and write it. Use '*' for all "
+        "keyspaces. An operator has read-only access to the cluster's state. An admin has full "
+        "access. Grants follow a renamed keyspace and carry over to a keyspace that replaces it. "
+        "Nodes enforce grants only when tls.dir is set.",
     .examples = "  lightcone grant add app writer orders --prefix eu/\n"
                 "  lightcone grant add reports reader '*'\n"
                 "  lightcone grant add oncall operator\n",
@@ -135,7 +138,7 @@ static const struct args_option remove_options[] = {
     {.name = "id",
      .kind = ARGS_NUMBER,
      .placeholder = "ID",
-     .help = "only this grant, as `grant list` numbers it; the tokens stay",
+     .help = "remove only the grant with this id (see `grant list`) and keep the user's tokens",
      .number_min = 1,
      .number_max = UINT64_MAX},
 };
@@ -144,9 +147,10 @@ const struct cli_command commands_grant_remove = {
     .noun = "grant",
     .verb = "remove",
     .operands = "USER",
-    .summary = "take away one grant, or all grants and tokens",
-    .details = "It holds at once, also in the middle of a stream. A node that is cut off goes by\n"
-               "the grants that it knows until it is reached; the command names such nodes.",
+    .summary = "revoke a user's grants and tokens, or one grant",
+    .details =
+        "Takes effect immediately, even on open streams. A partitioned node keeps using the old "
+        "grants until it is reachable again. The command lists any such nodes.",
     .examples = "  lightcone grant remove app\n"
                 "  lightcone grant remove app --id 7\n",
     .operand_min = 1,
@@ -185,8 +189,8 @@ const struct cli_command commands_grant_list = {
     .noun = "grant",
     .verb = "list",
     .operands = "[USER]",
-    .summary = "list the grants of all users, or of one",
-    .details = "root is not listed: it is an admin by its certificate.",
+    .summary = "list the grants of one user or all users",
+    .details = "The user root is not listed, because its certificate always makes it an admin.",
     .examples = "  lightcone grant list\n"
                 "  lightcone grant list app --format json\n",
     .operand_max = 1,

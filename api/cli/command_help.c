@@ -32,7 +32,7 @@ static enum cli_exit run_help(struct cli *cli) {
 const struct cli_command commands_help = {
     .noun = "help",
     .operands = "[NOUN [VERB]]",
-    .summary = "help for a command",
+    .summary = "show help for a command",
     .examples = "  lightcone help\n"
                 "  lightcone help kv\n"
                 "  lightcone help kv scan\n",
@@ -54,8 +54,8 @@ static enum cli_exit run_version(struct cli *cli) {
 const struct cli_command commands_version = {
     .noun = "version",
     .operands = "",
-    .summary = "version of this program",
-    .details = "The version of a node is shown by `lightcone node show`.",
+    .summary = "print the CLI version",
+    .details = "To see the version of a node, use `lightcone node show`.",
     .examples = "  lightcone version\n",
     .run = run_version,
 };

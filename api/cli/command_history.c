@@ -60,7 +60,7 @@ static void print_row(struct table *table, const Lightcone__V1__KeyVersion *vers
     if (version->timestamp == version->prepared) {
         table_cell(table, "same");
     } else {
-        table_cell(table, "%s before", text_format_duration(after_us * 1000, text));
+        table_cell(table, "%s before", units_format_duration(after_us * 1000, text));
     }
     table_cell(table, "%s", kind_name(version->kind));
     table_cell(table, "%" PRIu64, version->size);
@@ -77,7 +77,7 @@ static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse
         {.title = "KIND"},
         {.title = "SIZE", .right = true},
         {.title = "VALUE", .elastic = true},
-        {.title = "ENDS"},
+        {.title = "EXPIRES"},
     };
     struct table table;
     bool ends = false;
@@ -165,9 +165,9 @@ static enum cli_exit ask(struct cli *cli, struct slice key) {
     } else {
         const bool waited =
             err.status == STATUS_DEADLINE_EXCEEDED || err.status == STATUS_UNAVAILABLE;
-        exit = cli_fail_err(cli, &err,
-                            waited ? "a prepared transaction may be in the way: lightcone txn list"
-                                   : NULL);
+        exit = cli_fail_err(
+            cli, &err,
+            waited ? "a prepared transaction may be blocking the read: lightcone txn list" : NULL);
     }
     session_close(&session);
     return exit;
@@ -187,7 +187,7 @@ static const struct args_option options[] = {
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "how many versions are shown",
+     .help = "maximum number of versions to show",
      .fallback = "20",
      .number_min = 1,
      .number_max = 1000},
@@ -198,11 +198,12 @@ const struct cli_command commands_history = {
     .noun = "history",
     .verb = NULL,
     .operands = "KEYSPACE KEY",
-    .summary = "the versions of a key, newest first",
-    .details = "Read from the leader as a strong read is: what is prepared on the key is waited\n"
-               "for. PREPARED is how long before its commit timestamp the transaction prepared\n"
-               "on this shard, \"same\" where everything lay on one. ENDS is there when a\n"
-               "version has an end.",
+    .summary = "list the versions of a key, newest first",
+    .details =
+        "Performs a strong read at the leader, which waits for transactions prepared on the key. "
+        "PREPARED shows how long before its commit timestamp the transaction prepared on this "
+        "shard, or \"same\" for a single-shard transaction. EXPIRES appears if any version has an "
+        "expiry time.",
     .examples = "  lightcone history users 42\n"
                 "  lightcone history users 42 --limit 100 --format json\n",
     .takes_data = true,

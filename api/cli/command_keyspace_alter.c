@@ -12,35 +12,24 @@
 static const struct args_option options[] = {
     POLICY_OPTIONS,
     {.name = "retention",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION|forever",
+     .unit = UNITS_US,
+     .word = "forever",
+     .number_min = 10 * ARGS_SECOND_US,
+     .number_max = 3660 * ARGS_DAY_US,
+     .node_checks_range = true,
+     .help = "how long overwritten and deleted values remain readable, such as 10s, 4h, 30d "
+             "or forever"},
+    LIFETIME_TTL_OPTION("default TTL for future writes that do not set one"),
+    {.name = "name",
      .kind = ARGS_TEXT,
-     .placeholder = "DURATION",
-     .help = "how long overwritten and deleted values can still be read: 10s, 4h, 30d, or forever"},
-    LIFETIME_TTL_OPTION("of later puts that name no end of their own"),
-    {.name = "name", .kind = ARGS_TEXT, .placeholder = "NAME", .help = "a new name"},
+     .placeholder = "NAME",
+     .help = "rename the keyspace to NAME"},
     {.name = "replace",
      .kind = ARGS_FLAG,
-     .help = "delete the keyspace that has that name, in the same step"},
+     .help = "with --name: atomically delete the keyspace that currently has that name"},
 };
-
-static enum cli_exit take_retention(struct cli *cli, Lightcone__V1__KeyspaceAlterRequest *out) {
-    const char *text = args_text(&cli->args, "retention");
-    uint64_t us = 0;
-    if (text == NULL) { return CLI_OK; }
-    out->keep_all = strcmp(text, "forever") == 0;
-    if (!out->keep_all && (text_parse_duration(text, &us) != STATUS_OK || us < 1000)) {
-        return cli_usage(cli, "--retention: give a duration such as 10s, 4h or 30d, or forever");
-    }
-    out->retention_ms = us / 1000;
-    return CLI_OK;
-}
-
-static enum cli_exit take_ttl(struct cli *cli, Lightcone__V1__KeyspaceAlterRequest *out) {
-    struct lifetime ttl;
-    const enum cli_exit exit = lifetime_take_ttl(cli, &ttl);
-    out->ttl_ms = ttl.amount;
-    out->no_ttl = ttl.kind == LIFETIME_UNTIL;
-    return exit;
-}
 
 // A node of a former release passes over the fields that it does not know.
 static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
@@ -78,8 +67,9 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
     if (!is_as_asked(request, response->keyspace)) {
-        exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_SUPPORTED,
-                                                 .message = "the node runs a former release"});
+        exit =
+            cli_fail(cli, &(struct cli_error){STATUS_NOT_SUPPORTED,
+                                              .message = "the node is running an older release"});
     } else {
         exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
     }
@@ -99,29 +89,33 @@ static enum cli_exit run(struct cli *cli) {
     operation_name_operator(by);
     request.by = by;
     if (request.replace && request.name[0] == '\0') {
-        return cli_usage(cli, "--replace needs --name");
+        return cli_usage(cli, "--replace requires --name");
     }
     if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention") &&
         !args_has(&cli->args, "ttl")) {
         return cli_usage(
-            cli,
-            "give --voters, --survive, --regions or --leaders, or --retention, --ttl or --name");
+            cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
+                 "--ttl or --name");
     }
-    enum cli_exit exit = take_retention(cli, &request);
-    if (exit == CLI_OK) { exit = take_ttl(cli, &request); }
-    return exit == CLI_OK ? alter(cli, &request) : exit;
+    const struct lifetime ttl = lifetime_take_ttl(cli);
+    request.ttl_ms = ttl.amount;
+    request.no_ttl = ttl.kind == LIFETIME_UNTIL;
+    request.retention_ms = args_number(&cli->args, "retention") / 1000;
+    request.keep_all = args_has(&cli->args, "retention") && request.retention_ms == 0;
+    return alter(cli, &request);
 }
 
 const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change a keyspace's placement, retention, ttl or name",
-    .details = "What is not given stays. A policy that cannot be met is no error: the shards keep\n"
-               "the best places there are, and `op why keyspace NAME` says what is missing.\n"
-               "A longer retention brings nothing back. A keyspace that --replace has deleted\n"
-               "can be restored; its successor gets its topics, and loses its own history.\n"
-               "A new ttl leaves the keys that are there as they are.",
+    .summary = "change a keyspace's placement, retention, TTL or name",
+    .details =
+        "Settings that you omit are unchanged. A policy that cannot be met is accepted: shards use "
+        "the best available placement, and `op why keyspace NAME` explains what is missing. "
+        "Increasing the retention period does not recover discarded history. A keyspace deleted by "
+        "--replace can be restored. Its replacement inherits its topics and loses its own history. "
+        "Changing the TTL does not affect existing keys.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
                 "  lightcone keyspace alter users --retention 7d\n"

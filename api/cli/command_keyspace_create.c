@@ -52,7 +52,7 @@ static enum cli_exit cuts_from_line(struct cli *cli, struct cuts *out) {
         buf_init(&key, TEXT_BUF_MAX);
         enum cli_exit exit = session_key(cli, text, false, &key);
         if (exit == CLI_OK && key.size == 0) {
-            exit = cli_usage(cli, "--split-at: a cut at the empty key cuts nothing");
+            exit = cli_usage(cli, "--split-at: a split key cannot be empty");
         }
         if (exit == CLI_OK) { cuts_add(out, buf_slice(&key)); }
         buf_deinit(&key);
@@ -61,7 +61,7 @@ static enum cli_exit cuts_from_line(struct cli *cli, struct cuts *out) {
     if (out->count > 1) { qsort(out->items, out->count, sizeof(*out->items), by_bytes); }
     for (size_t i = 1; i < out->count; i++) {
         if (by_bytes(&out->items[i - 1], &out->items[i]) == 0) {
-            return cli_usage(cli, "--split-at: the same key twice");
+            return cli_usage(cli, "--split-at: duplicate split key");
         }
     }
     return CLI_OK;
@@ -90,7 +90,7 @@ static void take_cuts(struct sample *sample, uint32_t shards, struct cuts *out) 
 
 static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cuts *out) {
     uint32_t shards = (uint32_t)args_number(&cli->args, "shards");
-    if (shards < 2) { return cli_usage(cli, "--sample wants --shards of 2 or more"); }
+    if (shards < 2) { return cli_usage(cli, "--sample requires --shards of 2 or more"); }
     struct rows_file file;
     const enum cli_exit exit =
         rows_file_open(cli, "--sample: ", path, args_text(&cli->args, "sample-format"), &file);
@@ -101,7 +101,7 @@ static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cu
     const enum status st = sample_file(&file.rows, &sample, &err);
     if (st == STATUS_OK) { take_cuts(&sample, shards, out); }
     if (st == STATUS_OK && out->count + 1 < shards) {
-        cli_warn(cli, "%zu shards instead of %" PRIu32 ": the file has too few different keys",
+        cli_warn(cli, "%zu shards instead of %" PRIu32 ": the file has too few distinct keys",
                  out->count + 1, shards);
     }
     sample_deinit(&sample);
@@ -113,11 +113,11 @@ static enum cli_exit find_cuts(struct cli *cli, struct cuts *out) {
     const char *sample = args_text(&cli->args, "sample");
     bool at_keys = args_has(&cli->args, "split-at");
     if (at_keys && (sample != NULL || args_has(&cli->args, "shards"))) {
-        return cli_usage(cli, "--split-at excludes --shards and --sample");
+        return cli_usage(cli, "--split-at cannot be used with --shards or --sample");
     }
     const bool binary = args_flag(&cli->args, "binary-keys");
     if (binary && (at_keys || sample != NULL)) {
-        return cli_usage(cli, "--binary-keys excludes --split-at and --sample");
+        return cli_usage(cli, "--binary-keys cannot be used with --split-at or --sample");
     }
     if (sample != NULL) { return cuts_from_file(cli, sample, out); }
     const uint32_t shards = (uint32_t)args_number(&cli->args, "shards");
@@ -140,7 +140,7 @@ static void print_cuts(struct cli *cli, const struct cuts *cuts) {
         text_add_string(&text, " ");
         text_escape(&text, buf_slice(&cuts->items[i]), TEXT_LINE);
     }
-    (void)fprintf(cli->out, "%zu shards, cut at%s%s\n", cuts->count + 1, text_string(&text),
+    (void)fprintf(cli->out, "%zu shards, split at%s%s\n", cuts->count + 1, text_string(&text),
                   cuts->count > CUTS_SHOWN ? " ..." : "");
     buf_deinit(&text);
 }
@@ -150,12 +150,13 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     uint32_t wanted = args_has(&cli->args, "replicas") ? keyspace->replicas : REPLICAS_WANTED;
     if (with_policy) { wanted = keyspace->policy->voters; }
     const bool alone = keyspace->replicas == 1 && wanted > 1;
-    char warning[160];
-    (void)snprintf(warning, sizeof(warning),
-                   "%" PRIu32 " of %" PRIu32
-                   " replicas, for lack of nodes: each shard is lost with its node; `shard "
-                   "place` adds replicas",
-                   keyspace->replicas, wanted);
+    char warning[ERR_MESSAGE_SIZE];
+    (void)snprintf(
+        warning, sizeof(warning),
+        "%" PRIu32 " of %" PRIu32
+        " replicas, because there are too few nodes: losing a node loses its shards; replicas are "
+        "added automatically once enough nodes join",
+        keyspace->replicas, wanted);
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replica%s\n",
                       keyspace->name, keyspace->id, keyspace->replicas, plural(keyspace->replicas));
@@ -185,7 +186,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
 static enum status check_version(const struct session *session, uint64_t ttl_ms, struct err *err) {
     if (ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "--ttl needs version 10 of the cluster: run `lightcone cluster upgrade`");
+                   "--ttl requires cluster version 10: run `lightcone cluster upgrade`");
 }
 
 static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy *policy,
@@ -194,7 +195,7 @@ static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy 
         return cli_fail(
             cli, &(struct cli_error){
                      STATUS_NOT_SUPPORTED,
-                     .message = "created without the policy: the node runs an earlier release",
+                     .message = "created without the policy: the node is running an older release",
                      .hint = "lightcone keyspace alter"});
     }
     return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
@@ -239,10 +240,8 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
 
 static enum cli_exit run_create(struct cli *cli) {
     struct cuts cuts = {0};
-    struct lifetime ttl;
-    enum cli_exit exit = lifetime_take_ttl(cli, &ttl);
-    if (exit == CLI_OK) { exit = find_cuts(cli, &cuts); }
-    if (exit == CLI_OK) { exit = create(cli, &cuts, ttl.amount); }
+    enum cli_exit exit = find_cuts(cli, &cuts);
+    if (exit == CLI_OK) { exit = create(cli, &cuts, lifetime_take_ttl(cli).amount); }
     cuts_deinit(&cuts);
     return exit;
 }
@@ -251,32 +250,34 @@ static const struct args_option create_options[] = {
     {.name = "shards",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "shards to begin with, cut where keys of letters and digits lie; 1 when not given",
+     .help = "initial number of shards, split evenly over alphanumeric keys (default 1)",
      .number_min = 1,
      .number_max = KEYSPACE_SHARDS_MAX},
     {.name = "binary-keys",
      .kind = ARGS_FLAG,
-     .help = "cut --shards at even distances of the first two key bytes"},
+     .help = "with --shards: split evenly over all values of the first two key bytes"},
     {.name = "replicas",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "copies of each shard, odd; 3 when not given, or 1 with fewer than three nodes",
+     .help =
+         "number of replicas per shard; must be odd (default 3, or 1 with fewer than three nodes)",
      .number_min = 1,
      .number_max = 7},
     POLICY_OPTIONS,
-    LIFETIME_TTL_OPTION("of puts that name no end of their own; never when not given"),
+    LIFETIME_TTL_OPTION("default TTL for writes that do not set one (default never)"),
     {.name = "split-at",
      .kind = ARGS_LIST,
      .placeholder = "KEY",
-     .help = "cut exactly here; may be given many times (escapes as in kv get)"},
+     .help = "split the keyspace at this key; may be repeated, and accepts the same escapes "
+             "as `kv get`"},
     {.name = "sample",
      .kind = ARGS_TEXT,
      .placeholder = "FILE|-",
-     .help = "cut so that the keys of this import file spread evenly over --shards"},
+     .help = "choose split keys that spread the keys in this import file evenly over --shards"},
     {.name = "sample-format",
      .kind = ARGS_CHOICE,
      .placeholder = "FORMAT",
-     .help = "of that file: " ROWS_FORMATS,
+     .help = "format of the --sample file: " ROWS_FORMATS,
      .fallback = "auto",
      .choices = ROWS_FORMATS},
     ROWS_FILE_OPTIONS,
@@ -287,9 +288,11 @@ const struct cli_command commands_keyspace_create = {
     .verb = "create",
     .operands = "NAME",
     .summary = "create a keyspace",
-    .details = "NAME has small letters, digits, '_' and '-'. Shards are placed on the live nodes,\n"
-               "spread over regions. Keys that share a prefix, such as user/, need --sample or\n"
-               "--split-at to spread over shards. A placement policy holds from the first row.",
+    .details =
+        "NAME may contain lowercase letters, digits, '_' and '-'. Shards are placed on live nodes "
+        "and spread across regions. If your keys share a prefix, such as user/, use --sample or "
+        "--split-at to spread them over the initial shards. A placement policy applies from the "
+        "first write.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"

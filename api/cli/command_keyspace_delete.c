@@ -11,13 +11,13 @@ static const struct args_option options[] = {
     {.name = "id",
      .kind = ARGS_NUMBER,
      .placeholder = "ID",
-     .help = "which one, when several deleted keyspaces have the name",
+     .help = "keyspace id, if several deleted keyspaces have the same name",
      .number_min = 1,
      .number_max = UINT32_MAX},
     {.name = "name",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
-     .help = "restore it under this name"},
+     .help = "restore the keyspace under this name"},
 };
 
 static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, const char *outcome,
@@ -30,8 +30,8 @@ static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, cons
     (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %s", keyspace->name, keyspace->id,
                   outcome);
     if (is_kept && keyspace->deletion != NULL) {
-        (void)fprintf(cli->out, "; for %s, `lightcone keyspace restore %s` brings it back",
-                      text_format_duration(keyspace->deletion->left_ms * 1000000, text),
+        (void)fprintf(cli->out, "; to undo this within %s, run `lightcone keyspace restore %s`",
+                      units_format_duration(keyspace->deletion->left_ms * 1000000, text),
                       keyspace->name);
     }
     (void)fputc('\n', cli->out);
@@ -69,26 +69,26 @@ static enum cli_exit run(struct cli *cli, const struct step *step) {
 }
 
 static enum cli_exit run_delete(struct cli *cli) {
-    return run(cli, &(struct step){"KeyspaceDelete", "is deleted", .deletes = true});
+    return run(cli, &(struct step){"KeyspaceDelete", "was deleted", .deletes = true});
 }
 
 static enum cli_exit run_restore(struct cli *cli) {
-    return run(cli, &(struct step){"KeyspaceRestore", "is restored",
+    return run(cli, &(struct step){"KeyspaceRestore", "was restored",
                                    .new_name = args_text(&cli->args, "name")});
 }
 
 static enum cli_exit run_erase(struct cli *cli) {
-    return run(cli, &(struct step){"KeyspaceErase", .outcome = "is erased"});
+    return run(cli, &(struct step){"KeyspaceErase", .outcome = "was erased"});
 }
 
 const struct cli_command commands_keyspace_delete = {
     .noun = "keyspace",
     .verb = "delete",
     .operands = "KEYSPACE",
-    .summary = "hide a keyspace now, and erase it after a day",
+    .summary = "delete a keyspace; it can be restored for a day",
     .details =
-        "Clients get NOT_FOUND at once, and the name is free. The data stay for the time of\n"
-        "the setting keyspaces.keep_ms; `keyspace list --deleted` tells what is left of it.",
+        "Clients immediately get NOT_FOUND, and the name can be reused. The data is erased after "
+        "the period set by keyspaces.keep_ms. `keyspace list --deleted` shows the time remaining.",
     .examples = "  lightcone keyspace delete users\n",
     .operand_min = 1,
     .operand_max = 1,
@@ -99,8 +99,9 @@ const struct cli_command commands_keyspace_restore = {
     .noun = "keyspace",
     .verb = "restore",
     .operands = "KEYSPACE",
-    .summary = "bring a deleted keyspace back",
-    .details = "It comes back as it was: id, data, topics, effects and policy.",
+    .summary = "restore a deleted keyspace",
+    .details = "Restores the keyspace with its original id, data, topics, outbox messages and "
+               "placement policy.",
     .examples = "  lightcone keyspace restore users\n"
                 "  lightcone keyspace restore users --id 3 --name users-old\n",
     .operand_min = 1,
@@ -113,8 +114,9 @@ const struct cli_command commands_keyspace_erase = {
     .noun = "keyspace",
     .verb = "erase",
     .operands = "KEYSPACE",
-    .summary = "erase a deleted keyspace now, for good",
-    .details = "Each node frees the space in the background; one that is away, when it returns.",
+    .summary = "permanently erase a deleted keyspace now",
+    .details = "Each node frees the disk space in the background. An unreachable node does so when "
+               "it returns.",
     .examples = "  lightcone keyspace delete users && lightcone keyspace erase users\n",
     .operand_min = 1,
     .operand_max = 1,

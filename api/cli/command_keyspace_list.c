@@ -55,7 +55,8 @@ static enum cli_exit run_list(struct cli *cli) {
         if (!request.deleted) { continue; }
         table_cell(&table, "%s", text_format_timestamp(keyspace->deletion->since, text));
         table_cell(&table, "%s", keyspace->deletion->by);
-        table_cell(&table, "%s", text_format_duration(keyspace->deletion->left_ms * 1000000, text));
+        table_cell(&table, "%s",
+                   units_format_duration(keyspace->deletion->left_ms * 1000000, text));
     }
     if (exit == CLI_OK && cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
@@ -112,21 +113,27 @@ static enum cli_exit run_sizes(struct cli *cli) {
 
 static enum cli_exit run(struct cli *cli) {
     if (!args_flag(&cli->args, "sizes")) { return run_list(cli); }
-    if (args_flag(&cli->args, "deleted")) { return cli_usage(cli, "--sizes excludes --deleted"); }
+    if (args_flag(&cli->args, "deleted")) {
+        return cli_usage(cli, "--sizes cannot be used with --deleted");
+    }
     return run_sizes(cli);
 }
 
 static const struct args_option options[] = {
-    {.name = "deleted", .kind = ARGS_FLAG, .help = "those that are deleted and can be restored"},
-    {.name = "sizes", .kind = ARGS_FLAG, .help = "show shards and size; needs the role operator"},
+    {.name = "deleted",
+     .kind = ARGS_FLAG,
+     .help = "list deleted keyspaces that can still be restored"},
+    {.name = "sizes",
+     .kind = ARGS_FLAG,
+     .help = "show each keyspace's shard count and size; requires the operator role"},
 };
 
 const struct cli_command commands_keyspace_list = {
     .noun = "keyspace",
     .verb = "list",
     .operands = "",
-    .summary = "the keyspaces of the cluster",
-    .details = "The column TTL is there when a keyspace has one.",
+    .summary = "list keyspaces",
+    .details = "The TTL column appears if any keyspace has a default TTL.",
     .examples = "  lightcone keyspace list\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

@@ -79,7 +79,10 @@ static void print_text(struct cli *cli, const struct overview *self) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "keyspace   %s, id %" PRIu32 "\n", keyspace->name, keyspace->id);
     (void)fprintf(cli->out, "shards     %" PRIu64 "\n", self->totals.shards);
-    (void)fprintf(cli->out, "size       %" PRIu64 " MiB\n", self->totals.size_mib);
+    (void)fprintf(cli->out, "size       %s\n",
+                  self->totals.size_mib == 0
+                      ? "0 MiB"
+                      : units_format_size(self->totals.size_mib << 20, text));
     (void)fprintf(cli->out, "retention  %s\n", text_format_retention(keyspace->retention_ms, text));
     (void)fprintf(cli->out, "ttl        %s\n", lifetime_format_ttl(keyspace->ttl_ms, text));
     print_lines(cli, "topics", self->topics, "none");
@@ -125,9 +128,10 @@ const struct cli_command commands_keyspace_show = {
     .noun = "keyspace",
     .verb = "show",
     .operands = "KEYSPACE",
-    .summary = "size, settings and placement of a keyspace",
-    .details = "The size is that of one copy's flushed, compressed files, with each shard rounded\n"
-               "down to whole MiB. Placement problems are those of `op why keyspace`.",
+    .summary = "show a keyspace's size, settings and placement",
+    .details =
+        "The size counts the flushed, compressed files of one replica per shard, each rounded down "
+        "to a whole MiB. Placement problems are reported as in `op why keyspace`.",
     .examples = "  lightcone keyspace show users\n",
     .operand_min = 1,
     .operand_max = 1,

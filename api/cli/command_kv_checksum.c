@@ -71,11 +71,11 @@ const struct cli_command commands_kv_checksum = {
     .noun = "kv",
     .verb = "checksum",
     .operands = "KEYSPACE",
-    .summary = "count and checksum of keys and values, in order",
+    .summary = "compute a checksum of keys and values",
     .details =
-        "CRC32C and xxHash 64 over all rows: equal checksums, equal contents. Everything is\n"
-        "read through the node of --address. Rows that are written meanwhile may or may not\n"
-        "be counted.",
+        "Counts the rows and computes CRC32C and xxHash64 over them in key order. Compare "
+        "checksums to check that contents are equal. All rows are read through the node given by "
+        "--address. Concurrent writes may or may not be included.",
     .examples = "  lightcone kv checksum packages\n"
                 "  lightcone --address 127.0.0.1:7403 kv checksum packages --format json\n",
     .operand_min = 1,

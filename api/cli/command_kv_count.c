@@ -17,7 +17,7 @@ static enum cli_exit count(struct cli *cli, const struct session *session,
     const enum status st = lc_count(session->client, &options, &rows, &certificate, &err);
     if (st != STATUS_OK) {
         return cli_fail_err(cli, &err,
-                            st == STATUS_DEADLINE_EXCEEDED ? "a long range needs a longer --timeout"
+                            st == STATUS_DEADLINE_EXCEEDED ? "increase --timeout for a large range"
                                                            : NULL);
     }
     if (cli->format == CLI_TABLE) {
@@ -56,10 +56,10 @@ const struct cli_command commands_kv_count = {
     .noun = "kv",
     .verb = "count",
     .operands = "KEYSPACE",
-    .summary = "count the keys of a range",
+    .summary = "count the keys in a range",
     .details =
-        "The nodes count, over all shards at one snapshot. They visit each key, and the whole\n"
-        "count has to end within --timeout.",
+        "Counts on the server, using one snapshot across all shards. Every key is visited, and the "
+        "whole count must finish within --timeout.",
     .examples = "  lightcone kv count packages\n"
                 "  lightcone kv count packages --prefix lib --max-staleness 5s\n",
     .operand_min = 1,

@@ -43,23 +43,23 @@ static enum cli_exit run(struct cli *cli) {
         const char *bound = args_text(&cli->args, bounds[i]);
         // An unset variable of a script must not delete everything.
         if (bound != NULL && bound[0] == '\0') {
-            return cli_usage(cli, "--%s is empty; leave it out, or say --all", bounds[i]);
+            return cli_usage(cli, "--%s is empty; omit it, or use --all", bounds[i]);
         }
         has_bound |= bound != NULL;
     }
     if (has_key + has_bound + args_flag(&cli->args, "all") != 1) {
-        return cli_usage(cli, "wants one of KEY, --prefix, --start and --end, --all");
+        return cli_usage(cli, "specify exactly one of KEY, --prefix, --start/--end or --all");
     }
     if (!has_key && (args_has(&cli->args, "if-exists") || args_has(&cli->args, "txn-id"))) {
-        return cli_usage(cli, "--if-exists and --txn-id go with one KEY");
+        return cli_usage(cli, "--if-exists and --txn-id require a single KEY");
     }
     return has_key ? delete_key(cli) : delete_range(cli);
 }
 
 static const struct args_option options[] = {
-    {.name = "if-exists", .kind = ARGS_FLAG, .help = "fail when the key has no value"},
+    {.name = "if-exists", .kind = ARGS_FLAG, .help = "fail if the key does not exist"},
     RANGE_OPTIONS,
-    {.name = "all", .kind = ARGS_FLAG, .help = "every key of the keyspace"},
+    {.name = "all", .kind = ARGS_FLAG, .help = "delete every key in the keyspace"},
     WRITE_OPTION_TXN_ID,
 };
 
@@ -69,8 +69,9 @@ const struct cli_command commands_kv_delete = {
     .operands = "KEYSPACE [KEY]",
     .summary = "delete a key, or a range of any size",
     .details =
-        "A range goes in many commits: readers may see a part of it gone, and a key that is\n"
-        "written meanwhile may stay. `kv count` with the same bounds shows how many will go.",
+        "Range deletion is not atomic: it uses multiple commits. Readers may see a partly deleted "
+        "range, and keys written concurrently may survive. Run `kv count` with the same bounds to "
+        "see how many keys will be deleted.",
     .examples = "  lightcone kv delete users 42\n"
                 "  lightcone kv delete users 42 --if-exists\n"
                 "  lightcone kv delete events --prefix 2024-05/\n",

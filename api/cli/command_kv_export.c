@@ -46,7 +46,7 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
     if (self->write_error != 0) {
         struct err err = {0};
         (void)err_set(&err, STATUS_IO, "writing: %s", strerror(self->write_error));
-        return cli_fail_err(cli, &err, "the export is not complete");
+        return cli_fail_err(cli, &err, "the export is incomplete");
     }
     if (exit == CLI_OK) { cli_note(cli, "%" PRIu64 " rows", self->rows); }
     return exit;
@@ -68,13 +68,14 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     if (args_flag(&cli->args, "rescue")) {
         walk.one_snapshot = false;
         walk.read.consistency = LC_ANY;
-        cli_warn(cli, "this is not one snapshot: commits may be missing or partial");
+        cli_warn(cli, "this is not a consistent snapshot: commits may be missing or partial");
     }
     if (session.cluster_version < CLUSTER_VERSION_5) {
-        cli_warn(cli,
-                 "until `lightcone cluster upgrade`, counters, sets and registers are "
-                 "exported as plain values%s",
-                 walk.one_snapshot || at != 0 ? "" : ", and only --at gives one snapshot");
+        cli_warn(
+            cli,
+            "until you run `lightcone cluster upgrade`, counters, sets and registers are exported "
+            "as plain values%s",
+            walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
     exit = range_walk(cli, &session, range, &walk);
     progress_end(&export.progress);
@@ -90,10 +91,10 @@ static enum cli_exit run_range(struct cli *cli, const struct range *range) {
     enum cli_exit exit = read_options_timestamp(cli, "at", &at);
     if (exit != CLI_OK) { return exit; }
     if (at == 0 && args_has(&cli->args, "at")) {
-        return cli_usage(cli, "--at: 0 is no time to read at");
+        return cli_usage(cli, "--at: 0 is not a valid read timestamp");
     }
     if (at != 0 && args_flag(&cli->args, "rescue")) {
-        return cli_usage(cli, "--rescue excludes --at");
+        return cli_usage(cli, "--rescue cannot be used with --at");
     }
     if (path == NULL || strcmp(path, "-") == 0) { return export_to(cli, range, at, cli->out); }
     struct output output;
@@ -122,14 +123,15 @@ static const struct args_option options[] = {
     {.name = "at",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help = "the state at that time, as in kv get"},
+     .help = "export the state at this time; accepts the same formats as `kv get --at`"},
     {.name = "rescue",
      .kind = ARGS_FLAG,
-     .help = "without a majority: what a replica of each shard has"},
+     .help = "export without a quorum, from any available replica of each shard; commits may "
+             "be missing"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "jsonl",
-     .help = "of the file",
+     .help = "format of the output file",
      .fallback = "jsonl",
      .choices = "jsonl"},
 };
@@ -138,11 +140,11 @@ const struct cli_command commands_kv_export = {
     .noun = "kv",
     .verb = "export",
     .operands = "KEYSPACE [FILE|-]",
-    .summary = "write rows as JSON lines, in key order",
+    .summary = "export rows as JSON lines, in key order",
     .details =
-        "The form that `kv import` reads. One snapshot of all shards, with the types of\n"
-        "counters, sets and registers, and the ends of keys that have one. FILE is replaced\n"
-        "only by a complete export.",
+        "Writes a consistent snapshot of all shards in the format that `kv import` reads. The "
+        "export preserves expiry times and the types of counters, sets and registers. FILE is "
+        "replaced only after the export completes.",
     .examples = "  lightcone kv export users users.jsonl\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,

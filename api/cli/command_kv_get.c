@@ -19,7 +19,7 @@ static void print_value(struct cli *cli, struct slice value) {
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, value, TEXT_BLOCK);
     if (text.size != value.size) {
-        cli_note(cli, "shown with escapes; a pipe or --raw gets the bytes");
+        cli_note(cli, "shown with escapes; use a pipe or --raw for the exact bytes");
     }
     if (text.size == 0 || text.data[text.size - 1] != '\n') { text_add_string(&text, "\n"); }
     (void)fwrite(text.data, 1, text.size, cli->out);
@@ -81,7 +81,7 @@ static void note_end(struct cli *cli, const struct lc_result *result) {
     while (*unit > 1 && ms < 2 * *unit) {
         unit++;
     }
-    cli_note(cli, "ends at %s, in about %s", text_format_timestamp(end.v, texts[0]),
+    cli_note(cli, "expires at %s, in about %s", text_format_timestamp(end.v, texts[0]),
              text_format_retention((ms + *unit / 2) / *unit * *unit, texts[1]));
 }
 
@@ -97,9 +97,10 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     }
     read_options_note(cli, session, &result->certificate);
     if (!result->rows[0].found) {
-        return cli_fail(cli, &(struct cli_error){.status = STATUS_NOT_FOUND,
-                                                 .message = "the key has no value",
-                                                 .hint = "lightcone kv scan shows what there is"});
+        return cli_fail(cli,
+                        &(struct cli_error){.status = STATUS_NOT_FOUND,
+                                            .message = "the key has no value",
+                                            .hint = "lightcone kv scan lists the existing keys"});
     }
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));
@@ -130,7 +131,7 @@ static enum cli_exit take_read(struct cli *cli, struct lc_read *out) {
     if (exit != CLI_OK) { return exit; }
     if (!wants_set(cli) && args_flag(&cli->args, "read-index")) {
         if (read.consistency != LC_STRONG && read.consistency != LC_STRONG_READ_INDEX) {
-            return cli_usage(cli, "--read-index does not go with another consistency");
+            return cli_usage(cli, "--read-index cannot be used with another consistency level");
         }
         read.consistency = LC_STRONG_READ_INDEX;
     }
@@ -155,7 +156,7 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "raw", .kind = ARGS_FLAG, .help = "write the bytes of the value as they are"},
+    {.name = "raw", .kind = ARGS_FLAG, .help = "print the value without escaping"},
     SESSION_OPTION_LITERAL,
     {.name = "read-index", .kind = ARGS_FLAG, .help = "short for --consistency read-index"},
     READ_OPTIONS,
@@ -167,15 +168,15 @@ const struct cli_command commands_kv_get = {
     .operands = "KEYSPACE KEY",
     .summary = "print the value of a key",
     .details =
-        "KEY may hold escapes: \\xNN, \\n, \\t, \\r and \\\\ for a backslash. A pipe or file\n"
-        "gets the bytes of the value and nothing else; a terminal gets control characters\n"
-        "escaped. Exit code 1 when there is no value.",
+        "KEY may contain the escapes \\xNN, \\n, \\t, \\r and \\\\ (a backslash). Output to a pipe "
+        "or file is the exact value, with nothing added. On a terminal, control characters are "
+        "escaped. Exits with code 1 if the key does not exist.",
     .examples = "  lightcone kv get packages 'bash=5.2.15-2+b8'\n"
                 "  lightcone kv get blobs logo > logo.png\n"
-                "  lightcone kv get users 42 --format json   # with version, end and certificate\n"
-                "  lightcone kv get users 42 --at -5m   # as it was then\n"
-                "  lightcone kv get users 42 --max-staleness 5s   # from a replica that is near\n"
-                "  lightcone kv get users 42 --session 7296400384221184   # what that token saw\n",
+                "  lightcone kv get users 42 --format json   # with version, expiry, read proof\n"
+                "  lightcone kv get users 42 --at -5m   # the value five minutes ago\n"
+                "  lightcone kv get users 42 --max-staleness 5s   # from a nearby replica\n"
+                "  lightcone kv get users 42 --session 7296400384221184   # read your writes\n",
     .takes_data = true,
     .operand_min = 2,
     .operand_max = 2,
@@ -190,7 +191,8 @@ const struct cli_command commands_kv_members = {
     .verb = "members",
     .operands = "KEYSPACE KEY",
     .summary = "print the elements of a set",
-    .details = "One element a line, in order; exit code 1 when the key has no value.",
+    .details = "Prints one element per line, in sorted order. Exits with code 1 if the key does "
+               "not exist.",
     .examples = "  lightcone kv members users 42/roles\n",
     .takes_data = true,
     .operand_min = 2,

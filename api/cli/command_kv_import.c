@@ -82,24 +82,24 @@ static void print_table(struct cli *cli, const struct import *self, const char *
     char rows[TEXT_SIZE];
     char size[TEXT_SIZE];
     char rate[TEXT_SIZE];
-    (void)fprintf(cli->out, "%s rows, %s, in %.2f s: %s rows/s\n",
-                  text_format_count(stats->rows, rows), text_format_size(stats->bytes, size),
-                  self->seconds,
+    char elapsed[TEXT_SIZE];
+    (void)fprintf(cli->out, "%s rows, %s, in %s: %s rows/s\n", text_format_count(stats->rows, rows),
+                  units_format_size(stats->bytes, size),
+                  units_format_duration((uint64_t)(self->seconds * 1e9), elapsed),
                   text_format_count((uint64_t)((double)stats->rows / self->seconds), rate));
     (void)fprintf(cli->out, "read as %s\n", read_as);
     if (self->repeated_count > 0) {
-        (void)fprintf(
-            cli->out,
-            "%s different keys; rows whose key came before: %s, the last one of a key stands\n",
-            text_format_count(self->keys.count, size),
-            text_format_count(self->repeated_count, rows));
+        (void)fprintf(cli->out,
+                      "%s distinct keys; duplicate rows: %s (the last row for each key wins)\n",
+                      text_format_count(self->keys.count, size),
+                      text_format_count(self->repeated_count, rows));
     }
     if (self->ending_count > 0) {
-        (void)fprintf(cli->out, "rows with an end of their own: %s\n",
+        (void)fprintf(cli->out, "rows with their own expiry time: %s\n",
                       text_format_count(self->ending_count, rows));
     }
     if (stats->retries > 0) {
-        (void)fprintf(cli->out, "repeated attempts: %s\n", text_format_count(stats->retries, rows));
+        (void)fprintf(cli->out, "retries: %s\n", text_format_count(stats->retries, rows));
     }
 }
 
@@ -140,19 +140,19 @@ static void warn_of_ends(struct cli *cli, const struct session *session,
                          const struct import *self) {
     char text[TEXT_SIZE];
     if (self->file.rows.ends_left_out > 0) {
-        cli_warn(cli, "rows whose \"expires_at\" is left out because of --value-column: %" PRIu64,
+        cli_warn(cli, "rows whose \"expires_at\" was ignored because of --value-column: %" PRIu64,
                  self->file.rows.ends_left_out);
     }
     if (self->ttl.kind == LIFETIME_FOR && self->typed_count > 0) {
-        cli_warn(cli, "counters, sets and registers take no ttl; such rows: %" PRIu64,
+        cli_warn(cli, "counters, sets and registers cannot have a TTL; rows affected: %" PRIu64,
                  self->typed_count);
     }
     if (self->ttl.kind != LIFETIME_DEFAULT || self->unnamed_count == 0) { return; }
     const uint64_t ttl_ms = keyspace_ttl_ms(session);
     if (ttl_ms != 0) {
         cli_warn(cli,
-                 "rows that end after the keyspace's ttl of %s: %" PRIu64
-                 "; --ttl never keeps them",
+                 "rows that will expire after the keyspace's TTL of %s: %" PRIu64
+                 "; use --ttl never to keep them",
                  lifetime_format_ttl(ttl_ms, text), self->unnamed_count);
     }
 }
@@ -167,7 +167,7 @@ static enum cli_exit report(struct cli *cli, const struct import *self) {
     if (self->replacing_count == 0) { return CLI_OK; }
     (void)err_set(&err, STATUS_ALREADY_EXISTS,
                   "line %" PRIu64
-                  ": replaced an earlier row of its key; such rows in all: %" PRIu64,
+                  ": overwrote an earlier row with the same key; total duplicate rows: %" PRIu64,
                   self->replacing_line, self->replacing_count);
     return rows_file_fail(cli, &self->file, &err,
                           "choose a unique --key-column, or accept this with --last-wins");
@@ -199,11 +199,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct import self = {.last_wins = args_flag(&cli->args, "last-wins")};
-    enum cli_exit exit = lifetime_take_ttl(cli, &self.ttl);
-    if (exit != CLI_OK) { return exit; }
-    exit = rows_file_open(cli, "", args_operand(&cli->args, 1), args_text(&cli->args, "format"),
-                          &self.file);
+    struct import self = {.last_wins = args_flag(&cli->args, "last-wins"),
+                          .ttl = lifetime_take_ttl(cli)};
+    enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
+                                        args_text(&cli->args, "format"), &self.file);
     if (exit != CLI_OK) { return exit; }
     struct session session;
     const struct session_options options = {.route = SESSION_LEADERS,
@@ -225,26 +224,33 @@ static const struct args_option options[] = {
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "FORMAT",
-     .help = "of the file: " ROWS_FORMATS,
+     .help = "format of the input file: " ROWS_FORMATS,
      .fallback = "auto",
      .choices = ROWS_FORMATS},
     ROWS_FILE_OPTIONS,
     {.name = "last-wins",
      .kind = ARGS_FLAG,
-     .help = "a row may replace an earlier one of the file"},
-    LIFETIME_TTL_OPTION("of rows without an \"expires_at\"; the keyspace's when not given"),
+     .help = "allow duplicate keys in the file; the last row wins"},
+    LIFETIME_TTL_OPTION(
+        "TTL for rows without an \"expires_at\" field (default: the keyspace's TTL)"),
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "rows in flight: more for distant nodes, fewer to spare other clients",
+     .help =
+         "maximum number of rows in flight; raise it for distant nodes, or lower it to reduce the "
+         "impact on other clients",
      .fallback = "4096",
      .number_min = 1,
      .number_max = PIPELINE_OUTSTANDING_MAX},
     {.name = "retry",
      .kind = ARGS_NUMBER,
-     .placeholder = "MS",
-     .help = "how long a row is sent again, under the same transaction id, before the import fails",
-     .fallback = "60000",
+     .placeholder = "DURATION",
+     .unit = UNITS_MS,
+     .bare_unit = UNITS_MS,
+     .help =
+         "how long to retry a row, with the same transaction id, before the import fails; a bare "
+         "number means milliseconds",
+     .fallback = "1m",
      .number_min = 0,
      .number_max = 86400000},
 };
@@ -253,16 +259,16 @@ const struct cli_command commands_kv_import = {
     .noun = "kv",
     .verb = "import",
     .operands = "KEYSPACE FILE|-",
-    .summary = "write the rows of a file",
+    .summary = "import rows from a file",
     .details =
-        "Finds out what the file is, also behind gzip or in UTF-16, and says so.\n"
-        "CSV, TSV: a key column; one other column is the value, several make a JSON object.\n"
-        "JSON lines or an array: {\"key\": ..., \"value\": ...} as `kv export` writes them, or\n"
-        "any objects with a key column. debian: the paragraphs of a Packages file.\n"
-        "Of two rows of a key the later one stands; the exit code is 1 then, except for lines\n"
-        "of key and value.\n"
-        "--format names the file's format here; for a JSON summary put --format json in\n"
-        "front: lightcone --format json kv import ...",
+        "Detects and reports the file format, including gzip compression and UTF-16. CSV and TSV "
+        "files need a key column. A single remaining column becomes the value, and several become "
+        "a JSON object. JSON lines and JSON arrays contain either {\"key\": ..., \"value\": ...} "
+        "rows, as written by `kv export`, or arbitrary objects with a key field. The debian format "
+        "reads the paragraphs of a Packages file. If a key is repeated, the last row wins and the "
+        "exit code is 1, unless the rows are key/value lines. For this command, --format sets the "
+        "input format. For a JSON summary, put --format json before the command: lightcone "
+        "--format json kv import ...",
     .examples = "  lightcone kv import users users.jsonl\n"
                 "  lightcone kv import users users.csv --key-column email\n"
                 "  apt-cache dumpavail | lightcone kv import packages - --format debian\n"

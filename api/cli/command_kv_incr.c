@@ -9,7 +9,7 @@
 static enum cli_exit take_number(struct cli *cli, const char *what, const char *text,
                                  int64_t *out) {
     if (text_parse_i64(text, out) == STATUS_OK) { return CLI_OK; }
-    return cli_usage(cli, "%s: \"%.40s\" is no number of 64 bits", what, text);
+    return cli_usage(cli, "%s: \"%.40s\" is not a 64-bit integer", what, text);
 }
 
 static enum cli_exit take_merge(struct cli *cli, struct lc_merge *out) {
@@ -35,7 +35,7 @@ static void describe_refusal(const char *key, const struct lc_merge *merge, char
     if (merge->has_min) { (void)snprintf(min, sizeof(min), "--min %" PRId64, merge->min); }
     if (merge->has_max) { (void)snprintf(max, sizeof(max), "--max %" PRId64, merge->max); }
     (void)snprintf(out, size,
-                   "adding %" PRId64 " to '%.100s' would end outside its bounds (%s%s%s)",
+                   "adding %" PRId64 " to '%.100s' would put it outside its bounds (%s%s%s)",
                    merge->amount, key, min, merge->has_min && merge->has_max ? " " : "", max);
 }
 
@@ -52,12 +52,14 @@ static const struct args_option options[] = {
     {.name = "min",
      .kind = ARGS_TEXT,
      .placeholder = "N",
-     .help = "fail, exit code 1, when the result would be below N"},
+     .help = "fail with exit code 1 if the result would be less than N"},
     {.name = "max",
      .kind = ARGS_TEXT,
      .placeholder = "N",
-     .help = "fail, exit code 1, when the result would be above N"},
-    {.name = "grow-only", .kind = ARGS_FLAG, .help = "the counter is one that never falls"},
+     .help = "fail with exit code 1 if the result would be greater than N"},
+    {.name = "grow-only",
+     .kind = ARGS_FLAG,
+     .help = "use a grow-only counter, which cannot be decremented"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
 };
@@ -66,11 +68,12 @@ const struct cli_command commands_kv_incr = {
     .noun = "kv",
     .verb = "incr",
     .operands = "KEYSPACE KEY [N]",
-    .summary = "add to a counter and print it",
-    .details = "N is 1 unless it is given; it may be negative. A key without a value counts\n"
-               "from 0; one whose value is no counter is refused. Increments of others never\n"
-               "conflict. Printed is the number as of the commit. Exit code 3: it may have been\n"
-               "added or not.",
+    .summary = "increment a counter and print its value",
+    .details =
+        "N defaults to 1 and may be negative. A missing key starts at 0. The command fails if the "
+        "key holds a value that is not a counter. Concurrent increments never conflict. Prints the "
+        "value as of the commit. Exit code 3 means that the increment may or may not have "
+        "been applied.",
     .examples = "  lightcone kv incr stats visits\n"
                 "  lightcone kv incr stock widgets -3 --min 0   # never below 0\n"
                 "  lightcone kv incr seats flight-7 2 --max 180 --format json\n",

@@ -29,7 +29,9 @@ static enum cli_exit run_register(struct cli *cli) {
 
 static const struct args_option options[] = {SESSION_OPTION_LITERAL, WRITE_OPTION_TXN_ID};
 static const struct args_option add_options[] = {
-    {.name = "grow-only", .kind = ARGS_FLAG, .help = "the set is one that nothing is removed from"},
+    {.name = "grow-only",
+     .kind = ARGS_FLAG,
+     .help = "use a grow-only set, whose elements cannot be removed"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
 };
@@ -39,7 +41,7 @@ const struct cli_command commands_kv_add = {
     .verb = "add",
     .operands = "KEYSPACE KEY ELEMENT",
     .summary = "add an element to a set",
-    .details = "A key without a value is an empty set. Additions of others never conflict.",
+    .details = "A missing key is treated as an empty set. Concurrent additions never conflict.",
     .examples = "  lightcone kv add users 42/roles admin\n",
     .takes_data = true,
     .operand_min = 3,
@@ -52,8 +54,8 @@ const struct cli_command commands_kv_remove = {
     .noun = "kv",
     .verb = "remove",
     .operands = "KEYSPACE KEY ELEMENT",
-    .summary = "take an element out of a set",
-    .details = "An element that is not in the set is no error.",
+    .summary = "remove an element from a set",
+    .details = "Succeeds even if the element is not in the set.",
     .examples = "  lightcone kv remove users 42/roles admin\n",
     .takes_data = true,
     .operand_min = 3,
@@ -67,7 +69,9 @@ const struct cli_command commands_kv_register = {
     .verb = "register",
     .operands = "KEYSPACE KEY VALUE",
     .summary = "write a register",
-    .details = "Writes of others never conflict: the latest commit stays. `kv get` reads it.",
+    .details =
+        "Concurrent writes to a register never conflict: the last commit wins. Read the register "
+        "with `kv get`.",
     .examples = "  lightcone kv register users 42/status online\n",
     .takes_data = true,
     .operand_min = 3,

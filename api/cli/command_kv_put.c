@@ -27,7 +27,7 @@ static enum cli_exit read_file(struct cli *cli, const char *path, struct buf *ou
     enum status st = file == NULL ? STATUS_IO : read_all(file, out);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
         (void)err_set(&err, STATUS_INVALID_ARGUMENT,
-                      "--value-file: %.150s: more than %d bytes, the limit of a value", path,
+                      "--value-file: %.150s: exceeds the value size limit of %d bytes", path,
                       PUT_VALUE_SIZE_MAX);
     } else if (st != STATUS_OK) {
         (void)err_set(&err, st, "--value-file: %.150s: %s", path, strerror(errno));
@@ -40,7 +40,7 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
     const char *text = args_operand(&cli->args, 2);
     const char *path = args_text(&cli->args, "value-file");
     if ((text != NULL) == (path != NULL)) {
-        return cli_usage(cli, "wants either VALUE or --value-file");
+        return cli_usage(cli, "specify either VALUE or --value-file");
     }
     if (path != NULL) { return read_file(cli, path, out); }
     text_add_string(out, text);
@@ -50,8 +50,11 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
 static enum cli_exit take_lifetime(struct cli *cli, struct lifetime *out) {
     const char *end = args_text(&cli->args, "expires-at");
     struct err err = {0};
-    if (end == NULL) { return lifetime_take_ttl(cli, out); }
-    if (args_has(&cli->args, "ttl")) { return cli_usage(cli, "--ttl excludes --expires-at"); }
+    *out = lifetime_take_ttl(cli);
+    if (end == NULL) { return CLI_OK; }
+    if (args_has(&cli->args, "ttl")) {
+        return cli_usage(cli, "--ttl cannot be used with --expires-at");
+    }
     return lifetime_parse_end(end, out, &err) == STATUS_OK
                ? CLI_OK
                : cli_usage(cli, "--expires-at: %s", err.message);
@@ -74,12 +77,12 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "FILE|-",
      .help = "read the value from a file or standard input"},
-    {.name = "if-absent", .kind = ARGS_FLAG, .help = "only when the key has no value"},
-    LIFETIME_TTL_OPTION("the key ends so long after the commit, as in 90s or 30d"),
+    {.name = "if-absent", .kind = ARGS_FLAG, .help = "write only if the key does not exist"},
+    LIFETIME_TTL_OPTION("expire the key this long after the commit, such as 90s or 30d"),
     {.name = "expires-at",
      .kind = ARGS_TEXT,
-     .placeholder = "TIME",
-     .help = "the key ends then, as in 2030-01-01T00:00:00Z"},
+     .placeholder = "TIMESTAMP",
+     .help = "expire the key at this time, such as 2030-01-01T00:00:00Z"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
 };
@@ -90,9 +93,10 @@ const struct cli_command commands_kv_put = {
     .operands = "KEYSPACE KEY [VALUE]",
     .summary = "write a value",
     .details =
-        "KEY may hold escapes as in `kv get`; VALUE is taken as it is. Exit code 3: it may have\n"
-        "been written or not; the message says how to find out.\n"
-        "A put replaces the key's end too: without --ttl or --expires-at the keyspace's ttl holds.",
+        "KEY accepts the same escapes as `kv get`. VALUE is taken literally. A put also replaces "
+        "the key's expiry time: without --ttl or --expires-at, the keyspace's default TTL applies. "
+        "Exit code 3 means that the write may or may not have been applied. The error message "
+        "explains how to find out.",
     .examples = "  lightcone kv put users 42 '{\"name\":\"Ada\"}'\n"
                 "  lightcone kv put blobs logo --value-file logo.png\n"
                 "  lightcone kv put sessions 7f3a ada --ttl 30m\n"

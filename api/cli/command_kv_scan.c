@@ -80,11 +80,12 @@ static void end(struct printing *self, const struct session *session,
                 const struct range_walk *walk) {
     if (self->form != SCAN_JSON) {
         cli_note(self->cli, "%" PRIu64 " row%s%s", self->rows, self->rows == 1 ? "" : "s",
-                 self->escaped ? ", shown with escapes; --raw writes the bytes" : "");
+                 self->escaped ? ", shown with escapes; use --raw for the exact bytes" : "");
         if (self->ending > 0 && self->form == SCAN_LINES && !self->keys_only &&
             !lifetime_is_shown(self->cli)) {
             cli_warn(self->cli,
-                     "rows with an end: %" PRIu64 "; --verbose shows it, `kv export` keeps it",
+                     "rows with an expiry time: %" PRIu64
+                     "; --verbose shows it, and `kv export` preserves it",
                      self->ending);
         }
         read_options_note(self->cli, session, &walk->certificate);
@@ -136,7 +137,8 @@ static enum cli_exit run(struct cli *cli) {
     struct lc_snapshot read;
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit == CLI_OK && read.consistency == LC_STRICT) {
-        exit = cli_usage(cli, "--consistency strict is for single keys; `at` shows one instant");
+        exit = cli_usage(
+            cli, "--consistency strict does not support scans; use --at to read at one timestamp");
     }
     if (exit == CLI_OK) { exit = range_init(cli, &range); }
     if (exit != CLI_OK) { return exit; }
@@ -150,13 +152,15 @@ static const struct args_option options[] = {
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "at most so many rows",
+     .help = "maximum number of rows to print",
      .number_min = 1,
      .number_max = UINT64_MAX - 1},
-    {.name = "reverse", .kind = ARGS_FLAG, .help = "from the end down to the start"},
-    {.name = "raw", .kind = ARGS_FLAG, .help = "write the bytes of keys and values as they are"},
-    {.name = "keys-only", .kind = ARGS_FLAG, .help = "leave the values out"},
-    {.name = "one-snapshot", .kind = ARGS_FLAG, .help = "all pages and shards show one moment"},
+    {.name = "reverse", .kind = ARGS_FLAG, .help = "scan in descending key order"},
+    {.name = "raw", .kind = ARGS_FLAG, .help = "print keys and values without escaping"},
+    {.name = "keys-only", .kind = ARGS_FLAG, .help = "print keys without their values"},
+    {.name = "one-snapshot",
+     .kind = ARGS_FLAG,
+     .help = "read all pages and shards from one consistent snapshot"},
     READ_OPTIONS,
 };
 
@@ -166,15 +170,16 @@ const struct cli_command commands_kv_scan = {
     .operands = "KEYSPACE",
     .summary = "print rows in key order",
     .details =
-        "A row a line: key, tab, value, escaped on a terminal. A pipe gets the bytes, unless\n"
-        "they hold a newline, or a key a tab; with --raw also then. A row that ends says when\n"
-        "in a last field, on a terminal or with --verbose.\n"
-        "Each page of a long scan is a snapshot of its own, without --one-snapshot or --at.",
+        "Prints one row per line, with a tab between the key and the value. Output is escaped on a "
+        "terminal. In a pipe, only fields that contain a newline and keys that contain a tab are "
+        "escaped. --raw disables all escaping. On a terminal or with --verbose, a final field "
+        "shows the expiry time, if any. Each page of a long scan uses a separate snapshot unless "
+        "you specify --one-snapshot or --at.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
                 "  lightcone kv scan users --reverse --limit 1 --format json\n"
-                "  lightcone kv scan users --at 2026-11-20T13:00:00+01:00   # as it was then\n"
-                "  lightcone kv scan users --max-staleness 5s   # from any replica that is near\n",
+                "  lightcone kv scan users --at 2026-11-20T13:00:00+01:00   # historical read\n"
+                "  lightcone kv scan users --max-staleness 5s   # from a nearby replica\n",
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},

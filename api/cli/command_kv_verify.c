@@ -120,7 +120,9 @@ static enum cli_exit add_line(struct verify *self, const struct lines *lines, st
     if (journal_parse(line, &entry->key, &entry->value) != STATUS_OK) {
         struct err err = {0};
         (void)err_set(&err, STATUS_INVALID_ARGUMENT,
-                      "line %" PRIu64 " of the journal is not hex, tab, hex", lines->number);
+                      "line %" PRIu64
+                      " of the journal is invalid: expected a hex key, a tab and a hex value",
+                      lines->number);
         return cli_fail_err(self->cli, &err, NULL);
     }
     self->wave_count++;
@@ -217,10 +219,11 @@ const struct cli_command commands_kv_verify = {
     .noun = "kv",
     .verb = "verify",
     .operands = "KEYSPACE JOURNAL|-",
-    .summary = "read back what a journal says was written",
+    .summary = "verify the writes recorded in a benchmark journal",
     .details =
-        "JOURNAL is what `bench --journal` writes: a line for each acknowledged put, key, tab,\n"
-        "value, both in hexadecimal. Exit code 1 when any is missing or different.",
+        "JOURNAL is a file written by `bench --journal`. Each line records an acknowledged put as "
+        "a hexadecimal key and value, separated by a tab. Exits with code 1 if any write is "
+        "missing or has a different value.",
     .examples = "  lightcone bench --unique --journal acked.txt --keyspace soak\n"
                 "  lightcone kv verify soak acked.txt\n",
     .operand_min = 2,

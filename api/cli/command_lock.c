@@ -12,12 +12,13 @@ const struct cli_command commands_lock = {
     .noun = "lock",
     .operands = "KEYSPACE KEY [-- COMMAND...]",
     .summary = "run a command while holding a lock",
-    .details = "COMMAND gets $LIGHTCONE_FENCE, a token that grows with each owner, and\n"
-               "$LIGHTCONE_OWNER, the value of KEY, which a commit can assert. When the lock is\n"
-               "lost, COMMAND and all that it has started get SIGTERM, and SIGKILL after the\n"
-               "grace. The exit code is that of COMMAND; 75: the lock stayed busy; 76: it was\n"
-               "lost; 126, 127: COMMAND could not be run. Without COMMAND, token and owner are\n"
-               "printed, and the lock is held until SIGINT or SIGTERM.",
+    .details =
+        "COMMAND receives two environment variables. $LIGHTCONE_FENCE is a fencing token that "
+        "increases with each owner. $LIGHTCONE_OWNER is the value of KEY, which a transaction can "
+        "assert. If the lock is lost, COMMAND and its descendants receive SIGTERM, then SIGKILL "
+        "after the grace period. The exit code is that of COMMAND, or 75 if the lock was not "
+        "acquired, 76 if it was lost, and 126 or 127 if COMMAND could not be run. Without COMMAND, "
+        "prints the token and the owner, and holds the lock until SIGINT or SIGTERM.",
     .examples = "  lightcone lock jobs nightly -- ./report.sh\n"
                 "  lightcone lock jobs migrate --ttl 30s --wait 5m -- make migrate\n"
                 "  lightcone lock jobs sweep --no-wait --conflict-exit-code 0 -- ./sweep.sh\n",

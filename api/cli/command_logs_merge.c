@@ -115,13 +115,13 @@ const struct cli_command commands_logs_merge = {
     .noun = "logs",
     .verb = "merge",
     .operands = "FILE...",
-    .summary = "several nodes' logs as one, causes before effects",
+    .summary = "merge node logs in causal order",
     .details =
-        "Sorts by the field hlc, keeps the order within each file, and puts the file's name\n"
-        "before each line. Files may be packed by gzip, or come from journalctl; - is\n"
+        "Sorts lines by the hlc field, preserves the order within each file, and prefixes each "
+        "line with its file name. Accepts gzip-compressed files and journalctl output. Use - for "
         "standard input.",
     .examples = "  lightcone logs merge n1.log n2.log n3.log n3.log.1.gz\n"
-                "  lightcone logs merge n1.log n2.log --format json  # an object a line\n",
+                "  lightcone logs merge n1.log n2.log --format json  # one object per line\n",
     .operand_min = 1,
     .operand_max = LOGS_MAX,
     .run = run,

@@ -98,26 +98,28 @@ static void add_noun_page(struct buf *out, const char *page, const struct comman
     for (size_t i = 0; commands_all[i] != NULL; i++) {
         if (strcmp(commands_all[i]->noun, noun->name) == 0) { add_command(out, commands_all[i]); }
     }
-    text_add_string(out, "\n.SH SEE ALSO\n.BR lightcone (1)\n"
-                         "has the options of every command, and the exit codes.\n");
+    text_add_string(
+        out,
+        "\n.SH SEE ALSO\n.BR lightcone (1)\ndescribes the global options and the exit codes.\n");
 }
 
 static void add_overview(struct buf *out) {
-    add_head(out, "lightcone", "talk to a Lightcone cluster");
+    add_head(out, "lightcone", "command-line client for Lightcone");
     text_add_string(out, "\n.SH SYNOPSIS\n\\fBlightcone\\fR NOUN VERB [OPTIONS] [OPERANDS]\n"
                          ".SH DESCRIPTION\n"
                          "Lightcone is a sharded transactional key-value database.\n"
-                         "Each noun has a page of its own.");
+                         "Each command group has its own page.");
     for (const struct commands_noun *noun = commands_nouns; noun->name != NULL; noun++) {
         add(out, "\n.TP\n\\fBlightcone\\-", noun->name);
         add(out, "\\fR(1)\n", noun->summary);
     }
-    text_add_string(out, "\n.SH OPTIONS\nEvery command takes these.");
+    text_add_string(out, "\n.SH OPTIONS\nThese options apply to every command.\n"
+                         "Durations and sizes accept units: 500ms, 1.5s, 1h30m, 7d, 64MiB, 10MB.");
     add_options(out, &commands_globals);
-    text_add_string(out, "\n.SH EXIT STATUS\n"
-                         ".TP\n0\ndone\n.TP\n1\nfailed\n.TP\n2\nwrong usage\n"
-                         ".TP\n3\nunknown outcome; the message names the transaction to ask about\n"
-                         ".SH SEE ALSO\n.BR lightconed (8)\n");
+    text_add_string(out,
+                    "\n.SH EXIT STATUS\n.TP\n0\nsuccess\n.TP\n1\nfailure\n.TP\n2\nusage error\n"
+                    ".TP\n3\nunknown outcome; the message identifies the transaction to check\n"
+                    ".SH SEE ALSO\n.BR lightconed (8)\n");
 }
 
 // Writes the page of a noun, or with NULL the overview.
@@ -162,8 +164,8 @@ static enum cli_exit run(struct cli *cli) {
 const struct cli_command commands_man = {
     .noun = "man",
     .operands = "DIR",
-    .summary = "write the manual pages into a folder",
-    .details = "The packages and the tarball hold these pages already.",
+    .summary = "write the man pages to a directory",
+    .details = "The packages and the tarball already include these pages.",
     .examples = "  lightcone man /tmp/pages && man /tmp/pages/lightcone-kv.1\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -10,7 +10,7 @@ static enum cli_exit run(struct cli *cli) {
                  .action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DECOMMISSION,
                  .plan = args_flag(&cli->args, "plan"),
                  .wait = wait,
-                 .outcome = wait ? "is decommissioned, and may be stopped" : "is leaving"});
+                 .outcome = wait ? "is decommissioned and can be stopped" : "is leaving"});
 }
 
 static const struct args_option options[] = {SHARD_ORDER_PLAN_OPTION, OPERATION_WAIT_OPTION,
@@ -20,10 +20,12 @@ const struct cli_command commands_node_decommission = {
     .noun = "node",
     .verb = "decommission",
     .operands = "NODE ...",
-    .summary = "move all replicas off nodes, and give the nodes up",
-    .details = "The nodes may be dead. Name all that are to go at once, so that no replica moves\n"
-               "twice. A replica that no other node can take stays, and the node stays leaving.\n"
-               "Until the last replica is gone, `op cancel node NODE` takes the order back.",
+    .summary = "move all replicas off nodes and remove the nodes",
+    .details =
+        "Also works for dead nodes. List all nodes to be removed in one command so that no replica "
+        "moves twice. If no other node can accept a replica, it stays in place and its node "
+        "remains in the `leaving` state. You can cancel with `op cancel node NODE` until the last "
+        "replica has moved.",
     .examples = "  lightcone node decommission 7 --plan\n"
                 "  lightcone node decommission 7 8 9 --wait\n",
     .operand_min = 1,

@@ -8,7 +8,7 @@ static enum cli_exit run_drain(struct cli *cli) {
         cli, &(struct operation_order){.action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DRAIN,
                                        .plan = args_flag(&cli->args, "plan"),
                                        .wait = true,
-                                       .outcome = "is drained, and may be stopped"});
+                                       .outcome = "is drained and can be stopped"});
 }
 
 static enum cli_exit run_undrain(struct cli *cli) {
@@ -23,10 +23,11 @@ const struct cli_command commands_node_drain = {
     .noun = "node",
     .verb = "drain",
     .operands = "NODE ...",
-    .summary = "hand a node's leaders over, so that it can be stopped",
-    .details = "Returns when the node leads nothing that another could. It keeps its replicas,\n"
-               "and is not taken for dead for 30 minutes. The drain ends with its next start.\n"
-               "Refused while the stop would cost a shard its majority.",
+    .summary = "move leaders off a node before stopping it",
+    .details =
+        "Returns once the node has transferred every leadership that another node can take. The "
+        "node keeps its replicas and is not declared dead for 30 minutes. Restarting the node ends "
+        "the drain. The command fails if stopping the node would leave a shard without a quorum.",
     .examples = "  lightcone node drain 2\n"
                 "  lightcone node drain 2 5 --plan\n",
     .operand_min = 1,
@@ -39,7 +40,7 @@ const struct cli_command commands_node_undrain = {
     .noun = "node",
     .verb = "undrain",
     .operands = "NODE ...",
-    .summary = "let a drained node lead again, without a restart",
+    .summary = "end a drain without restarting the node",
     .examples = "  lightcone node undrain 2\n",
     .operand_min = 1,
     .operand_max = OPERATION_NODES_MAX,

@@ -33,7 +33,7 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
         char silent[TEXT_SIZE];
         table_cell(&table, "%s",
                    node->silent_ms == 0 ? "-"
-                                        : text_format_duration(node->silent_ms * 1000000, silent));
+                                        : units_format_duration(node->silent_ms * 1000000, silent));
         table_cell(&table, "%s", node->clock_state[0] != '\0' ? node->clock_state : "-");
         if (node->disk_state[0] != '\0') {
             table_cell(&table, "%s", node->disk_state);
@@ -74,10 +74,11 @@ const struct cli_command commands_node_list = {
     .noun = "node",
     .verb = "list",
     .operands = "",
-    .summary = "the nodes of the cluster",
+    .summary = "list the nodes in the cluster",
     .details =
-        "STATE is `suspect` while the answering node does not hear a node. `node show` asks\n"
-        "the node itself. A node whose CLOCK or DISK is not `ok` hands over its leaderships.",
+        "STATE is `suspect` if the responding node has not heard from that node recently. Use "
+        "`node show` to query a node directly. A node whose CLOCK or DISK is not `ok` transfers "
+        "its leaderships to other nodes.",
     .examples = "  lightcone node list\n",
     .run = run_list,
 };

@@ -9,10 +9,13 @@
 
 static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *show) {
     static const struct table_column columns[] = {
-        {.title = "PEER", .right = true},   {.title = "LINK"},
-        {.title = "RTT", .right = true},    {.title = "SUPPORT", .right = true},
-        {.title = "OFFSET", .right = true}, {.title = "DISTANCE", .right = true},
-        {.title = "GRANT", .right = true},
+        {.title = "PEER", .right = true},
+        {.title = "LINK"},
+        {.title = "RTT", .right = true},
+        {.title = "LEASE LEFT", .right = true},
+        {.title = "OFFSET", .right = true},
+        {.title = "DISTANCE", .right = true},
+        {.title = "LEASE DURATION", .right = true},
     };
     char text[TEXT_SIZE];
     struct table table;
@@ -22,11 +25,13 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *
         const char *state = link->blocked != 0 ? "blocked" : link->connected != 0 ? "up" : "down";
         table_cell(&table, "%" PRIu32, link->node);
         table_cell(&table, "%s", state);
-        table_cell(&table, "%s", text_format_duration(link->round_trip_us * 1000, text));
-        table_cell(&table, "%" PRIu32 " ms", link->support_remaining_ms);
-        table_cell(&table, "%+.3f ms", (double)link->wall_offset_us / 1e3);
-        table_cell(&table, "%s", text_format_duration(link->distance_us * 1000, text));
-        table_cell(&table, "%" PRIu32 " ms", link->support_duration_ms);
+        table_cell(&table, "%s", units_format_duration(link->round_trip_us * 1000, text));
+        table_cell(&table, "%s",
+                   units_format_duration(link->support_remaining_ms * UINT64_C(1000000), text));
+        table_cell(&table, "%s", text_format_offset(link->wall_offset_us, text));
+        table_cell(&table, "%s", units_format_duration(link->distance_us * 1000, text));
+        table_cell(&table, "%s",
+                   units_format_duration(link->support_duration_ms * UINT64_C(1000000), text));
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -40,30 +45,33 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     table_init(&table, columns, 2);
     table_cell(&table, "node");
     table_cell(&table, "%" PRIu32 ", version %s, up %s", node->id, show->version,
-               text_format_duration(show->uptime_ms * 1000000, text));
+               units_format_duration(show->uptime_ms * 1000000, text));
     table_cell(&table, "state");
     table_cell(&table, "%s%s", admin_json_node_state(node->state),
                show->disk_healthy != 0 ? "" : ", disk too slow to sync");
     table_cell(&table, "disk");
-    table_cell(&table, "%s, last sync %.3f ms, longest %.3f ms%s", show->disk_state,
-               (double)show->disk_last_sync_us / 1e3, (double)show->disk_worst_sync_us / 1e3,
-               show->disk_pending_sync_us > 0 ? ", one under way" : "");
+    char worst[TEXT_SIZE];
+    table_cell(&table, "%s, last sync %s, longest %s%s", show->disk_state,
+               units_format_duration(show->disk_last_sync_us * 1000, text),
+               units_format_duration(show->disk_worst_sync_us * 1000, worst),
+               show->disk_pending_sync_us > 0 ? ", one in progress" : "");
     if (show->disk_free_bytes + show->disk_reserve_bytes > 0) {  // an older node does not tell
         char reserve[TEXT_SIZE];
         char stores[TEXT_SIZE];
         table_cell(&table, "space");
         table_cell(&table, "%s free, reserve %s, stores %s",
-                   text_format_size(show->disk_free_bytes, text),
-                   text_format_size(show->disk_reserve_bytes, reserve),
-                   text_format_size(show->store_bytes, stores));
+                   units_format_size(show->disk_free_bytes, text),
+                   units_format_size(show->disk_reserve_bytes, reserve),
+                   units_format_size(show->store_bytes, stores));
     }
     if (show->write_state[0] != '\0') {  // an older node does not tell
         table_cell(&table, "writes");
-        table_cell(&table, "%s, debt %" PRIu32 " %%", show->write_state, show->debt_percent);
+        table_cell(&table, "%s, compaction backlog %" PRIu32 " %%", show->write_state,
+                   show->debt_percent);
     }
     table_cell(&table, "clock");
     table_cell(&table, "%s", admin_json_skew_state(show->skew_state));
-    table_cell(&table, "place");
+    table_cell(&table, "location");
     table_cell(&table, "%s / %s (%.2f, %.2f)", node->region, node->zone,
                node->latitude_microdegrees / 1e6, node->longitude_microdegrees / 1e6);
     table_cell(&table, "addresses");
@@ -71,7 +79,8 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     table_cell(&table, "replicas");
     table_cell(&table, "%" PRIu64 ", leading %" PRIu64, show->replica_count, show->leader_count);
     table_cell(&table, "calls");
-    table_cell(&table, "%" PRIu64 " in flight, %" PRIu64 " in all, %" PRIu64 " refused as overload",
+    table_cell(&table,
+               "%" PRIu64 " in flight, %" PRIu64 " total, %" PRIu64 " rejected due to overload",
                show->calls_in_flight, show->calls_total, show->overloaded_total);
     table_cell(&table, "time");
     table_cell(&table, "%s", text_format_timestamp(show->hlc, text));
@@ -171,10 +180,10 @@ const struct cli_command commands_node_show = {
     .noun = "node",
     .verb = "show",
     .operands = "NODE",
-    .summary = "one node, asked itself, with its links to the others",
+    .summary = "show a node's status and peer connections",
     .details =
-        "SUPPORT is how long the peer still supports this node's leases; OFFSET is the peer's\n"
-        "wall clock minus this node's.",
+        "Queries the node directly. LEASE LEFT is the time remaining on the liveness lease that "
+        "the peer has granted to this node. OFFSET is the peer's wall clock minus this node's.",
     .examples = "  lightcone node show 2\n",
     .operand_min = 1,
     .operand_max = 1,

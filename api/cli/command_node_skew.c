@@ -8,12 +8,8 @@
 
 #include <inttypes.h>
 
-static double ms(int64_t us) {
-    return (double)us / 1e3;
-}
-
 static const char *time_state(const Lightcone__V1__NodeSkewResponse *skew) {
-    if (skew->in_doubt != 0) { return "in doubt: the shards that it leads refuse commits"; }
+    if (skew->in_doubt != 0) { return "in doubt: shards led by this node reject commits"; }
     return skew->unconfirmed != 0 ? "unconfirmed" : "confirmed";
 }
 
@@ -22,24 +18,29 @@ static const char *time_state(const Lightcone__V1__NodeSkewResponse *skew) {
 static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
     static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
     char text[TEXT_SIZE];
+    char low[TEXT_SIZE];
+    char high[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, 2);
     table_cell(&table, "clock");
     table_cell(&table, "%s: %s", admin_json_skew_state(skew->state), skew->reason);
     table_cell(&table, "majority");
     if (skew->majority != 0) {
-        table_cell(&table, "%" PRIu32 " of %" PRIu32 " nodes, within %+.3f to %+.3f ms of here",
-                   skew->agreeing_count, skew->node_count, ms(skew->majority_low_us),
-                   ms(skew->majority_high_us));
+        table_cell(&table, "%" PRIu32 " of %" PRIu32 " nodes, within %s to %s of this node",
+                   skew->agreeing_count, skew->node_count,
+                   text_format_offset(skew->majority_low_us, low),
+                   text_format_offset(skew->majority_high_us, high));
     } else {
         table_cell(&table, "none: %" PRIu32 " of %" PRIu32 " nodes agree", skew->agreeing_count,
                    skew->node_count);
     }
     table_cell(&table, "error");
     if (skew->outside_us > 0) {
-        table_cell(&table, "%.3f ms outside of the majority", ms((int64_t)skew->outside_us));
+        table_cell(&table, "%s outside the majority",
+                   units_format_duration(skew->outside_us * 1000, text));
     } else if (skew->error_us > 0) {
-        table_cell(&table, "at most %.3f ms from any of them", ms((int64_t)skew->error_us));
+        table_cell(&table, "at most %s from any of them",
+                   units_format_duration(skew->error_us * 1000, text));
     } else {
         table_cell(&table, "unknown");
     }
@@ -49,9 +50,11 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     table_cell(&table, "%s", time_state(skew));
     table_cell(&table, "kernel");
     if (skew->kernel_known != 0) {
-        table_cell(&table, "%ssynchronized, offset %+.3f ms, error %.3f ms, at most %.3f ms",
-                   skew->kernel_synchronized != 0 ? "" : "not ", ms(skew->kernel_offset_us),
-                   ms((int64_t)skew->kernel_error_us), ms((int64_t)skew->kernel_error_max_us));
+        table_cell(&table, "%ssynchronized, offset %s, error %s, at most %s",
+                   skew->kernel_synchronized != 0 ? "" : "not ",
+                   text_format_offset(skew->kernel_offset_us, text),
+                   units_format_duration(skew->kernel_error_us * 1000, low),
+                   units_format_duration(skew->kernel_error_max_us * 1000, high));
     } else {
         table_cell(&table, "unknown: adjtimex is not permitted");
     }
@@ -59,7 +62,8 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     table_cell(&table, "%s", text_format_timestamp(skew->clock_mark, text));
     if (skew->dev_offset_ms != 0) {
         table_cell(&table, "shifted");
-        table_cell(&table, "%+" PRId64 " ms, by `dev skew`", skew->dev_offset_ms);
+        table_cell(&table, "%s, by `dev skew`",
+                   text_format_offset(skew->dev_offset_ms * 1000, text));
     }
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -67,10 +71,10 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
 
 static void print_peers(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
     static const struct table_column columns[] = {
-        {.title = "PEER", .right = true},    {.title = "OFFSET", .right = true},
-        {.title = "ERROR", .right = true},   {.title = "RTT", .right = true},
-        {.title = "AGE", .right = true},     {.title = "CLOCK"},
-        {.title = "PHYSICS", .right = true},
+        {.title = "PEER", .right = true},     {.title = "OFFSET", .right = true},
+        {.title = "ERROR", .right = true},    {.title = "RTT", .right = true},
+        {.title = "AGE", .right = true},      {.title = "CLOCK"},
+        {.title = "TOO FAST", .right = true},
     };
     char text[TEXT_SIZE];
     struct table table;
@@ -79,11 +83,11 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeSkewResponse *
         const Lightcone__V1__SkewPeer *peer = skew->peers[i];
         table_cell(&table, "%" PRIu32, peer->node);
         if (peer->measured != 0) {
-            table_cell(&table, "%+.3f ms", ms(peer->offset_us));
-            table_cell(&table, "%.3f ms", ms((int64_t)peer->error_us));
-            table_cell(&table, "%s", text_format_duration(peer->round_trip_us * 1000, text));
-            table_cell(&table, "%s", text_format_duration(peer->age_us * 1000, text));
-            table_cell(&table, "%s", peer->agrees != 0 ? "majority" : "apart");
+            table_cell(&table, "%s", text_format_offset(peer->offset_us, text));
+            table_cell(&table, "%s", units_format_duration(peer->error_us * 1000, text));
+            table_cell(&table, "%s", units_format_duration(peer->round_trip_us * 1000, text));
+            table_cell(&table, "%s", units_format_duration(peer->age_us * 1000, text));
+            table_cell(&table, "%s", peer->agrees != 0 ? "majority" : "outlier");
         } else {
             for (int column = 0; column < 4; column++) {
                 table_cell(&table, "-");
@@ -192,10 +196,11 @@ static uint64_t violations_of(const Lightcone__V1__NodeSkewResponse *skew) {
 static void add_row(struct table *table, const Lightcone__V1__NodeSkewResponse *skew) {
     table_cell(table, "%" PRIu32, skew->node);
     table_cell(table, "%s", admin_json_skew_state(skew->state));
+    char text[TEXT_SIZE];
     if (skew->outside_us > 0) {
-        table_cell(table, "%.3f ms outside", ms((int64_t)skew->outside_us));
+        table_cell(table, "%s outside", units_format_duration(skew->outside_us * 1000, text));
     } else if (skew->error_us > 0) {
-        table_cell(table, "%.3f ms", ms((int64_t)skew->error_us));
+        table_cell(table, "%s", units_format_duration(skew->error_us * 1000, text));
     } else {
         table_cell(table, "-");
     }
@@ -217,7 +222,7 @@ static void add_silent(struct overview *all, uint32_t node, const struct err *er
         return;
     }
     table_cell(&all->table, "%" PRIu32, node);
-    table_cell(&all->table, "no answer");
+    table_cell(&all->table, "no response");
     for (int column = 0; column < 4; column++) {
         table_cell(&all->table, "-");
     }
@@ -241,9 +246,13 @@ static void add_node(struct overview *all, struct session *session, uint32_t nod
 
 static enum cli_exit show_all(struct cli *cli, struct session *session) {
     static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},  {.title = "CLOCK"},  {.title = "ERROR", .right = true},
-        {.title = "COORDINATES"},          {.title = "KERNEL"}, {.title = "PHYSICS", .right = true},
-        {.title = "WHY", .elastic = true},
+        {.title = "NODE", .right = true},
+        {.title = "CLOCK"},
+        {.title = "ERROR", .right = true},
+        {.title = "COORDINATES"},
+        {.title = "KERNEL"},
+        {.title = "TOO FAST", .right = true},
+        {.title = "REASON", .elastic = true},
     };
     Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
     Lightcone__V1__NodeListResponse *list = NULL;
@@ -289,7 +298,7 @@ static enum cli_exit run_skew(struct cli *cli) {
         if (exit != CLI_OK) { return exit; }
     }
     const bool trusts = args_flag(&cli->args, "trust");
-    if (trusts && node == 0) { return cli_usage(cli, "--trust needs a NODE"); }
+    if (trusts && node == 0) { return cli_usage(cli, "--trust requires a NODE"); }
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
@@ -305,20 +314,22 @@ static enum cli_exit run_skew(struct cli *cli) {
 static const struct args_option options[] = {
     {.name = "trust",
      .kind = ARGS_FLAG,
-     .help = "confirm NODE's clock without a majority. Check it first: a clock that is ahead "
-             "expires data for good"},
+     .help =
+         "confirm NODE's clock without a quorum; check the clock first, because a clock that is "
+         "ahead expires data permanently"},
 };
 
 const struct cli_command commands_node_skew = {
     .noun = "node",
     .verb = "skew",
     .operands = "[NODE]",
-    .summary = "whose clock is off, and by how much",
+    .summary = "show clock skew between nodes",
     .details =
-        "OFFSET is the peer's wall clock minus this node's, ERROR how wrong that may be. Who is\n"
-        "far outside of what a majority agrees on is quarantined: it leads nothing and takes no\n"
-        "commits. PHYSICS counts messages that seemed faster than light, as they do in a\n"
-        "development cluster without --distance. KERNEL is what adjtimex believes of the clock.",
+        "OFFSET is the peer's wall clock minus this node's, and ERROR is the uncertainty of that "
+        "measurement. A node whose clock is far from the majority is quarantined: it leads no "
+        "shards and accepts no commits. TOO FAST counts messages that appeared to travel faster "
+        "than light, which is normal in a development cluster without --distance. KERNEL is the "
+        "clock status reported by adjtimex.",
     .examples = "  lightcone node skew\n"
                 "  lightcone node skew 2 --format json\n",
     .operand_min = 0,

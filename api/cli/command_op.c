@@ -15,7 +15,7 @@ static enum cli_exit run_why(struct cli *cli) {
     Lightcone__V1__OpListRequest subject = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
     subject.subject = cli->args.operands[0];
     if (!args_is_choice("node|keyspace|shard", subject.subject)) {
-        return cli_usage(cli, "\"%.40s\" is not node, keyspace or shard", subject.subject);
+        return cli_usage(cli, "\"%.40s\" is not one of node, keyspace or shard", subject.subject);
     }
     enum cli_exit exit = CLI_OK;
     if (strcmp(subject.subject, "keyspace") == 0) {
@@ -49,7 +49,7 @@ static enum cli_exit cancel_shard(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:b}", "ordered", 1));
     } else {
-        (void)fprintf(cli->out, "shard %" PRIu64 " goes back to its former members\n",
+        (void)fprintf(cli->out, "shard %" PRIu64 " is reverting to its previous members\n",
                       request.shard);
     }
     return CLI_OK;
@@ -59,7 +59,8 @@ static enum cli_exit run_cancel(struct cli *cli) {
     const char *subject = args_operand(&cli->args, 0);
     if (strcmp(subject, "shard") == 0) { return cancel_shard(cli); }
     if (strcmp(subject, "node") != 0) {
-        return cli_usage(cli, "\"%.40s\" is not node or shard; `keyspace alter` changes a policy",
+        return cli_usage(cli,
+                         "\"%.40s\" is not node or shard; use `keyspace alter` to change a policy",
                          subject);
     }
     return operation_order_nodes(
@@ -72,9 +73,10 @@ const struct cli_command commands_op_list = {
     .noun = "op",
     .verb = "list",
     .operands = "",
-    .summary = "what is still to do, and what each waits for",
-    .details = "Lists nodes that are not live and well, keyspaces whose shards are not where\n"
-               "they should be, and shards that are moving.",
+    .summary = "list pending operations and what blocks them",
+    .details =
+        "Lists nodes that are not live and healthy, keyspaces whose shards do not match their "
+        "placement policy, and shards that are moving.",
     .examples = "  lightcone op list\n",
     .run = run_list,
 };
@@ -83,7 +85,7 @@ const struct cli_command commands_op_why = {
     .noun = "op",
     .verb = "why",
     .operands = "SUBJECT ID",
-    .summary = "what a node, a keyspace or a shard waits for",
+    .summary = "explain what a node, keyspace or shard is waiting for",
     .examples = "  lightcone op why node 7\n"
                 "  lightcone op why keyspace users\n"
                 "  lightcone op why shard 17\n",
@@ -96,10 +98,11 @@ const struct cli_command commands_op_cancel = {
     .noun = "op",
     .verb = "cancel",
     .operands = "SUBJECT ID",
-    .summary = "take back an order about a node or a shard",
-    .details = "Ends the drain or the decommission of a node; replicas that have left stay away.\n"
-               "Sends a shard back to its former members. A repair is then ordered again, unless\n"
-               "the setting `repair` is off.",
+    .summary = "cancel an operation on a node or shard",
+    .details =
+        "For a node, cancels a drain or decommission. Replicas that have already moved are not "
+        "moved back. For a shard, reverts to the previous members. A canceled repair is scheduled "
+        "again unless the `repair` setting is off.",
     .examples = "  lightcone op cancel node 7\n"
                 "  lightcone op cancel shard 17\n",
     .operand_min = 2,
@@ -111,8 +114,8 @@ const struct cli_command commands_shard_why = {
     .noun = "shard",
     .verb = "why",
     .operands = "SHARD",
-    .summary = "how well a shard is placed, and what it waits for",
-    .details = "Prints the terms by which placements are compared, the weightiest first.",
+    .summary = "explain a shard's placement and pending operations",
+    .details = "Prints the criteria used to compare placements, most important first.",
     .examples = "  lightcone shard why 17\n",
     .operand_min = 1,
     .operand_max = 1,

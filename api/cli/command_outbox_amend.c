@@ -46,7 +46,7 @@ static enum status amend(struct amending *self) {
         (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000}, NULL);
     }
     return err_set(&self->err, STATUS_ABORTED_RETRY,
-                   "a prepared transaction holds a key: `lightcone txn list` shows it");
+                   "a key is locked by a prepared transaction: see `lightcone txn list`");
 }
 
 // Amends the dead letters of a key; of all keys without one.
@@ -85,12 +85,12 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
 }
 
 static enum cli_exit report(struct amending *self, enum status st) {
-    static const char *const verbs[] = {NULL, "skipped", "sent back", "dropped"};
+    static const char *const verbs[] = {NULL, "skipped", "requeued", "dropped"};
     struct cli *cli = self->cli;
     const char *verb = verbs[self->request.amendment];
     if (st == STATUS_OK && self->amended == 0 && cli->args.operand_count > 2) {
-        st = err_set(&self->err, STATUS_NOT_FOUND, "there is no such %s",
-                     cli->command == &commands_outbox_skip ? "effect" : "dead letter");
+        st = err_set(&self->err, STATUS_NOT_FOUND, "no such %s",
+                     cli->command == &commands_outbox_skip ? "outbox message" : "dead letter");
     }
     if (st != STATUS_OK) {
         if (self->amended > 0) {
@@ -125,9 +125,7 @@ static enum cli_exit run_with(struct cli *cli, Lightcone__V1__Amendment amendmen
 
 static enum cli_exit run(struct cli *cli, Lightcone__V1__Amendment amendment, bool all) {
     const char *text = args_operand(&cli->args, 2);
-    if (all != (text == NULL)) {
-        return cli_usage(cli, "name a KEY or give --all, one of the two");
-    }
+    if (all != (text == NULL)) { return cli_usage(cli, "specify either KEY or --all"); }
     if (!all && text[0] == '\0') { return cli_usage(cli, "KEY is empty"); }
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
@@ -154,7 +152,7 @@ static enum cli_exit run_drop(struct cli *cli) {
 
 static const struct args_option skip_options[] = {SESSION_OPTION_LITERAL};
 static const struct args_option dead_options[] = {
-    {.name = "all", .kind = ARGS_FLAG, .help = "all dead letters of the topic"},
+    {.name = "all", .kind = ARGS_FLAG, .help = "apply to all dead letters in the topic"},
     SESSION_OPTION_LITERAL,
 };
 
@@ -162,9 +160,9 @@ const struct cli_command commands_outbox_skip = {
     .noun = "outbox",
     .verb = "skip",
     .operands = "KEYSPACE TOPIC KEY POSITION",
-    .summary = "remove an effect that holds its key up",
-    .details = "The effect is gone for good; a consumer that has a copy may still act on it.\n"
-               "`outbox show` tells positions.",
+    .summary = "discard an outbox message that is blocking its key",
+    .details = "Permanently removes the message. A consumer that has already received it may still "
+               "process it. Use `outbox show` to find its position.",
     .examples = "  lightcone outbox skip shop mail order/7 6636a0c2b5e410000000\n",
     .operand_min = 4,
     .operand_max = 4,
@@ -176,8 +174,9 @@ const struct cli_command commands_outbox_dead_back = {
     .noun = "outbox",
     .verb = "dead back",
     .operands = "KEYSPACE TOPIC [KEY [POSITION]]",
-    .summary = "deliver dead letters again",
-    .details = "Each keeps its id and gets a new position, behind all effects of its key.",
+    .summary = "requeue dead letters for delivery",
+    .details = "Each message keeps its id and gets a new position, after all pending messages with "
+               "the same key.",
     .examples = "  lightcone outbox dead back shop mail order/7\n"
                 "  lightcone outbox dead back shop mail --all\n",
     .operand_min = 2,
@@ -190,7 +189,7 @@ const struct cli_command commands_outbox_dead_drop = {
     .noun = "outbox",
     .verb = "dead drop",
     .operands = "KEYSPACE TOPIC [KEY [POSITION]]",
-    .summary = "remove dead letters for good",
+    .summary = "permanently delete dead letters",
     .examples = "  lightcone outbox dead drop shop mail order/7\n",
     .operand_min = 2,
     .operand_max = 4,

@@ -57,9 +57,10 @@ static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
     if (tally == NULL) { return; }
     char text[TEXT_SIZE];
     table_cell(table, "%s", text_format_count(tally->effects, text));
-    table_cell(table, "%s", text_format_size(tally->bytes, text));
+    table_cell(table, "%s", units_format_size(tally->bytes, text));
     table_cell(table, "%s",
-               tally->effects == 0 ? "-" : text_format_duration(tally->oldest_age_us * 1000, text));
+               tally->effects == 0 ? "-"
+                                   : units_format_duration(tally->oldest_age_us * 1000, text));
     table_cell(table, "%s", text_format_count(tally->dead, text));
     table_cell(table, "%u", tally->consumers);
     struct buf keys;
@@ -84,7 +85,7 @@ static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_clie
     ProtobufCMessage *response = NULL;
     request.keyspace = keyspace;
     if (lc_admin(client, &call, &response, err) != STATUS_OK) {
-        cli_warn(cli, "what waits in %s was not counted: %s", keyspace, err->message);
+        cli_warn(cli, "cannot count the pending messages in %s: %s", keyspace, err->message);
     }
     return (void *)response;
 }
@@ -141,10 +142,12 @@ const struct cli_command commands_outbox_topics_list = {
     .noun = "outbox",
     .verb = "topics list",
     .operands = "[KEYSPACE]",
-    .summary = "the topics, what waits in them, and why",
-    .details = "KEYS counts keys by their first effect: ready for a consumer, sent and not\n"
-               "answered, not due, or parked after a failure, with a recent reason. JSON\n"
-               "also has the settings. The leaders visit each effect.",
+    .summary = "list topics and their backlogs",
+    .details =
+        "KEYS counts keys by the state of their first message: ready for a consumer, sent but not "
+        "acknowledged, not yet due, or parked after a failure (with a recent reason). JSON output "
+        "also includes the topic settings. The shard leaders scan every message to compute "
+        "the counts.",
     .examples = "  lightcone outbox topics list shop\n",
     .operand_max = 1,
     .run = run,

@@ -36,7 +36,7 @@ static void take(struct sender *self) {
         const enum status st = lc_subscription_next(
             self->subscription, self->count == 0 ? IDLE_MS : 0, &delivery, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_warn(self->cli, "no node serves the topic, trying on: %s", err.message);
+            cli_warn(self->cli, "the topic is unavailable, retrying: %s", err.message);
         } else if (st != STATUS_OK) {
             self->err = err;
         }
@@ -54,9 +54,9 @@ static void retire(struct sender *self, struct parcel *parcel, uint64_t now_ns) 
     self->downs = parcel->receiver_down ? self->downs + 1 : 0;
     if (parcel->outcome != LC_DONE && now_ns >= self->note_ns) {
         self->note_ns = now_ns + NOTE_NS;
-        cli_warn(self->cli, "effect %.*s, try %u, %s: %s", (int)delivery->id.size,
+        cli_warn(self->cli, "message %.*s, attempt %u, %s: %s", (int)delivery->id.size,
                  delivery->id.data, delivery->tries,
-                 parcel->outcome == LC_LATER ? "later" : "refused", parcel->reason);
+                 parcel->outcome == LC_LATER ? "deferred" : "refused", parcel->reason);
     }
     lc_delivery_free(parcel->delivery);
     mem_free(parcel);
@@ -107,7 +107,8 @@ static void serve(struct sender *self, bool probes) {
         takes = goes_on(self) && (probes ? self->downs == downs : self->downs < DOWNS_MAX);
     }
     if (!lc_subscription_close(self->subscription) && self->err.status == STATUS_OK) {
-        cli_warn(self->cli, "the last answers were not confirmed: their effects may come again");
+        cli_warn(self->cli,
+                 "the last acknowledgments were not confirmed: those messages may be redelivered");
     }
 }
 
@@ -115,13 +116,13 @@ static void send_all(struct sender *self) {
     for (uint32_t pause_s = 0; goes_on(self);) {
         serve(self, pause_s > 0);
         if (self->downs < DOWNS_MAX) {
-            if (pause_s > 0) { cli_warn(self->cli, "the receiver is back"); }
+            if (pause_s > 0) { cli_warn(self->cli, "the receiver has recovered"); }
             pause_s = 0;
             continue;
         }
         if (pause_s < PAUSE_S_MAX) { pause_s = pause_s == 0 ? 1 : 2 * pause_s; }
         if (goes_on(self)) {
-            cli_warn(self->cli, "the receiver is down: trying again in %u s", pause_s);
+            cli_warn(self->cli, "the receiver is down: retrying in %u s", pause_s);
         }
         for (uint32_t ms = 0; ms < 1000 * pause_s && goes_on(self); ms += IDLE_MS) {
             (void)poll(NULL, 0, IDLE_MS);
@@ -138,7 +139,8 @@ static enum cli_exit report(const struct sender *self) {
                                       (json_int_t)counts[LC_LATER], "refused",
                                       (json_int_t)counts[LC_REFUSED]));
     } else {
-        (void)fprintf(cli->out, "%" PRIu64 " done, %" PRIu64 " later, %" PRIu64 " refused\n",
+        (void)fprintf(cli->out,
+                      "%" PRIu64 " delivered, %" PRIu64 " deferred, %" PRIu64 " refused\n",
                       counts[LC_DONE], counts[LC_LATER], counts[LC_REFUSED]);
     }
     return CLI_OK;
@@ -149,16 +151,16 @@ static enum cli_exit open_sink(struct cli *cli, struct sink **out) {
     const bool webhook = args_has(args, "webhook");
     const bool kafka = args_has(args, "kafka");
     if (webhook + kafka + args_has(args, "file") != 1) {
-        return cli_usage(cli, "give one of --webhook, --file and --kafka");
+        return cli_usage(cli, "specify exactly one of --webhook, --file or --kafka");
     }
     if (webhook != args_has(args, "secret-file")) {
-        return cli_usage(cli, "--webhook and --secret-file go together");
+        return cli_usage(cli, "--webhook and --secret-file must be used together");
     }
     if (!webhook && args_has(args, "ca-file")) {
-        return cli_usage(cli, "--ca-file needs --webhook");
+        return cli_usage(cli, "--ca-file requires --webhook");
     }
     if (!kafka && args_has(args, "kafka-config")) {
-        return cli_usage(cli, "--kafka-config needs --kafka");
+        return cli_usage(cli, "--kafka-config requires --kafka");
     }
     const struct sink_options options = {args_text(args, webhook ? "webhook"
                                                          : kafka ? "kafka"
@@ -180,7 +182,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (exit == CLI_OK) {
         interrupt_catch();
-        cli_warn(cli, "sending the effects of %s until Ctrl-C", cli->args.operands[1]);
+        cli_warn(cli, "delivering messages from %s; press Ctrl-C to stop", cli->args.operands[1]);
         send_all(self);
         interrupt_release();
         session_close(&self->session);
@@ -195,32 +197,33 @@ static const struct args_option options[] = {
     {.name = "webhook",
      .kind = ARGS_TEXT,
      .placeholder = "URL",
-     .help = "POST each payload: 2xx is done; 408, 425, 429, 5xx and silence are later; "
-             "the rest is refused"},
+     .help = "POST each payload to this URL; 2xx acknowledges the message; 408, 425, 429, 5xx and "
+             "timeouts are retried; any other status counts as a refusal"},
     {.name = "secret-file",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
-     .help = "signs as in Standard Webhooks: base64, with whsec_ before it or without"},
+     .help = "file containing the Standard Webhooks signing secret, in base64 with an optional "
+             "whsec_ prefix"},
     {.name = "ca-file",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
-     .help = "certificates to trust for the webhook, instead of the system's"},
+     .help = "CA certificates to trust for the webhook instead of the system trust store"},
     {.name = "file",
      .kind = ARGS_TEXT,
      .placeholder = "PATH",
-     .help = "append JSON lines, and sync them"},
+     .help = "append messages to this file as JSON lines and sync them to disk"},
     {.name = "kafka",
      .kind = ARGS_TEXT,
      .placeholder = "BROKERS/TOPIC",
-     .help = "produce each payload under the effect's key"},
+     .help = "produce each payload to this Kafka topic, using the message's key"},
     {.name = "kafka-config",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
-     .help = "settings of librdkafka, NAME=VALUE a line"},
+     .help = "file of librdkafka settings, one NAME=VALUE per line"},
     {.name = "concurrency",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "effects on their way at a time",
+     .help = "maximum number of messages in flight",
      .fallback = "32",
      .number_min = 1,
      .number_max = SINK_PARCELS_MAX},
@@ -231,9 +234,10 @@ const struct cli_command commands_outbox_send = {
     .verb = "send",
     .operands = "KEYSPACE TOPIC",
     .summary = "deliver a topic to a webhook, a file or Kafka",
-    .details = "Runs until it is interrupted. Several senders share the work, and any may\n"
-               "die. An effect may arrive again: a receiver keeps the last position of each\n"
-               "key, or the ids. --timeout bounds each request to it.",
+    .details =
+        "Runs until interrupted. Multiple senders share the work and take over if one fails. "
+        "Delivery is at least once, so the receiver should deduplicate by message id or by the "
+        "last position of each key. --timeout applies to each request to the receiver.",
     .examples = "  lightcone outbox send shop mail --webhook https://mail.example --secret-file F\n"
                 "  lightcone outbox send shop audit --file audit.jsonl\n"
                 "  lightcone outbox send shop orders --kafka broker1:9092,broker2:9092/orders\n",

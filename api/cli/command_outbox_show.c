@@ -108,7 +108,9 @@ static enum cli_exit run(struct cli *cli) {
         cli_print_json(cli, json_pack("{s:O,s:b}", "effects", shown.effects, "more", shown.more));
     } else if (exit == CLI_OK) {
         table_print(&shown.table, cli->out, cli_style(cli));
-        if (shown.more) { cli_warn(cli, "there are more; --limit or --start shows them"); }
+        if (shown.more) {
+            cli_warn(cli, "more messages exist; use --limit or --start to see them");
+        }
     }
     json_decref(shown.effects);
     table_deinit(&shown.table);
@@ -117,11 +119,13 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "ready", .kind = ARGS_FLAG, .help = "of each key its first effect, if that is due"},
+    {.name = "ready",
+     .kind = ARGS_FLAG,
+     .help = "show only the first message of each key, and only if it is due"},
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "how many effects are shown",
+     .help = "maximum number of messages to show",
      .fallback = "100",
      .number_min = 1,
      .number_max = 100000},
@@ -132,10 +136,11 @@ const struct cli_command commands_outbox_show = {
     .noun = "outbox",
     .verb = "show",
     .operands = "KEYSPACE TOPIC",
-    .summary = "the effects that wait in a topic",
-    .details = "By key, and those of a key in the order of their commits. An effect stays until a\n"
-               "consumer answers for it, or a transaction consumes it by its position. JSON also\n"
-               "has ids and headers.",
+    .summary = "list the pending messages in a topic",
+    .details =
+        "Messages are sorted by key, then by commit order. A message remains pending until a "
+        "consumer acknowledges it or a transaction consumes it by position. JSON output also "
+        "includes ids and headers.",
     .examples = "  lightcone outbox show shop mail --ready\n"
                 "  echo 'consume mail order/7 6636a0c2b5e410000000' | lightcone txn run shop -\n",
     .operand_min = 2,
@@ -148,8 +153,10 @@ const struct cli_command commands_outbox_dead_list = {
     .noun = "outbox",
     .verb = "dead list",
     .operands = "KEYSPACE TOPIC",
-    .summary = "the effects that were refused too often, and why",
-    .details = "A dead letter stays until `outbox dead back` or `outbox dead drop`.",
+    .summary = "list dead letters and why they were refused",
+    .details =
+        "A dead letter is a message that was refused too many times. It is kept until you run "
+        "`outbox dead back` or `outbox dead drop`.",
     .examples = "  lightcone outbox dead list shop mail\n",
     .operand_min = 2,
     .operand_max = 2,

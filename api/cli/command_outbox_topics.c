@@ -19,7 +19,8 @@ static enum cli_exit run_create(struct cli *cli) {
     } else if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
     } else {
-        (void)fprintf(cli->out, "commits in %s may emit to %s\n", request.keyspace, request.name);
+        (void)fprintf(cli->out, "transactions in %s can now emit to %s\n", request.keyspace,
+                      request.name);
     }
     lightcone__v1__topic_create_response__free_unpacked(response, NULL);
     session_close(&session);
@@ -30,9 +31,10 @@ const struct cli_command commands_outbox_topics_create = {
     .noun = "outbox",
     .verb = "topics create",
     .operands = "KEYSPACE TOPIC",
-    .summary = "make a topic that commits may emit to",
-    .details = "A topic is one list of work, which its consumers share. Its name is 1 to 63 of\n"
-               "a-z, 0-9, _ and -. A keyspace has up to 64 topics, a cluster 4096.",
+    .summary = "create an outbox topic",
+    .details =
+        "A topic is a work queue shared by its consumers. Its name must be 1 to 63 characters from "
+        "a-z, 0-9, _ and -. The limit is 64 topics per keyspace and 4096 per cluster.",
     .examples = "  lightcone outbox topics create shop mail\n"
                 "  echo 'emit mail order/7 thanks' | lightcone txn run shop -\n",
     .operand_min = 2,
@@ -46,9 +48,9 @@ static void print_settings(struct cli *cli, const Lightcone__V1__Topic *topic) {
     char time[TEXT_SIZE];
     char size[TEXT_SIZE];
     (void)fprintf(cli->out, "%s is %s: refusals-max %u, visibility %s, bytes-max %s\n", topic->name,
-                  topic->paused ? "paused" : "delivered", topic->refusals_max,
-                  text_format_duration(topic->visibility_ms * UINT64_C(1000000), time),
-                  text_format_size(topic->bytes_max, size));
+                  topic->paused ? "paused" : "active", topic->refusals_max,
+                  units_format_duration(topic->visibility_ms * UINT64_C(1000000), time),
+                  units_format_size(topic->bytes_max, size));
 }
 
 static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *request) {
@@ -75,18 +77,15 @@ static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *re
 
 static enum cli_exit run_alter(struct cli *cli) {
     Lightcone__V1__TopicAlterRequest request = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
-    const char *visibility = args_text(&cli->args, "visibility");
-    uint64_t us = 0;
-    if (visibility != NULL &&
-        (text_parse_duration(visibility, &us) != STATUS_OK || us / 1000 > UINT32_MAX)) {
-        return cli_usage(cli, "--visibility: \"%.40s\" is no duration of 100ms to 12h", visibility);
+    const uint64_t ms = args_number(&cli->args, "visibility") / 1000;
+    if (args_has(&cli->args, "visibility")) {
+        request.set_visibility_ms_case = SETS(VISIBILITY_MS);
     }
-    if (visibility != NULL) { request.set_visibility_ms_case = SETS(VISIBILITY_MS); }
     if (args_has(&cli->args, "refusals-max")) {
         request.set_refusals_max_case = SETS(REFUSALS_MAX);
     }
     if (args_has(&cli->args, "bytes-max")) { request.set_bytes_max_case = SETS(BYTES_MAX); }
-    request.visibility_ms = (uint32_t)(us / 1000);
+    request.visibility_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
     request.refusals_max = (uint32_t)args_number(&cli->args, "refusals-max");
     request.bytes_max = args_number(&cli->args, "bytes-max");
     return alter(cli, &request);
@@ -103,17 +102,25 @@ static const struct args_option settings[] = {
     {.name = "refusals-max",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "so many refusals make a dead letter (10 at first); 0 = never",
+     .help = "dead-letter a message after this many refusals; 0 means never (initially 10)",
      .number_max = 1000},
     {.name = "visibility",
-     .kind = ARGS_TEXT,
+     .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
-     .help = "an effect without an answer for so long is sent again (30s at first)"},
+     .unit = UNITS_US,
+     .number_min = 100000,
+     .number_max = 12 * ARGS_HOUR_US,
+     .node_checks_range = true,
+     .help = "redeliver a message that is not acknowledged within this time, from 100ms to 12h "
+             "(initially 30s)"},
     {.name = "bytes-max",
      .kind = ARGS_NUMBER,
-     .placeholder = "N",
-     .help = "a shard with more bytes of effects, of all topics, refuses emits to this one "
-             "(256 MiB at first)",
+     .placeholder = "SIZE",
+     .unit = UNITS_BYTES,
+     .bare_unit = UNITS_BYTES,
+     .help =
+         "reject new messages for this topic on a shard whose backlog across all topics exceeds "
+         "this size (initially 256MiB)",
      .number_min = 1,
      .number_max = UINT64_C(1) << 50},
 };
@@ -123,8 +130,8 @@ const struct cli_command commands_outbox_topics_alter = {
     .verb = "topics alter",
     .operands = "KEYSPACE TOPIC",
     .summary = "change the settings of a topic",
-    .details = "Settings that are not named stay. Prints all of them.",
-    .examples = "  lightcone outbox topics alter shop mail --visibility 2m --bytes-max 1G\n",
+    .details = "Settings that you omit are unchanged. Prints all of the topic's settings.",
+    .examples = "  lightcone outbox topics alter shop mail --visibility 2m --bytes-max 1GiB\n",
     .operand_min = 2,
     .operand_max = 2,
     .options = {settings, sizeof(settings) / sizeof(settings[0])},
@@ -135,9 +142,10 @@ const struct cli_command commands_outbox_pause = {
     .noun = "outbox",
     .verb = "pause",
     .operands = "KEYSPACE TOPIC",
-    .summary = "stop the deliveries of a topic",
-    .details = "Commits may still emit, and consumers stay subscribed and answer for what\n"
-               "they have.",
+    .summary = "pause delivery for a topic",
+    .details =
+        "Transactions can still emit messages. Consumers stay subscribed and can acknowledge the "
+        "messages they have already received.",
     .examples = "  lightcone outbox pause shop mail\n",
     .operand_min = 2,
     .operand_max = 2,
@@ -148,7 +156,7 @@ const struct cli_command commands_outbox_resume = {
     .noun = "outbox",
     .verb = "resume",
     .operands = "KEYSPACE TOPIC",
-    .summary = "deliver a paused topic again",
+    .summary = "resume delivery for a paused topic",
     .examples = "  lightcone outbox resume shop mail\n",
     .operand_min = 2,
     .operand_max = 2,

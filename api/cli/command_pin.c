@@ -51,8 +51,8 @@ static void print_json(struct cli *cli, const struct pins *pins) {
 
 static void print_table(struct cli *cli, const struct pins *pins) {
     static const struct table_column columns[] = {{.title = "ID"},
-                                                  {.title = "KEEPS FROM"},
-                                                  {.title = "UNTIL"},
+                                                  {.title = "RETAINS FROM"},
+                                                  {.title = "EXPIRES"},
                                                   {.title = "SHARDS", .right = true},
                                                   {.title = "OWNER", .elastic = true}};
     char text[TEXT_SIZE];
@@ -119,17 +119,19 @@ static enum cli_exit run_release(struct cli *cli) {
     const char *text = args_operand(&cli->args, 1);
     const size_t size = strspn(text, "0123456789abcdefABCDEF");
     const uint64_t id = text[size] == '\0' && size <= 16 ? strtoull(text, NULL, 16) : 0;
-    return id != 0 ? run_with(cli, id) : cli_usage(cli, "ID: give it as `pin list` shows it");
+    return id != 0 ? run_with(cli, id)
+                   : cli_usage(cli, "ID: expected a pin id as shown by `pin list`");
 }
 
 const struct cli_command commands_pin_list = {
     .noun = "pin",
     .verb = "list",
     .operands = "KEYSPACE",
-    .summary = "what keeps old versions beyond the retention",
+    .summary = "list the pins that delay garbage collection",
     .details =
-        "A backup sets a pin and releases it at its end. One that broke off leaves it for a\n"
-        "day, so that it can be resumed.",
+        "A pin retains old versions beyond the retention period. A backup creates a pin and "
+        "releases it on completion. An interrupted backup keeps its pin for a day so that it can "
+        "be resumed.",
     .examples = "  lightcone pin list users\n",
     .operand_min = 1,
     .operand_max = 1,
@@ -140,8 +142,8 @@ const struct cli_command commands_pin_release = {
     .noun = "pin",
     .verb = "release",
     .operands = "KEYSPACE ID",
-    .summary = "let old versions go that a pin keeps",
-    .details = "A backup that still needs them fails, and has to begin anew.",
+    .summary = "release a pin to allow garbage collection",
+    .details = "A backup that still needs the pinned versions fails and must start over.",
     .examples = "  lightcone pin release users 5f3c9a0e71d2b648\n",
     .operand_min = 2,
     .operand_max = 2,

@@ -11,7 +11,7 @@ static enum cli_exit cancel(struct cli *cli, struct lc_client *client, uint64_t 
     struct err err = {0};
     request.shard = shard;
     if (lc_admin_shard_cancel(client, 0, &request, &answer, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone shard show tells what is under way");
+        return cli_fail_err(cli, &err, "use lightcone shard show to see the operation in progress");
     }
     enum cli_exit exit = CLI_OK;
     if (args_flag(&cli->args, "wait")) {
@@ -22,7 +22,7 @@ static enum cli_exit cancel(struct cli *cli, struct lc_client *client, uint64_t 
         (void)json_object_del(json_object_get(object, "shard"), "keyspace");
         cli_print_json(cli, object);
     } else {
-        (void)fprintf(cli->out, "shard %" PRIu64 " goes back to the members it had\n", shard);
+        (void)fprintf(cli->out, "shard %" PRIu64 " is reverting to its previous members\n", shard);
     }
     lightcone__v1__shard_cancel_response__free_unpacked(answer, NULL);
     return exit;
@@ -49,8 +49,9 @@ const struct cli_command commands_shard_cancel = {
     .noun = "shard",
     .verb = "cancel",
     .operands = "SHARD",
-    .summary = "take an order about a shard's members back",
-    .details = "Possible until the voters change; what was added so far goes again.",
+    .summary = "cancel a shard's membership change",
+    .details = "A change can be canceled until the voters are switched. Any replicas added so far "
+               "are removed.",
     .examples = "  lightcone shard cancel 16 --wait\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -140,7 +140,7 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
             (void)fputc('\n', cli->out);
             print_sums(cli, keys, true, names);
         } else {
-            cli_note(cli, shards.count > 0 ? "no key stands out" : "no requests in ten seconds");
+            cli_note(cli, shards.count > 0 ? "no hot keys" : "no requests in the last ten seconds");
         }
         gather_note_silent(cli, gather);
     }
@@ -163,7 +163,7 @@ static const struct args_option options[] = {
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "shards, and keys, to show",
+     .help = "maximum number of shards and of keys to show",
      .fallback = "10",
      .number_min = 1,
      .number_max = 100000},
@@ -173,9 +173,11 @@ const struct cli_command commands_shard_hot = {
     .noun = "shard",
     .verb = "hot",
     .operands = "[KEYSPACE]",
-    .summary = "the busiest shards and keys of the last ten seconds",
-    .details = "Rates are estimated from 256 requests a second and node. A key is shown when it\n"
-               "occurs in five of them. A scan counts for its first key.",
+    .summary = "show the busiest shards and keys",
+    .details =
+        "Covers the last ten seconds. Rates are estimated from a sample of 256 requests per second "
+        "on each node. A key is shown if it appears in at least five samples. A scan is attributed "
+        "to its first key.",
     .examples = "  lightcone shard hot\n"
                 "  lightcone shard hot users --limit 3 --format json\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

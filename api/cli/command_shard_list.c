@@ -49,7 +49,7 @@ static void add_change(struct table *table, const Lightcone__V1__Shard *shard) {
         }
         if (!wanted) { text_addf(&text, "-%" PRIu32 " ", shard->replicas[k]->node); }
     }
-    if (text.size == 0) { text_addf(&text, shard->n_targets == 0 ? "-" : "ending"); }
+    if (text.size == 0) { text_addf(&text, shard->n_targets == 0 ? "-" : "finishing"); }
     table_cell_bytes(table, buf_slice(&text));
     buf_deinit(&text);
 }
@@ -112,7 +112,7 @@ static enum cli_exit run(struct cli *cli) {
         {.title = "MIB", .right = true},  // not with --quiet, whose columns scripts rely on
     };
     if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
-    if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit goes with --worst"); }
+    if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit requires --worst"); }
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
@@ -141,11 +141,12 @@ static enum cli_exit run(struct cli *cli) {
 static const struct args_option options[] = {
     {.name = "worst",
      .kind = ARGS_FLAG,
-     .help = "show the shards that are leaderless, short of voters, locked, slow or behind"},
+     .help = "show only shards that are leaderless, under-replicated, blocked by locks, slow "
+             "or lagging"},
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "shards that --worst shows",
+     .help = "maximum number of shards to show with --worst",
      .fallback = "20",
      .number_min = 1,
      .number_max = 1000000},
@@ -155,11 +156,12 @@ const struct cli_command commands_shard_list = {
     .noun = "shard",
     .verb = "list",
     .operands = "[KEYSPACE]",
-    .summary = "shards in key order, with ranges and leaders",
+    .summary = "list shards with their key ranges and leaders",
     .details =
-        "A range is [START, END); - is the edge of the keyspace. LEADER ? is not known to the\n"
-        "node that was asked. CHANGE tells which nodes come (+) and go (-) by an order that is\n"
-        "under way. MIB is the size of one replica's flushed files, rounded down.",
+        "Shards are listed in key order. Each covers [START, END), where - means unbounded. A "
+        "LEADER of ? means that the responding node does not know the leader. CHANGE shows the "
+        "nodes being added (+) and removed (-). MIB is the size of one replica's flushed files, "
+        "rounded down.",
     .examples = "  lightcone shard list\n"
                 "  lightcone shard list --worst\n"
                 "  lightcone shard list packages --format json\n",

@@ -32,12 +32,12 @@ static enum cli_exit move(struct cli *cli, struct lc_client *client, struct shar
     lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     if (shard_order_has(&order->voters, to) || shard_order_has(&order->learners, to)) {
         (void)err_set(&err, STATUS_INVALID_ARGUMENT,
-                      "--to: node %" PRIu32 " holds the shard already", to);
-        return cli_fail_err(cli, &err, "lightcone shard place names all members at once");
+                      "--to: node %" PRIu32 " already has a replica of the shard", to);
+        return cli_fail_err(cli, &err, "use lightcone shard place to set all members at once");
     }
     if (!replace(&order->voters, from, to) && !replace(&order->learners, from, to)) {
         (void)err_set(&err, STATUS_INVALID_ARGUMENT,
-                      "--from: node %" PRIu32 " does not hold the shard", from);
+                      "--from: node %" PRIu32 " has no replica of the shard", from);
         return cli_fail_err(cli, &err, "lightcone shard show");
     }
     return shard_order_run(cli, client, order);
@@ -48,7 +48,7 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &order.shard);
     if (exit != CLI_OK) { return exit; }
     if (!args_has(&cli->args, "from") || !args_has(&cli->args, "to")) {
-        return cli_usage(cli, "--from and --to are needed");
+        return cli_usage(cli, "--from and --to are required");
     }
     struct session session;
     exit = session_open(cli, &(struct session_options){0}, &session);
@@ -62,13 +62,13 @@ static const struct args_option options[] = {
     {.name = "from",
      .kind = ARGS_NUMBER,
      .placeholder = "NODE",
-     .help = "node that holds the shard and shall not",
+     .help = "node to move the replica from",
      .number_min = 1,
      .number_max = UINT32_MAX},
     {.name = "to",
      .kind = ARGS_NUMBER,
      .placeholder = "NODE",
-     .help = "node that shall hold it instead, in the same role",
+     .help = "node to move the replica to; the replica keeps its role",
      .number_min = 1,
      .number_max = UINT32_MAX},
     SHARD_ORDER_PLAN_OPTION,
@@ -81,7 +81,8 @@ const struct cli_command commands_shard_move = {
     .verb = "move",
     .operands = "SHARD",
     .summary = "move one replica of a shard to another node",
-    .details = "Also replaces a replica whose node is dead: the new one is copied from the others.",
+    .details = "Also works if the source node is dead: the new replica is copied from the "
+               "remaining replicas.",
     .examples = "  lightcone shard move 16 --from 3 --to 4 --plan\n"
                 "  lightcone shard move 16 --from 3 --to 4 --wait\n",
     .operand_min = 1,

@@ -8,7 +8,9 @@ static enum cli_exit run(struct cli *cli) {
     const char *learners = args_text(&cli->args, "learners");
     enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &order.shard);
     if (exit != CLI_OK) { return exit; }
-    if (voters == NULL) { return cli_usage(cli, "--voters is needed, like --voters 1,2,4"); }
+    if (voters == NULL) {
+        return cli_usage(cli, "--voters is required, for example --voters 1,2,4");
+    }
     if (!shard_order_parse(cli, "voters", voters, &order.voters, &exit) ||
         !shard_order_parse(cli, "learners", learners == NULL ? "" : learners, &order.learners,
                            &exit)) {
@@ -27,15 +29,15 @@ static const struct args_option options[] = {
     {.name = "voters",
      .kind = ARGS_TEXT,
      .placeholder = "N,N,N",
-     .help = "all nodes that shall hold a voter, an odd number"},
+     .help = "complete list of nodes for the voting replicas; the count must be odd"},
     {.name = "learners",
      .kind = ARGS_TEXT,
      .placeholder = "N,N",
-     .help = "nodes that shall hold a copy without a vote (default none)"},
+     .help = "nodes for non-voting replicas (default none)"},
     {.name = "config-epoch",
      .kind = ARGS_NUMBER,
      .placeholder = "E",
-     .help = "refuse unless the members are of this epoch still",
+     .help = "fail unless the shard's membership epoch is still E",
      .number_min = 1,
      .number_max = UINT64_MAX - 1},
     SHARD_ORDER_PLAN_OPTION,
@@ -47,10 +49,11 @@ const struct cli_command commands_shard_place = {
     .noun = "shard",
     .verb = "place",
     .operands = "SHARD",
-    .summary = "say which nodes shall hold a shard",
-    .details = "New nodes come as learners and catch up before any of them votes; then all roles\n"
-               "change at once, and nodes that are not named lose their copy. Writes go on. The\n"
-               "shard's leader does it, whether somebody waits or not.",
+    .summary = "set the nodes that hold a shard's replicas",
+    .details =
+        "New replicas join as learners and catch up before they vote. All roles then change "
+        "atomically, and replicas on unlisted nodes are removed. Writes continue throughout. The "
+        "shard's leader completes the change whether or not you use --wait.",
     .examples = "  lightcone shard place 16 --voters 1,2,4 --plan\n"
                 "  lightcone shard place 16 --voters 1,2,4 --wait\n"
                 "  lightcone shard place 16 --voters 1,2,3 --learners 5\n",

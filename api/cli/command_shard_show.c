@@ -132,13 +132,13 @@ static void add_leader(struct table *table, const struct showing *self) {
     if (shard->leader == 0) {
         table_cell(table, "unknown");
     } else if (lease_us(self) > UINT32_MAX) {  // a group of one needs no renewal
-        table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", lease without end", shard->leader,
-                   shard->term);
+        table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", lease does not expire",
+                   shard->leader, shard->term);
     } else {
         uint64_t lease = lease_us(self);
         table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", %s%s", shard->leader, shard->term,
                    lease == 0 ? "no lease" : "lease for ",
-                   lease == 0 ? "" : text_format_duration(lease * 1000, text));
+                   lease == 0 ? "" : units_format_duration(lease * 1000, text));
     }
 }
 
@@ -172,7 +172,7 @@ static void print_operation(struct cli *cli, const struct showing *self) {
     const Lightcone__V1__Shard *shard = self->show->shard;
     const Lightcone__V1__ShardMembers *members = self->show->members;
     if (shard->n_targets > 0) {
-        (void)fprintf(cli->out, "ordered:");
+        (void)fprintf(cli->out, "target:");
         for (size_t i = 0; i < shard->n_targets; i++) {
             bool votes = shard->targets[i]->role == LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER;
             (void)fprintf(cli->out, " %" PRIu32 "%s", shard->targets[i]->node,
@@ -183,7 +183,7 @@ static void print_operation(struct cli *cli, const struct showing *self) {
     if (members != NULL && members->text[0] != '\0') {
         char text[TEXT_SIZE];
         (void)fprintf(cli->out, "step: %s for %s: %s\n", members->step,
-                      text_format_duration(members->waited_ms * UINT64_C(1000000), text),
+                      units_format_duration(members->waited_ms * UINT64_C(1000000), text),
                       members->text);
     } else if (shard->n_targets > 0) {
         (void)fprintf(cli->out, "step: waiting for the shard's leader\n");
@@ -256,7 +256,7 @@ static void print_replicas(struct cli *cli, const struct showing *self) {
         {.title = "NODE", .right = true},    {.title = "ROLE"},
         {.title = "TERM", .right = true},    {.title = "LAST", .right = true},
         {.title = "DURABLE", .right = true}, {.title = "COMMIT", .right = true},
-        {.title = "APPLIED", .right = true}, {.title = "TRIM", .right = true},
+        {.title = "APPLIED", .right = true}, {.title = "TRUNCATED", .right = true},
         {.title = "PENDING", .right = true}, {.title = "HEALTH"},
     };
     struct table table;
@@ -285,7 +285,7 @@ static void print_times(struct cli *cli, const struct showing *self) {
         table_cell(&table, "%s", text_format_timestamp(replica->closed, text));
         uint64_t age = age_us(self->hlc, replica->closed);
         table_cell(&table, "%s",
-                   replica->closed == 0 ? "-" : text_format_duration(age * 1000, text));
+                   replica->closed == 0 ? "-" : units_format_duration(age * 1000, text));
         table_cell(&table, "%s", hold_text(replica->closed_hold));
         table_cell(&table, "%s", text_format_timestamp(replica->ceiling, text));
     }
@@ -366,22 +366,23 @@ static enum cli_exit run(struct cli *cli) {
 static const struct args_option options[] = {
     {.name = "frontiers",
      .kind = ARGS_FLAG,
-     .help = "leave space out: asking for it is a read, which wakes an idle shard"},
+     .help = "omit disk usage, because querying it wakes an idle shard"},
 };
 
 const struct cli_command commands_shard_show = {
     .noun = "shard",
     .verb = "show",
     .operands = "SHARD",
-    .summary = "one shard: members, how far a change is, frontiers, space",
+    .summary = "show a shard's members, replication and disk usage",
     .details =
-        "MATCH is how far a member's log is known to equal the leader's, LAG what it lacks. An\n"
-        "INCARNATION other than 1 tells that the replica was added later. LAST, DURABLE, COMMIT,\n"
-        "APPLIED, TRIM are log indexes. HEALTH: a hollow replica waits for a snapshot, a damaged\n"
-        "one lost log entries and does not vote. Nothing will commit at or below CLOSED any more;\n"
-        "AGE is how far that is behind the cluster's clock, HELD BY what keeps it there. No\n"
-        "timestamp above CEILING is served or assigned.\n"
-        "The last lines say what holds space at the leader.",
+        "MATCH is the last log index known to match the leader's, and LAG is the number of entries "
+        "that the member lacks. An INCARNATION other than 1 means that the replica was added "
+        "later. LAST, DURABLE, COMMIT, APPLIED and TRUNCATED are log indexes. Under HEALTH, "
+        "`whole` means healthy, `hollow` means empty and waiting for a snapshot, and `outrun` "
+        "means behind the truncated log. A `damaged` replica has lost log entries and does not "
+        "vote. CLOSED is the closed timestamp: nothing can commit at or below it. AGE is how far "
+        "it lags the cluster's clock, and HELD BY is the reason. No timestamp above CEILING is "
+        "served or assigned. The last lines show disk usage on the leader.",
     .examples = "  lightcone shard show 16\n"
                 "  watch -n1 lightcone shard show 16 --frontiers\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -30,7 +30,7 @@ static enum cli_exit read_keys(struct cli *cli, struct splits *self) {
         exit = session_key(cli, cli->args.operands[i + 1], args_flag(&cli->args, "literal"),
                            &self->keys[i]);
         if (exit == CLI_OK && self->keys[i].size == 0) {
-            exit = cli_usage(cli, "a split at the empty key cuts nothing");
+            exit = cli_usage(cli, "a split key cannot be empty");
         }
     }
     qsort(self->keys, self->count, sizeof(self->keys[0]), compare_keys);
@@ -51,7 +51,7 @@ static enum status split(struct lc_client *client, struct splits *self, size_t i
 
 static void print_table(struct cli *cli, const struct splits *self) {
     static const struct table_column columns[] = {
-        {.title = "SHARD"}, {.title = "BEGINS AT"}, {.title = "PAUSE"}};
+        {.title = "SHARD"}, {.title = "START"}, {.title = "PAUSE"}};
     struct table table;
     char text[TEXT_SIZE];
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
@@ -61,8 +61,8 @@ static void print_table(struct cli *cli, const struct splits *self) {
         table_cell(&table, "%" PRIu64, it->right);
         table_cell_bytes(&table, slice_make(it->key.data, it->key.len));
         table_cell(&table, "%s",
-                   it->was_border ? "was a border"
-                                  : text_format_duration(it->paused_us * 1000, text));
+                   it->was_border ? "already split"
+                                  : units_format_duration(it->paused_us * 1000, text));
     }
     table_print(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -118,9 +118,11 @@ const struct cli_command commands_shard_split = {
     .verb = "split",
     .operands = "SHARD [KEY...]",
     .summary = "split a shard in the middle, or at up to 64 keys",
-    .details = "No data move: each new shard begins at its key, on the same nodes. A key that\n"
-               "is a border already is done, so the command with keys may be repeated. Shards\n"
-               "also split by themselves, above the setting ranges.size_max_mb.",
+    .details =
+        "Splitting moves no data: each new shard starts at its split key and stays on the same "
+        "nodes. Keys that are already shard boundaries are skipped, so it is safe to retry with "
+        "the same keys. Shards also split automatically when they exceed the "
+        "ranges.size_max_mb setting.",
     .examples = "  lightcone shard split 17\n"
                 "  lightcone shard split 17 user/2 user/4 user/6\n",
     .operand_min = 1,

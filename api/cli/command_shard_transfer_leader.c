@@ -81,14 +81,16 @@ enum cli_exit shard_order_transfer(struct cli *cli, uint64_t shard, uint32_t tar
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
-    fitness_warn(cli, session.client, &target, 1, "it hands its leaderships to fit voters");
+    fitness_warn(cli, session.client, &target, 1,
+                 "it will transfer its leaderships to healthy voters");
     if (transfer(session.client, shard, target, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list; lightcone node list");
     } else if (!wait_for(cli, session.client, shard, target)) {
-        exit = cli_fail(cli, &(struct cli_error){
-                                 .status = STATUS_DEADLINE_EXCEEDED,
-                                 .message = "the transfer was ordered, but did not happen in time",
-                                 .hint = "lightcone shard show tells who leads; try again"});
+        exit = cli_fail(cli,
+                        &(struct cli_error){
+                            .status = STATUS_DEADLINE_EXCEEDED,
+                            .message = "the transfer was requested but did not complete in time",
+                            .hint = "check the leader with lightcone shard show, then try again"});
     } else {
         exit = report(cli, shard, target);
     }
@@ -108,8 +110,10 @@ const struct cli_command commands_shard_transfer_leader = {
     .noun = "shard",
     .verb = "transfer-leader",
     .operands = "SHARD NODE",
-    .summary = "the same as transfer, with two operands",
-    .details = "The target must hold a voter of the shard; writes pause for about a round trip.",
+    .summary = "same as `shard transfer SHARD --to NODE`",
+    .details =
+        "The target node must have a voting replica of the shard. Writes pause for about one "
+        "round trip.",
     .examples = "  lightcone shard transfer-leader 16 2\n",
     .operand_min = 2,
     .operand_max = 2,

@@ -145,21 +145,23 @@ static enum cli_exit confirm(struct recovering *self) {
     if (strcmp(args_text(&cli->args, "confirm"), self->token) != 0) {
         return cli_fail(cli,
                         &(struct cli_error){STATUS_FAILED_PRECONDITION,
-                                            .message = "this is not the token of the plan",
-                                            .hint = "read the plan again: leave --confirm out"});
+                                            .message = "the token does not match the current plan",
+                                            .hint = "omit --confirm to review the plan again"});
     }
     for (size_t i = 0; i < self->count; i++) {
         if (self->items[i].plan != NULL) { ask(self, &self->items[i]); }
     }
     const uint64_t end_ns =
-        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
+        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
     for (size_t i = 0; i < self->count; i++) {
         while (self->items[i].plan != NULL && !has_recovered(self, &self->items[i])) {
             if (progress_now_ns() >= end_ns) {
-                return cli_fail(cli,
-                                &(struct cli_error){STATUS_DEADLINE_EXCEEDED,
-                                                    .message = "a survivor has not reported",
-                                                    .hint = "the order stands: lightcone op list"});
+                return cli_fail(
+                    cli,
+                    &(struct cli_error){
+                        STATUS_DEADLINE_EXCEEDED,
+                        .message = "a surviving replica has not reported yet",
+                        .hint = "the operation continues in the background: lightcone op list"});
             }
             (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
         }
@@ -198,13 +200,13 @@ static void print_item(struct cli *cli, const struct item *item, bool ordered) {
         return;
     }
     (void)fprintf(cli->out, "shard %" PRIu64 " %s on node %" PRIu32 ", after entry %" PRIu64 "\n",
-                  item->shard, ordered ? "goes on" : "would go on", item->plan->recovery->survivor,
-                  item->plan->recovery->last_index);
+                  item->shard, ordered ? "continues" : "would continue",
+                  item->plan->recovery->survivor, item->plan->recovery->last_index);
     for (size_t i = 0; i < item->plan->n_remains && !ordered; i++) {
         const Lightcone__V1__ShardRemains *remains = item->plan->remains[i];
         (void)fprintf(cli->out,
                       "  node %" PRIu32 ": %s, last entry %" PRIu64 " of term %" PRIu64
-                      ", known as committed up to %" PRIu64 "\n",
+                      ", known to be committed up to %" PRIu64 "\n",
                       remains->node, admin_json_health(remains->health), remains->last_index,
                       remains->last_term, remains->commit);
     }
@@ -221,13 +223,13 @@ static void print(const struct recovering *self, bool ordered) {
         cli_print_json(cli, json_pack("{s:b,s:s,s:O}", "ordered", ordered, "token", self->token,
                                       "shards", shards));
     } else if (self->count == 0) {
-        (void)fprintf(cli->out, "every shard has a majority without these nodes\n");
+        (void)fprintf(cli->out, "every shard has a quorum without these nodes\n");
     } else if (!ordered) {
         (void)fprintf(
             cli->out,
-            "Later entries are lost, even acknowledged ones, and a transaction over several\n"
-            "shards may be left in half. The gone nodes can never come back.\n"
-            "To go ahead, add: --confirm %s --reason TEXT\n",
+            "Later entries will be lost, even acknowledged ones, and a multi-shard transaction\n"
+            "may be partially applied. The lost nodes can never rejoin the cluster.\n"
+            "To proceed, add: --confirm %s --reason TEXT\n",
             self->token);
     }
     json_decref(shards);
@@ -252,9 +254,11 @@ static enum cli_exit recover(struct recovering *self) {
 static enum cli_exit run(struct cli *cli) {
     struct recovering self = {.cli = cli};
     enum cli_exit exit = CLI_OK;
-    if (!args_has(&cli->args, "gone")) { return cli_usage(cli, "name the lost nodes: --gone 3,4"); }
+    if (!args_has(&cli->args, "gone")) {
+        return cli_usage(cli, "specify the lost nodes, for example --gone 3,4");
+    }
     if (args_has(&cli->args, "confirm") && !args_has(&cli->args, "reason")) {
-        return cli_usage(cli, "--confirm wants --reason, for the record");
+        return cli_usage(cli, "--confirm requires --reason");
     }
     if (!shard_order_parse(cli, "--gone", args_text(&cli->args, "gone"), &self.gone, &exit)) {
         return exit;
@@ -276,15 +280,15 @@ static const struct args_option options[] = {
     {.name = "gone",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
-     .help = "the nodes that are lost for good"},
+     .help = "ids of the permanently lost nodes"},
     {.name = "confirm",
      .kind = ARGS_TEXT,
      .placeholder = "TOKEN",
-     .help = "carry out the plan that printed this token"},
+     .help = "execute the plan that printed this token"},
     {.name = "reason",
      .kind = ARGS_TEXT,
      .placeholder = "TEXT",
-     .help = "why; `shard show` tells it from then on"},
+     .help = "reason for the recovery; recorded and displayed by `shard show`"},
     SHARD_ORDER_LIMIT_OPTION,
 };
 
@@ -292,11 +296,11 @@ const struct cli_command commands_shard_unsafe_recover = {
     .noun = "shard",
     .verb = "unsafe-recover",
     .operands = "[SHARD ...]",
-    .summary = "go on without a majority; may lose writes",
+    .summary = "recover from quorum loss; may lose writes",
     .details =
-        "Without --confirm it only prints the plan. Without SHARD it takes every shard that\n"
-        "lacks a majority. The replica with the longest log goes on alone, and the cluster\n"
-        "adds replicas to it. If a lost node can be started again, do that instead.",
+        "If you can restart a lost node, do that instead. The replica with the longest log becomes "
+        "the shard's only member, and the cluster then adds new replicas. Without SHARD, recovers "
+        "every shard that has lost its quorum. Without --confirm, only prints the plan.",
     .examples = "  lightcone shard unsafe-recover --gone 3,4\n"
                 "  lightcone shard unsafe-recover --gone 3,4 --confirm TOKEN --reason fire\n",
     .operand_max = SHARDS_MAX,

@@ -45,10 +45,10 @@ static enum cli_exit use(struct shell *self, const char *keyspace) {
     if (self->txn != NULL) {
         return complain(
             self, STATUS_FAILED_PRECONDITION,
-            "a transaction is open, and lies in one keyspace: commit or rollback first");
+            "cannot switch keyspaces while a transaction is open: commit or rollback first");
     }
     if (strlen(keyspace) >= sizeof(self->keyspace)) {
-        return complain(self, STATUS_INVALID_ARGUMENT, "the name of the keyspace is too long");
+        return complain(self, STATUS_INVALID_ARGUMENT, "the keyspace name is too long");
     }
     enum cli_exit exit = CLI_OK;
     if (self->connected) {
@@ -69,7 +69,7 @@ static enum cli_exit use(struct shell *self, const char *keyspace) {
 
 static enum cli_exit begin(struct shell *self) {
     if (self->txn != NULL) {
-        return complain(self, STATUS_FAILED_PRECONDITION, "a transaction is open already");
+        return complain(self, STATUS_FAILED_PRECONDITION, "a transaction is already open");
     }
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = SHELL_TXN_TIMEOUT_MS};
@@ -114,7 +114,8 @@ static enum cli_exit tell(struct shell *self, const struct lc_result *result, bo
 
 static enum cli_exit commit(struct shell *self) {
     if (self->txn == NULL) {
-        return complain(self, STATUS_FAILED_PRECONDITION, "no transaction is open: begin");
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "no transaction is open; start one with begin");
     }
     struct lc_reply reply = {0};
     (void)!lc_txn_commit(self->txn, NULL, 0, &reply);
@@ -160,7 +161,7 @@ static enum cli_exit delete_in_parts(struct shell *self, const struct statement 
     text_add(&range.end, statement->words[2]);
     const enum cli_exit exit = bulk_delete(self->cli, &self->session, &range, &count);
     if (exit == CLI_OK) {
-        cli_warn(self->cli, "%" PRIu64 " keys deleted in parts: too many for one transaction",
+        cli_warn(self->cli, "%" PRIu64 " keys deleted in batches: too many for one transaction",
                  count);
     }
     range_deinit(&range);
@@ -195,7 +196,7 @@ static enum cli_exit run_inside(struct shell *self, const struct statement *stat
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     if (st == STATUS_OK) { return CLI_OK; }
     if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }
-    const enum cli_exit exit = cli_fail_err(self->cli, &err, "the transaction is given up");
+    const enum cli_exit exit = cli_fail_err(self->cli, &err, "the transaction was rolled back");
     give_up(self);
     return exit;
 }
@@ -248,7 +249,7 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         words[count++] = (char *)(uintptr_t)statement->words[i].data;
         if (strlen(words[count - 1]) != statement->words[i].size) {
             return cli_usage(
-                cli, "the words of a command cannot hold \\x00; write such a key within '...'");
+                cli, "command arguments cannot contain \\x00; put the key in single quotes");
         }
     }
     words[count] = NULL;
@@ -272,8 +273,8 @@ static enum cli_exit help(struct shell *self, const struct statement *statement)
         (void)fprintf(self->cli->out, "  %-44s%s\n", form, at->summary);
     }
     (void)fputs(
-        "\nWords with blanks stand in quotes; bytes may be written \\xNN. Everything else is "
-        "a\ncommand of lightcone: node list, shard show 17, txn list, help kv scan, ...\n",
+        "\nQuote words that contain spaces. Write arbitrary bytes as \\xNN. Any other line\n"
+        "runs as a lightcone command, such as node list, shard show 17 or help kv scan.\n",
         self->cli->out);
     return CLI_OK;
 }
@@ -289,7 +290,8 @@ static enum cli_exit rollback(struct shell *self) {
 static enum cli_exit run_statement(struct shell *self, const struct statement *statement) {
     if ((statement_is_data(statement->kind) || statement->kind == STATEMENT_BEGIN) &&
         self->keyspace[0] == '\0') {
-        return complain(self, STATUS_FAILED_PRECONDITION, "in which keyspace? say: use KEYSPACE");
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "no keyspace selected; run: use KEYSPACE");
     }
     if (statement_is_data(statement->kind)) { return run_data(self, statement); }
     switch (statement->kind) {
@@ -419,8 +421,8 @@ static enum cli_exit run_terminal(struct shell *self) {
         .complete = complete,
         .ctx = self,
     });
-    if (editor == NULL) { return complain(self, STATUS_IO, "the terminal cannot be used"); }
-    cli_note(self->cli, "help shows what there is, quit leaves");
+    if (editor == NULL) { return complain(self, STATUS_IO, "cannot initialize the terminal"); }
+    cli_note(self->cli, "type help for a list of statements, or quit to exit");
     struct slice line;
     enum line_editor_end end = LINE_EDITOR_LINE;
     while (!self->quits && (end = line_editor_next(editor, &line)) != LINE_EDITOR_EOF) {
@@ -451,7 +453,7 @@ static enum cli_exit run_stream(struct shell *self) {
             exit = run_line(self, line);
         }
     }
-    if (exit != CLI_OK) { cli_warn(self->cli, "ended at line %" PRIu64, lines.number); }
+    if (exit != CLI_OK) { cli_warn(self->cli, "stopped at line %" PRIu64, lines.number); }
     self->script = NULL;
     lines_deinit(&lines);
     return exit;
@@ -467,7 +469,7 @@ static enum cli_exit run(struct cli *cli) {
         exit = cli->in_terminal && cli->out_terminal ? run_terminal(&self) : run_stream(&self);
     }
     if (self.txn != NULL) {
-        cli_warn(cli, "the open transaction was given up");
+        cli_warn(cli, "the open transaction was rolled back");
         give_up(&self);
         if (exit == CLI_OK && !cli->in_terminal) { exit = CLI_FAILED; }
     }
@@ -476,19 +478,19 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "no-history", .kind = ARGS_FLAG, .help = "neither read nor write the history file"},
+    {.name = "no-history", .kind = ARGS_FLAG, .help = "do not read or write the history file"},
     LIFETIME_VERBOSE_OPTION,
 };
 
 const struct cli_command commands_shell = {
     .noun = "shell",
     .operands = "[KEYSPACE]",
-    .summary = "statements and commands, one after the other",
+    .summary = "run statements and commands interactively",
     .details =
-        "On a terminal with editing, completion and a history\n"
-        "($XDG_STATE_HOME/lightcone/history). Statements between begin and commit are one\n"
-        "transaction; each other one is a transaction of its own. From a pipe it ends at the\n"
-        "first line that fails, with its exit code.",
+        "On a terminal, the shell offers line editing, completion and history "
+        "($XDG_STATE_HOME/lightcone/history). Statements between begin and commit form one "
+        "transaction. Any other statement commits on its own. When reading from a pipe, the shell "
+        "stops at the first line that fails and returns its exit code.",
     .examples = "  lightcone shell users\n"
                 "  printf 'begin\\nget a\\nput b 2\\ncommit\\n' | lightcone shell users\n"
                 "  lightcone shell < statements.txt\n",

@@ -14,27 +14,16 @@ static const char *expiry_of(const Lightcone__V1__Token *token, char text[TEXT_S
 
 // --- token create ---
 
-static enum cli_exit take_ttl(struct cli *cli, Lightcone__V1__TokenCreateRequest *request) {
-    const char *text = args_text(&cli->args, "ttl");
-    uint64_t us = 0;
-    request->never_expires = strcmp(text, "never") == 0;
-    if (!request->never_expires && (text_parse_duration(text, &us) != STATUS_OK || us < 1000)) {
-        return cli_usage(cli, "--ttl: \"%.40s\" is no time such as 12h or 90d, nor `never`", text);
-    }
-    request->ttl_ms = us / 1000;
-    return CLI_OK;
-}
-
 static void print_created(struct cli *cli, const Lightcone__V1__TokenCreateResponse *response) {
     const Lightcone__V1__Token *token = response->token;
     char text[TEXT_SIZE];
     json_t *object = access_show_token_json(token);
     cli_json_string(object, "token", response->secret);
     if (cli->format == CLI_TABLE) { (void)fprintf(cli->out, "%s\n", response->secret); }
-    cli_note(cli, "token %" PRIu64 " of %s is shown only now; it expires: %s", token->id,
+    cli_note(cli, "token %" PRIu64 " of %s will not be shown again; it expires: %s", token->id,
              token->user, expiry_of(token, text));
     if (response->user_grants == 0) {
-        cli_warn(cli, "%s has no grant yet: see `lightcone grant add --help`", token->user);
+        cli_warn(cli, "%s has no grants yet: see `lightcone grant add --help`", token->user);
     }
     access_show_change(cli, object, ACCESS_CHANGE(response));
 }
@@ -51,8 +40,9 @@ static enum cli_exit run_create(struct cli *cli) {
                                            &lightcone__v1__token_create_response__descriptor,
                                        .timeout_ms = cli->timeout_ms};
     ProtobufCMessage *message = NULL;
-    enum cli_exit exit = take_ttl(cli, &request);
-    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
+    request.ttl_ms = args_number(&cli->args, "ttl") / 1000;
+    request.never_expires = request.ttl_ms == 0;
+    const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__TokenCreateResponse *response = (const void *)message;
     if (response->token != NULL) { print_created(cli, response); }
@@ -62,9 +52,14 @@ static enum cli_exit run_create(struct cli *cli) {
 
 static const struct args_option create_options[] = {
     {.name = "ttl",
-     .kind = ARGS_TEXT,
-     .placeholder = "TIME",
-     .help = "how long it is valid: up to 10 years, or `never` to expire",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION|never",
+     .unit = UNITS_US,
+     .word = "never",
+     .number_min = 1000,
+     .number_max = 3660 * ARGS_DAY_US,
+     .node_checks_range = true,
+     .help = "lifetime of the token: up to 10 years, or `never` for no expiry",
      .fallback = "90d"},
 };
 
@@ -72,9 +67,11 @@ const struct cli_command commands_token_create = {
     .noun = "token",
     .verb = "create",
     .operands = "USER",
-    .summary = "make a token that stands for a user",
-    .details = "The token is shown once: the cluster keeps only its hash. It allows what the user\n"
-               "is granted. Commands take it from $LIGHTCONE_TOKEN, and send it over TLS only.",
+    .summary = "create an access token for a user",
+    .details =
+        "The token is shown only once, because the cluster stores only its hash. It has the same "
+        "permissions as the user. The CLI reads it from $LIGHTCONE_TOKEN and sends it "
+        "only over TLS.",
     .examples = "  lightcone token create ci\n"
                 "  lightcone token create ci --ttl 12h\n",
     .operand_min = 1,
@@ -89,7 +86,7 @@ static enum cli_exit run_revoke(struct cli *cli) {
     Lightcone__V1__TokenRevokeRequest request = LIGHTCONE__V1__TOKEN_REVOKE_REQUEST__INIT;
     // The message about a wrong number would show a part of the secret.
     if (strncmp(cli->args.operands[0], "lc_", 3) == 0) {
-        return cli_usage(cli, "ID: give only the number of the token, the 7 of lc_7_...");
+        return cli_usage(cli, "ID: expected only the token's number, such as 7 for lc_7_...");
     }
     const struct lc_admin_call call = {.method = "TokenRevoke",
                                        .request = &request.base,
@@ -104,7 +101,7 @@ static enum cli_exit run_revoke(struct cli *cli) {
     if (response->token != NULL) {
         const char *user = response->token->user;
         if (cli->format == CLI_TABLE) {
-            (void)fprintf(cli->out, "token %" PRIu64 "%s%s is revoked\n", request.id,
+            (void)fprintf(cli->out, "token %" PRIu64 "%s%s was revoked\n", request.id,
                           user[0] != '\0' ? " of " : "", user);
         }
         access_show_change(cli, access_show_token_json(response->token), ACCESS_CHANGE(response));
@@ -117,9 +114,10 @@ const struct cli_command commands_token_revoke = {
     .noun = "token",
     .verb = "revoke",
     .operands = "ID",
-    .summary = "end a token now",
-    .details = "ID is the number in lc_ID_..., which `token list` shows too.\n"
-               "The user's grants and other tokens stay.",
+    .summary = "revoke an access token",
+    .details =
+        "ID is the number in lc_ID_..., also shown by `token list`. The user's grants and other "
+        "tokens are not affected.",
     .examples = "  lightcone token revoke 7\n",
     .operand_min = 1,
     .operand_max = 1,
@@ -183,8 +181,9 @@ const struct cli_command commands_token_list = {
     .noun = "token",
     .verb = "list",
     .operands = "[USER]",
-    .summary = "list the tokens, without their secrets",
-    .details = "An expired token stays in the list until it is revoked, or its room is needed.",
+    .summary = "list access tokens, without their secrets",
+    .details = "An expired token stays in the list until it is revoked or its slot is needed for a "
+               "new token.",
     .examples = "  lightcone token list\n"
                 "  lightcone token list ci --format json\n",
     .operand_max = 1,

@@ -179,16 +179,16 @@ static void add_text(const struct tracing *self, const struct entry *entry, stru
         add_outcome(self, event, out);
         return;
     case LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_TOLD:
-        text_addf(out, "told the client: %s", event->status);
+        text_addf(out, "replied to the client: %s", event->status);
         return;
     case LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_ENDED:
-        text_add_string(out, "ended: all shards have answered");
+        text_add_string(out, "finished: all shards responded");
         return;
     case LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_LEFT:
-        text_add_string(out, "left to recovery");
+        text_add_string(out, "handed over to recovery");
         return;
     case LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_RECOVERING:
-        text_addf(out, "recovers it, found on shard %" PRIu64, event->shard);
+        text_addf(out, "recovering, found on shard %" PRIu64, event->shard);
         return;
     case LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_WAITS:
         text_addf(out, "waits on %" PRIu64 " for ", event->shard);
@@ -204,7 +204,7 @@ static void add_text(const struct tracing *self, const struct entry *entry, stru
     case _LIGHTCONE__V1__TRACE_KIND_IS_INT_SIZE:
         break;
     }
-    text_add_string(out, "something that this program does not know");
+    text_add_string(out, "unknown event");
 }
 
 // --- The time line
@@ -350,7 +350,7 @@ static void note_memory(const struct tracing *self) {
         if (answer == NULL) { continue; }
         const bool cut = self->count == 0 || answer->oldest > self->entries[0].event->at;
         if (answer->oldest != 0 && cut) {
-            cli_warn(self->cli, "node %" PRIu32 " remembers nothing before %s", answer->node,
+            cli_warn(self->cli, "node %" PRIu32 " has no events before %s", answer->node,
                      text_format_timestamp(answer->oldest, text));
         }
         if (answer->more != 0) {
@@ -367,8 +367,8 @@ static enum cli_exit show(struct tracing *self) {
         const struct cli_error error = {
             .status = STATUS_NOT_FOUND,
             .field = "txn_id",
-            .message = "no node that answers remembers anything of this transaction",
-            .hint = "traces are kept in memory, the latest only; `txn why` tells of outcomes"};
+            .message = "no reachable node has trace events for this transaction",
+            .hint = "only recent traces are kept in memory; use `txn why` to find the outcome"};
         exit = cli_fail(self->cli, &error);
     } else if (self->cli->format == CLI_JSON) {
         print_json(self);
@@ -410,12 +410,12 @@ const struct cli_command commands_trace = {
     .noun = "trace",
     .verb = NULL,
     .operands = "TXN_ID",
-    .summary = "what every node did for a transaction, in causal order",
+    .summary = "trace a transaction across nodes, in causal order",
     .details =
-        "A line an event, a column a node, in the order of hybrid logical clocks: no\n"
-        "effect comes before its cause, however the clocks of the machines differ.\n"
-        "\"shard 16\" is said by its leader, \"copy 16\" by a follower. Nodes keep the latest\n"
-        "events in memory, under load those of some seconds.",
+        "Prints one line per event and one column per node. Events are sorted by hybrid logical "
+        "clock, so causes precede effects regardless of clock skew. \"shard 16\" marks an event on "
+        "the leader, and \"copy 16\" an event on a follower. Nodes keep only recent events in "
+        "memory, which under load may cover just a few seconds.",
     .examples = "  lightcone trace 6f9619ff8b86d011b42d00cf4fc964ff\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -85,7 +85,7 @@ static void print_row(struct listing *self, struct table *table, const struct ro
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     table_cell(table, "%s", txn_show_id(holder->txn_id, id));
-    table_cell(table, "%s", text_format_duration(holder->age_us * 1000, age));
+    table_cell(table, "%s", units_format_duration(holder->age_us * 1000, age));
     table_cell(table, "%" PRIu64, holder->shard);
     table_cell(table, "%" PRIu32, row->node);
     table_cell(table, "%" PRIu32, holder->waiter_count);
@@ -108,7 +108,7 @@ static void print_held(struct listing *self) {
     static const struct table_column columns[] = {
         {.title = "TXN"},
         {.title = "HELD", .right = true},
-        {.title = "RUNS OUT IN", .right = true},
+        {.title = "EXPIRES IN", .right = true},
         {.title = "SHARD", .right = true},
         {.title = "LEADER", .right = true},
         {.title = "LOCKED FOR UPDATE", .elastic = true},
@@ -125,8 +125,8 @@ static void print_held(struct listing *self) {
             buf_reset(&key);
             txn_show_key(&self->names, held->key, &key);
             table_cell(&table, "%s", txn_show_id(held->txn_id, text));
-            table_cell(&table, "%s", text_format_duration(held->held_us * 1000, text));
-            table_cell(&table, "%s", text_format_duration(held->remaining_us * 1000, text));
+            table_cell(&table, "%s", units_format_duration(held->held_us * 1000, text));
+            table_cell(&table, "%s", units_format_duration(held->remaining_us * 1000, text));
             table_cell(&table, "%" PRIu64, held->shard);
             table_cell(&table, "%" PRIu32, answer->node);
             table_cell_bytes(&table, buf_slice(&key));
@@ -145,7 +145,7 @@ static void print_table(struct listing *self, size_t shown) {
         {.title = "SHARD", .right = true},
         {.title = "LEADER", .right = true},
         {.title = "WAITERS", .right = true},
-        {.title = "DRIVEN BY", .elastic = true},
+        {.title = "COORDINATOR", .elastic = true},
         {.title = "LOCKS", .elastic = true},
     };
     char age[TEXT_SIZE];
@@ -156,11 +156,11 @@ static void print_table(struct listing *self, size_t shown) {
     }
     if (shown > 0) { table_print(&table, self->cli->out, cli_style(self->cli)); }
     table_deinit(&table);
-    if (self->holders == 0) { (void)fputs("nothing is prepared\n", self->cli->out); }
+    if (self->holders == 0) { (void)fputs("no prepared transactions\n", self->cli->out); }
     if (self->held > 0) { print_held(self); }
     if (self->holders == 0) { return; }
     cli_note(self->cli, "%" PRIu64 " prepared, the oldest for %s; %" PRIu64 " waiting",
-             self->holders, text_format_duration(self->oldest_us * 1000, age), self->waiting);
+             self->holders, units_format_duration(self->oldest_us * 1000, age), self->waiting);
 }
 
 static void print_json(struct listing *self, size_t shown) {
@@ -205,7 +205,7 @@ static void show(struct listing *self) {
         print_table(self, shown);
     }
     if (self->holders > shown) {
-        cli_warn(self->cli, "%" PRIu64 " younger ones are not shown; --limit shows more",
+        cli_warn(self->cli, "%" PRIu64 " newer transactions are not shown; --limit shows more",
                  self->holders - shown);
     }
     gather_note_silent(self->cli, &self->gather);
@@ -240,13 +240,13 @@ static const struct args_option options[] = {
     {.name = "node",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "of the shards that this node leads; default all nodes",
+     .help = "show only transactions on shards led by this node (default: all nodes)",
      .number_min = 1,
      .number_max = UINT32_MAX},
     {.name = "limit",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "how many are shown",
+     .help = "maximum number of transactions to show",
      .fallback = "100",
      .number_min = 1,
      .number_max = 1000},
@@ -256,11 +256,12 @@ const struct cli_command commands_txn_list = {
     .noun = "txn",
     .verb = "list",
     .operands = "",
-    .summary = "what is prepared, oldest first, and who waits for it",
-    .details = "A line for each shard on which a transaction is prepared and not yet resolved.\n"
-               "Under load there are always some, milliseconds old; one of seconds is stuck,\n"
-               "and `txn why` tells by what. DRIVEN BY is the node that coordinates or\n"
-               "recovers it, \"-\" when no node that answers does.",
+    .summary = "list prepared transactions and their waiters",
+    .details =
+        "Prints one line for each shard on which a transaction is prepared but unresolved, oldest "
+        "first. Ages of a few milliseconds are normal under load. A transaction that is several "
+        "seconds old is stuck: use `txn why` to find the cause. COORDINATOR is the node that is "
+        "coordinating or recovering it, or \"-\" if no reachable node is.",
     .examples = "  lightcone txn list\n"
                 "  lightcone txn list --node 2 --format json\n",
     .operand_min = 0,

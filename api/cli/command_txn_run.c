@@ -195,7 +195,7 @@ static enum status add_step(struct txn_run *self, struct slice line, uint64_t nu
         self->count--;
     } else if (st == STATUS_OK && !statement_is_data(step->statement.kind)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT,
-                     "\"%.40s\" is none of get, scan, put, incr, delete, delete-range, assert, "
+                     "\"%.40s\" is not one of get, scan, put, incr, delete, delete-range, assert, "
                      "assert-absent, emit, consume, add, remove, members, register",
                      (const char *)step->statement.words[0].data);
     }
@@ -232,7 +232,7 @@ static enum cli_exit read_script(struct txn_run *self) {
         err_wrap(&err, "%.120s", self->path);
         return cli_fail_err(cli, &err, NULL);
     }
-    return self->count > 0 ? CLI_OK : cli_usage(cli, "%.120s: has no steps", self->path);
+    return self->count > 0 ? CLI_OK : cli_usage(cli, "%.120s: contains no statements", self->path);
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -258,7 +258,7 @@ static const struct args_option options[] = {
     {.name = "txn-id",
      .kind = ARGS_TEXT,
      .placeholder = "HEX",
-     .help = "transaction id, 32 hexadecimal digits (default: a new one)"},
+     .help = "transaction id, as 32 hexadecimal digits (default: a new id)"},
     LIFETIME_VERBOSE_OPTION,
 };
 
@@ -268,16 +268,15 @@ const struct cli_command commands_txn_run = {
     .operands = "KEYSPACE FILE|-",
     .summary = "run a file as one transaction",
     .details =
-        "One statement of the shell a line: get KEY..., scan [START [END]] [limit N], put KEY\n"
-        "VALUE [ttl DURATION|expires-at TIME], incr KEY [N], delete KEY...,\n"
-        "delete-range START END, assert KEY VALUE,\n"
-        "add KEY ELEMENT, remove KEY ELEMENT, members KEY..., register KEY VALUE,\n"
-        "emit TOPIC KEY PAYLOAD [HEADER=VALUE...], consume TOPIC KEY POSITION,\n"
-        "assert-absent KEY. Words with blanks stand in quotes, escapes are those of `kv get`, #\n"
-        "begins a comment. All steps see one snapshot and what was written before them. When\n"
-        "the transaction meets another one it is run again, until --timeout. What was read is\n"
-        "printed once it is committed. Exit code 1: nothing was changed; 3: it may have been\n"
-        "committed.",
+        "FILE contains one shell statement per line: get KEY..., scan [START [END]] [limit N], put "
+        "KEY VALUE [ttl DURATION|expires-at TIME], incr KEY [N], delete KEY..., delete-range START "
+        "END, assert KEY VALUE, assert-absent KEY, add KEY ELEMENT, remove KEY ELEMENT, members "
+        "KEY..., register KEY VALUE, emit TOPIC KEY PAYLOAD [HEADER=VALUE...], or consume TOPIC "
+        "KEY POSITION. Quote words that contain spaces. Escapes are the same as for `kv get`, and "
+        "# starts a comment. All statements see one snapshot plus the transaction's earlier "
+        "writes. On a conflict, the transaction is retried until --timeout. Read results are "
+        "printed after the commit. Exit code 1 means that nothing was changed. Exit code 3 means "
+        "that the transaction may have committed.",
     .examples = "  lightcone txn run bank transfer.txn\n"
                 "  printf 'assert a 5\\nput a 4\\nincr b\\n' | lightcone txn run bank -\n"
                 "  lightcone --format json txn run bank sums.txn | jq '.results[0].rows'\n",

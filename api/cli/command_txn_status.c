@@ -34,12 +34,13 @@ static enum cli_exit report(struct cli *cli, const struct lc_result *result) {
             &(struct lc_result){
                 .outcome = LC_UNKNOWN,
                 .status = STATUS_UNKNOWN_OUTCOME,
-                .message = result->pending
-                               ? SLICE_LITERAL("prepared, and not resolved yet")
-                               : SLICE_LITERAL("no outcome is kept: it has not committed up to "
-                                               "now"),
+                .message =
+                    result->pending
+                        ? SLICE_LITERAL("prepared but not yet resolved")
+                        : SLICE_LITERAL(
+                              "no outcome is recorded: the transaction has not committed so far"),
             },
-            "ask again, send the commit again with the same --txn-id, or end it with --settle");
+            "check again, retry the commit with the same --txn-id, or abort it with --settle");
     } else {
         (void)fprintf(cli->out, "%s at %s\n", outcome_name(result),
                       text_format_timestamp(result->timestamp, timestamp));
@@ -79,7 +80,8 @@ static enum cli_exit run(struct cli *cli) {
 static const struct args_option options[] = {
     {.name = "settle",
      .kind = ARGS_FLAG,
-     .help = "when no outcome is known, abort it for good, whatever is still on its way"},
+     .help = "if the outcome is unknown, abort the transaction so that a delayed request "
+             "cannot commit it"},
     SESSION_OPTION_LITERAL,
 };
 
@@ -87,11 +89,12 @@ const struct cli_command commands_txn_status = {
     .noun = "txn",
     .verb = "status",
     .operands = "KEYSPACE KEY TXN_ID",
-    .summary = "what became of a transaction",
+    .summary = "look up the outcome of a transaction",
     .details =
-        "KEY is the first key that the transaction wrote (tested, or read, when it wrote none):\n"
-        "its shard keeps the outcome: committed, condition_failed, refused, or aborted when it\n"
-        "was settled. Exit code 3: unknown, or pending.",
+        "KEY is the first key that the transaction wrote or, if it wrote none, the first key that "
+        "it tested or read. That key's shard records the outcome: committed, condition_failed, "
+        "refused, or aborted (after --settle). Exits with code 3 if the outcome is unknown "
+        "or pending.",
     .examples = "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff\n"
                 "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff --settle\n",
     .takes_data = true,

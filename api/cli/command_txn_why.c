@@ -198,7 +198,7 @@ static void say_committed(const struct why *self) {
                                    : self->outcome->outcome_timestamp;
     say(self, "Committed at %s.", text_format_timestamp(timestamp, at));
     if (self->prepared_count > 0) {
-        say(self, "%zu of its shards are yet to be told; what they hold is decided.",
+        say(self, "The outcome is decided, but %zu of its shards have not been notified yet.",
             self->prepared_count);
     }
 }
@@ -210,33 +210,33 @@ static void say_state(const struct why *self) {
     if (strcmp(state, "committed") == 0) {
         say_committed(self);
     } else if (self->outcome != NULL) {
-        say(self, "Ended with %s at %s: nothing of it was written.", self->outcome->outcome,
+        say(self, "Ended with %s at %s: nothing was written.", self->outcome->outcome,
             text_format_timestamp(self->outcome->outcome_timestamp, begin));
     } else if (strcmp(state, "prepared") == 0) {
-        say(self, "Prepared on %zu of %" PRIu32 " shards, for %s; begun at %s.",
+        say(self, "Prepared on %zu of %" PRIu32 " shards, for %s; started at %s.",
             self->prepared_count, self->holder->participant_count,
-            text_format_duration(self->age_us * 1000, age),
+            units_format_duration(self->age_us * 1000, age),
             text_format_timestamp(self->holder->begin, begin));
     } else if (strcmp(state, "aborted") == 0) {
-        say(self, "Its latest attempt was aborted, and holds nothing. The same id may be tried "
-                  "again.");
+        say(self, "Its latest attempt was aborted and holds no locks. It can be retried with "
+                  "the same id.");
     } else {
-        say(self, "Not prepared on any shard that answers.");
+        say(self, "Not prepared on any reachable shard.");
     }
 }
 
 static void say_driver(const struct why *self) {
     const Lightcone__V1__TxnDriven *driven = self->driven;
     if (driven == NULL && self->prepared_count > 0) {
-        say(self, "No node that answers coordinates or recovers it.");
+        say(self, "No reachable node is coordinating or recovering it.");
     } else if (driven != NULL && driven->recovering != 0) {
         const bool asks = driven->phase == LIGHTCONE__V1__TXN_PHASE__TXN_PHASE_PREPARING;
-        say(self, "Node %" PRIu32 " recovers it: %s.", driven->node,
-            asks ? "it asks the other shards" : txn_show_phase(driven->phase));
+        say(self, "Node %" PRIu32 " is recovering it: %s.", driven->node,
+            asks ? "querying the other shards" : txn_show_phase(driven->phase));
     } else if (driven != NULL) {
-        say(self, "Node %" PRIu32 " coordinates it: %s, attempt %" PRIu32 "%s.", driven->node,
+        say(self, "Node %" PRIu32 " is coordinating it: %s, attempt %" PRIu32 "%s.", driven->node,
             txn_show_phase(driven->phase), driven->attempts,
-            driven->told != 0 ? "; its client was told" : "");
+            driven->told != 0 ? "; the client has been notified" : "");
     }
 }
 
@@ -248,12 +248,14 @@ static void say_obstacles(const struct why *self) {
         const struct part *part = &self->parts[i];
         if (part->holder != NULL || part->record != NULL) { continue; }
         if (part->leader == 0) {
-            say(self, "Shard %" PRIu64 " has no leader: nobody can tell whether it prepared there.",
+            say(self,
+                "Shard %" PRIu64
+                " has no leader: it is unknown whether the transaction prepared there.",
                 part->shard);
         } else if (is_silent(self, part->leader)) {
             say(self,
-                "Shard %" PRIu64 " is led by node %" PRIu32 ", which does not answer: nobody can "
-                "tell whether it prepared there.",
+                "Shard %" PRIu64 " is led by node %" PRIu32
+                ", which is not responding: it is unknown whether the transaction prepared there.",
                 part->shard, part->leader);
         } else {
             say(self, "Shard %" PRIu64 " has no record of it: it has not prepared there.",
@@ -271,15 +273,15 @@ static void say_waits(const struct why *self) {
         const Lightcone__V1__TxnWhyResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_waits && said < SENTENCES_MAX; k++) {
             const Lightcone__V1__TxnWaiter *wait = answer->waits[k];
-            say(self, "It waits on shard %" PRIu64 " for %s, since %s.", wait->shard,
+            say(self, "It is waiting on shard %" PRIu64 " for %s (%s so far).", wait->shard,
                 txn_show_id(wait->holder, id),
-                text_format_duration(wait->waited_us * 1000, waited));
+                units_format_duration(wait->waited_us * 1000, waited));
             said++;
         }
     }
     if (self->waiter_count > 0) {
         say(self, "%zu %s for it.", self->waiter_count,
-            self->waiter_count == 1 ? "request waits" : "requests wait");
+            self->waiter_count == 1 ? "request is waiting" : "requests are waiting");
     }
 }
 
@@ -342,7 +344,7 @@ static void print_waiters(const struct why *self) {
         {.title = "WAITER"},
         {.title = "SHARD", .right = true},
         {.title = "WAITED", .right = true},
-        {.title = "BEGUN", .elastic = true},
+        {.title = "STARTED", .elastic = true},
     };
     char id[TXN_SHOW_ID_SIZE];
     char text[TEXT_SIZE];
@@ -355,7 +357,7 @@ static void print_waiters(const struct why *self) {
             const bool read = waiter->txn_id.len == 0;
             table_cell(&table, "%s", read ? "a read" : txn_show_id(waiter->txn_id, id));
             table_cell(&table, "%" PRIu64, waiter->shard);
-            table_cell(&table, "%s", text_format_duration(waiter->waited_us * 1000, text));
+            table_cell(&table, "%s", units_format_duration(waiter->waited_us * 1000, text));
             table_cell(&table, "%s", text_format_timestamp(waiter->begin, text));
         }
     }
@@ -453,9 +455,10 @@ static enum cli_exit show(struct why *self) {
         const struct cli_error error = {
             .status = STATUS_NOT_FOUND,
             .field = "txn_id",
-            .message = "no node that answers knows this transaction: it is prepared nowhere, waits "
-                       "for nothing, and no outcome of it is kept",
-            .hint = "outcomes are kept for 24 h; `txn status KEYSPACE KEY TXN_ID` settles it"};
+            .message =
+                "no reachable node knows this transaction: it is not prepared or waiting, and has "
+                "no recorded outcome",
+            .hint = "outcomes are kept for 24 h; check with `txn status KEYSPACE KEY TXN_ID`"};
         return cli_fail(self->cli, &error);
     }
     if (self->cli->format == CLI_JSON) {
@@ -500,9 +503,11 @@ const struct cli_command commands_txn_why = {
     .noun = "txn",
     .verb = "why",
     .operands = "TXN_ID",
-    .summary = "why a transaction has not ended, or how it did",
-    .details = "Asks every node: where it is prepared, whom it waits for and who for it, which\n"
-               "node coordinates or recovers it, and what the records of its shards say.",
+    .summary = "explain why a transaction is stuck, or how it ended",
+    .details =
+        "Queries every node. Shows where the transaction is prepared, what it is waiting for, "
+        "which requests it blocks, which node is coordinating or recovering it, and its state on "
+        "each shard.",
     .examples = "  lightcone txn why 6f9619ff8b86d011b42d00cf4fc964ff\n",
     .operand_min = 1,
     .operand_max = 1,

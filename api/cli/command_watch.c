@@ -74,7 +74,8 @@ static enum cli_exit begin(struct watching *self, uint64_t origin) {
     char time[TEXT_SIZE];
     struct range_walk walk = {.read = {LC_AT, .at = origin}, .row = print_row, .ctx = self->cli};
     if (origin > self->until) {
-        return cli_usage(self->cli, "--until lies before the start: --after names an earlier one");
+        return cli_usage(self->cli,
+                         "--until is before the start of the watch: use --after to start earlier");
     }
     cli_note(self->cli, "changes after %s", text_format_timestamp(origin, time));
     return args_flag(&self->cli->args, "scan")
@@ -104,7 +105,7 @@ static enum cli_exit follow(struct watching *self) {
         struct err err = {0};
         const enum status st = lc_watch_next(watch, WAIT_MS, &changes, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_warn(self->cli, "no node serves the range, trying on: %s", err.message);
+            cli_warn(self->cli, "the range is unavailable, retrying: %s", err.message);
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
@@ -116,7 +117,7 @@ static enum cli_exit follow(struct watching *self) {
     char time[TEXT_SIZE];
     if (exit != CLI_OK) { return exit; }
     if (self->resolved != 0) {
-        cli_warn(self->cli, "to go on: --after %s", text_format_timestamp(self->resolved, time));
+        cli_warn(self->cli, "to resume: --after %s", text_format_timestamp(self->resolved, time));
     }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
     return cli_fail(self->cli,
@@ -156,12 +157,12 @@ static const struct args_option options[] = {
     {.name = "after",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help = "begin behind this timestamp, not now; 0 = with the first change"},
+     .help = "start after this timestamp instead of now; 0 starts at the first change"},
     {.name = "until",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help = "end when all changes up to this timestamp are printed"},
-    {.name = "scan", .kind = ARGS_FLAG, .help = "first print the rows that are there at the start"},
+     .help = "exit after printing all changes up to this timestamp"},
+    {.name = "scan", .kind = ARGS_FLAG, .help = "print the existing rows before streaming changes"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
     LIFETIME_VERBOSE_OPTION,
 };
@@ -169,12 +170,13 @@ static const struct args_option options[] = {
 const struct cli_command commands_watch = {
     .noun = "watch",
     .operands = "KEYSPACE",
-    .summary = "print the changes of a range in the order of their commits",
-    .details = "A line has timestamp, kind (put, delete, or row of the scan), key, value and\n"
-               "old value, with tabs between them. Each change comes once, also when nodes\n"
-               "fail. JSON is one object a line, and has a kind \"resolved\" too: all changes\n"
-               "up to its timestamp are printed. A put says when its key ends; no line comes\n"
-               "when that time passes.",
+    .summary = "stream the changes to a key range in commit order",
+    .details =
+        "Each line has these tab-separated fields: timestamp, kind (put, delete, or row for the "
+        "initial scan), key, value and old value. Each change is printed once, even if nodes fail. "
+        "JSON output has one object per line and adds the kind \"resolved\", which means that all "
+        "changes up to its timestamp have been printed. A put includes the key's expiry time, but "
+        "expiry itself produces no event.",
     .examples = "  lightcone watch shop --prefix seat/ --scan\n"
                 "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
     .operand_min = 1,

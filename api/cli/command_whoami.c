@@ -30,19 +30,19 @@ static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me
     table_init(&table, columns, 2);
     table_cell(&table, "user");
     table_cell(&table, "%s", me->user[0] != '\0' ? me->user : "-");
-    table_cell(&table, "proof");
+    table_cell(&table, "credential");
     if (me->token != NULL) {
         table_cell(&table, "token %" PRIu64 ", expires: %s", me->token->id,
                    me->token->expires != 0 ? text_format_timestamp(me->token->expires, text)
                                            : "never");
     } else {
-        table_cell(&table, "%s", plain ? "none is needed: the node has no TLS" : me->proof);
+        table_cell(&table, "%s", plain ? "not required: the node does not use TLS" : me->proof);
     }
     table_cell(&table, "role");
     table_cell(&table, "%s", role != NULL ? role : me->n_grants > 0 ? "as granted" : "none");
     if (!plain && strcmp(me->auth, "log") == 0) {
         table_cell(&table, "auth");
-        table_cell(&table, "log: what is not granted is noted, and passes");
+        table_cell(&table, "log: unauthorized requests are logged but allowed");
     }
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -69,9 +69,10 @@ static enum cli_exit run(struct cli *cli) {
 const struct cli_command commands_whoami = {
     .noun = "whoami",
     .operands = "",
-    .summary = "show as which user a node knows you, and your grants",
-    .details = "The user comes from the certificate in --certs, or from $LIGHTCONE_TOKEN.\n"
-               "A node without TLS takes every caller for an admin.",
+    .summary = "show your user name and grants",
+    .details =
+        "The user is identified by the certificate in --certs or by $LIGHTCONE_TOKEN. A node "
+        "without TLS treats every caller as an admin.",
     .examples = "  lightcone whoami\n"
                 "  lightcone whoami --certs certs/app\n",
     .run = run,

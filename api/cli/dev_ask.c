@@ -135,12 +135,11 @@ enum status dev_ask_wait_up(const struct dev_cluster *cluster, const struct dev_
             return STATUS_OK;
         }
         if (dev_cluster_state(cluster, node, NULL) == DEV_DOWN) {
-            return err_set(err, STATUS_NOT_FOUND, "the process of node %u ended",
-                           dev_cluster_name(node));
+            return err_set(err, STATUS_NOT_FOUND, "node %u exited", dev_cluster_name(node));
         }
         pause_a_little();
     } while (progress_now_ns() < end);
-    return err_set(err, STATUS_DEADLINE_EXCEEDED, "node %u does not answer",
+    return err_set(err, STATUS_DEADLINE_EXCEEDED, "node %u is not responding",
                    dev_cluster_name(node));
 }
 
@@ -151,7 +150,9 @@ enum cli_exit dev_ask_open(struct cli *cli, struct dev_cluster *out) {
     struct err err = {0};
     enum status st = dev_cluster_directory(args_text(&cli->args, "dir"), dir, &err);
     if (st == STATUS_OK) { st = dev_cluster_open(out, dir, &err); }
-    if (st != STATUS_OK) { return cli_fail_err(cli, &err, "name another directory with --dir"); }
+    if (st != STATUS_OK) {
+        return cli_fail_err(cli, &err, "choose a different directory with --dir");
+    }
     if (out->exists) { return CLI_OK; }
     dev_cluster_close(out);
     (void)err_set(&err, STATUS_NOT_FOUND, "no development cluster in %.180s", dir);
@@ -182,7 +183,7 @@ enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
     const char *hint = NULL;
     if (st == STATUS_NOT_FOUND) { hint = "build it, or set LIGHTCONED"; }
     if (st == STATUS_UNAVAILABLE) {
-        hint = "end the program that holds it; a cluster keeps its ports";
+        hint = "stop the process that is using the port; a cluster's ports cannot be changed";
     }
     return cli_fail_err(cli, &err, hint);
 }
@@ -214,7 +215,7 @@ static void add_blocked(struct buf *out, const struct sight *sight) {
     for (size_t i = 0; sight->show != NULL && i < sight->show->n_peers; i++) {
         const Lightcone__V1__PeerLink *link = sight->show->peers[i];
         if (link->blocked == 0) { continue; }
-        text_addf(out, "%s %" PRIu32, first ? ", cut off from" : "", link->node);
+        text_addf(out, "%s %" PRIu32, first ? ", partitioned from" : "", link->node);
         first = false;
     }
 }
@@ -268,7 +269,7 @@ static void add_row(struct table *table, const struct dev_node *node, const stru
     }
     table_cell(table, "%" PRIu64, sight->show->replica_count);
     table_cell(table, "%" PRIu64, sight->show->leader_count);
-    table_cell(table, "%s", text_format_duration(sight->show->uptime_ms * 1000000, text));
+    table_cell(table, "%s", units_format_duration(sight->show->uptime_ms * 1000000, text));
 }
 
 static json_t *node_json(const struct dev_cluster *cluster, const struct dev_node *node,

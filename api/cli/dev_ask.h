@@ -52,9 +52,9 @@ NODISCARD enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster 
 // A row a node: processes, addresses, leaders; then the distances. Asks the nodes that run.
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster);
 
-#define DEV_OPTION_DIR                                                             \
-    {                                                                              \
-        .name = "dir", .kind = ARGS_TEXT, .placeholder = "DIR",                    \
-        .help = "state directory; default $LIGHTCONE_DEV_DIR, else lightcone/dev " \
-                "in $XDG_STATE_HOME or ~/.local/state"                             \
+#define DEV_OPTION_DIR                                                                           \
+    {                                                                                            \
+        .name = "dir", .kind = ARGS_TEXT, .placeholder = "DIR",                                  \
+        .help = "state directory of the development cluster (default: $LIGHTCONE_DEV_DIR, then " \
+                "lightcone/dev under $XDG_STATE_HOME or ~/.local/state)"                         \
     }

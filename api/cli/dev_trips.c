@@ -119,5 +119,5 @@ void dev_trips_print(struct cli *cli, const struct dev_cluster *cluster,
     const enum dev_state state = dev_relay_state(cluster, NULL);
     if (state == DEV_RUNNING) { return; }
     cli_warn(cli, "the relay is %s, so the nodes cannot reach each other; %s", state_names[state],
-             state == DEV_DOWN ? "lightcone dev up starts it" : "SIGCONT lets it go on");
+             state == DEV_DOWN ? "start it with lightcone dev up" : "resume it with SIGCONT");
 }

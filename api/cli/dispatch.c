@@ -91,8 +91,8 @@ static enum status split(struct split_line *line, int argc, char **argv, struct 
         for (uint32_t i = 0; i < commands_globals.count; i++) {
             suggest_offer(&suggest, "--", commands_globals.options[i].name);
         }
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option before a command%s",
-                       argv[at], suggest.text);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such global option%s", argv[at],
+                       suggest.text);
     }
     return STATUS_OK;
 }
@@ -114,10 +114,10 @@ static enum cli_exit check_operands(struct cli *cli) {
     const struct cli_command *command = cli->command;
     size_t count = cli->args.operand_count;
     if (count < command->operand_min) {
-        return cli_usage(cli, "wants %s; %zu of them given", command->operands, count);
+        return cli_usage(cli, "missing operand: expected %s, got %zu", command->operands, count);
     }
     if (count > command->operand_max) {
-        return cli_usage(cli, "\"%.80s\" is one operand too many; wants %s",
+        return cli_usage(cli, "unexpected operand \"%.80s\"; expected %s",
                          args_operand(&cli->args, command->operand_max),
                          command->operand_max == 0 ? "none" : command->operands);
     }
@@ -134,7 +134,8 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
         if (cli->command->takes_data && cli->command->operand_max == 3 &&
             cli->args.operand_count == 2) {
             return cli_usage(
-                cli, "-h or --help stands in the place of a value; as a value it goes behind --");
+                cli, "found -h or --help where a value was expected; to use it as a value, put "
+                     "it after --");
         }
         help_command(cli, cli->command);
         return CLI_OK;
@@ -195,11 +196,11 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
     }
     args_deinit(&cli->args);
     if (cli->escaped_count > 0) {
-        cli_warn(
-            cli,
-            "keys or values with a newline or tab that are shown escaped (\\n, \\t, \\\\): %" PRIu64
-            "; --escape escapes all of them, and `kv export` none",
-            cli->escaped_count);
+        cli_warn(cli,
+                 "keys or values shown escaped because they contain a newline or tab (\\n, "
+                 "\\t, \\\\): %" PRIu64
+                 "; use --escape to escape every field, or `kv export` for exact data",
+                 cli->escaped_count);
     }
     return cli_check_written(cli, exit);
 }

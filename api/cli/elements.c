@@ -18,7 +18,7 @@ enum status elements_check(struct slice value, struct err *err) {
     struct slice element = SLICE_EMPTY;
     for (struct slice last = SLICE_EMPTY; value.size > 0; last = element) {
         if (!elements_next(&value, &element) || slice_compare(last, element) >= 0) {
-            return err_set(err, STATUS_CONDITION_FAILED, "the value of the key is no set");
+            return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");
         }
     }
     return STATUS_OK;

@@ -79,7 +79,7 @@ void gather_note_silent(struct cli *cli, const struct gather *self) {
     for (size_t i = 0; i < self->count; i++) {
         const struct gather_answer *answer = &self->answers[i];
         if (answer->response != NULL) { continue; }
-        cli_warn(cli, "node %" PRIu32 " did not answer: %s", answer->node, answer->error);
+        cli_warn(cli, "node %" PRIu32 " did not respond: %s", answer->node, answer->error);
     }
 }
 

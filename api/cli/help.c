@@ -64,7 +64,7 @@ static void option_line(FILE *out, const struct args_option *option) {
 }
 
 static void global_lines(const struct cli *cli, FILE *out) {
-    title(cli, out, "Options of every command");
+    title(cli, out, "Global options");
     for (uint32_t i = 0; i < commands_globals.count; i++) {
         option_line(out, &commands_globals.options[i]);
     }
@@ -81,8 +81,9 @@ static void command_line(FILE *out, const struct cli_command *command) {
 }
 
 void help_overview(struct cli *cli, FILE *out) {
-    (void)fputs("lightcone - talk to a Lightcone cluster\n"
-                "\nusage: lightcone NOUN VERB [OPTIONS] [OPERANDS]\n",
+    (void)fputs("lightcone - command-line client for Lightcone\n"
+                "\n"
+                "usage: lightcone NOUN VERB [OPTIONS] [OPERANDS]\n",
                 out);
     title(cli, out, "Commands");
     for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
@@ -90,8 +91,9 @@ void help_overview(struct cli *cli, FILE *out) {
         wrapped(out, commands_nouns[i].summary, 2 + strlen(commands_nouns[i].name));
     }
     global_lines(cli, out);
-    (void)fputs("\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 unknown outcome (ask again).\n"
-                "A first step: lightcone dev up; more: lightcone help NOUN [VERB]\n",
+    (void)fputs("\nDurations and sizes accept units: 500ms, 1.5s, 1h30m, 7d, 64MiB, 10MB.\n"
+                "Exit codes: 0 success, 1 failure, 2 usage error, 3 unknown outcome.\n"
+                "To get started, run lightcone dev up. For details: lightcone help NOUN [VERB]\n",
                 out);
 }
 
@@ -109,7 +111,7 @@ void help_noun(struct cli *cli, const char *noun, FILE *out) {
     for (size_t i = 0; commands_all[i] != NULL; i++) {
         if (strcmp(commands_all[i]->noun, noun) == 0) { command_line(out, commands_all[i]); }
     }
-    (void)fprintf(out, "\nmore: lightcone help %s VERB\n", noun);
+    (void)fprintf(out, "\nFor details: lightcone help %s VERB\n", noun);
 }
 
 static void usage_line(FILE *out, const struct cli_command *command) {
@@ -132,7 +134,7 @@ void help_command(struct cli *cli, const struct cli_command *command) {
     for (uint32_t i = 0; i < command->options.count; i++) {
         option_line(out, &command->options.options[i]);
     }
-    title(cli, out, "Options of every command");
+    title(cli, out, "Global options");
     for (uint32_t i = 0; i < commands_globals.count; i++) {
         if (!outline_hides(command, &commands_globals.options[i])) {
             option_line(out, &commands_globals.options[i]);

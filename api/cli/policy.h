@@ -8,26 +8,27 @@
 
 #include "api/cli/session/operation.h"
 
-#define POLICY_OPTIONS                                                                          \
-    {.name = "voters",                                                                          \
-     .kind = ARGS_NUMBER,                                                                       \
-     .placeholder = "N",                                                                        \
-     .help = "voters of each shard, an odd number",                                             \
-     .number_min = 1,                                                                           \
-     .number_max = SHARD_REPLICAS_MAX},                                                         \
-        {.name = "survive",                                                                     \
-         .kind = ARGS_TEXT,                                                                     \
-         .placeholder = "DOMAIN",                                                               \
-         .help = "what may be lost: node, zone, region, or auto for the widest of which there " \
-                 "are three"},                                                                  \
-        {.name = "regions",                                                                     \
-         .kind = ARGS_TEXT,                                                                     \
-         .placeholder = "A,B",                                                                  \
-         .help = "regions that may hold replicas, or any"},                                     \
-        {.name = "leaders",                                                                     \
-         .kind = ARGS_TEXT,                                                                     \
-         .placeholder = "A,B",                                                                  \
-         .help = "regions for leaders, the best first, or any"},                                \
+#define POLICY_OPTIONS                                                                             \
+    {.name = "voters",                                                                             \
+     .kind = ARGS_NUMBER,                                                                          \
+     .placeholder = "N",                                                                           \
+     .help = "number of voting replicas per shard; must be odd",                                   \
+     .number_min = 1,                                                                              \
+     .number_max = SHARD_REPLICAS_MAX},                                                            \
+        {.name = "survive",                                                                        \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "DOMAIN",                                                                  \
+         .help =                                                                                   \
+             "failure domain whose loss each shard must survive: node, zone, region, or auto for " \
+             "the largest domain of which the cluster has at least three"},                        \
+        {.name = "regions",                                                                        \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "A,B",                                                                     \
+         .help = "regions that may hold replicas, or `any`"},                                      \
+        {.name = "leaders",                                                                        \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "A,B",                                                                     \
+         .help = "preferred regions for leaders, in priority order, or `any`"},                    \
         OPERATION_WAIT_OPTION, SHARD_ORDER_LIMIT_OPTION
 
 // Fills and returns `out`, or returns NULL if no option sets a field.

@@ -70,7 +70,9 @@ static void wait_for_shard(void *ctx, const Lightcone__V1__Shard *shard) {
     struct waiter *self = ctx;
     while (self->late_shard == 0 && !poll_shard(self, shard->id)) {
         if (progress_now_ns() >= self->deadline_ns) { self->late_shard = shard->id; }
-        if (!self->announced) { cli_warn(self->cli, "waiting: leaders move to %s", self->regions); }
+        if (!self->announced) {
+            cli_warn(self->cli, "waiting: leaders are moving to %s", self->regions);
+        }
         self->announced = true;
         (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
     }
@@ -107,7 +109,7 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
                           .deadline_ns = deadline_ns};
     struct err err = {0};
     if (transfers_are_off(self.client)) {
-        cli_warn(cli, "warning: --leaders has no effect while the setting leaders is off");
+        cli_warn(cli, "warning: --leaders has no effect while the `leaders` setting is off");
     } else if (shard_walk(self.client, keyspace->name, wait_for_shard, &self, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (self.late_shard != 0) {
@@ -116,7 +118,7 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
                       self.late_shard);
         exit = cli_fail_err(cli, &err, "the policy is set: lightcone cluster status");
     } else if (self.fell_back) {
-        cli_warn(cli, "warning: leaders stay outside %.*s until it has a fit voter",
+        cli_warn(cli, "warning: leaders stay outside %.*s until it has a healthy voter",
                  (int)strcspn(self.regions, ","), self.regions);
     }
     session_close(&session);

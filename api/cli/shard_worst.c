@@ -89,7 +89,7 @@ static struct row *rank(const struct gather *gather, size_t *out_count) {
 
 static void add_time(struct buf *text, const char *what, uint64_t us) {
     char time[TEXT_SIZE];
-    if (us > 0) { text_addf(text, "%s %s; ", what, text_format_duration(us * 1000, time)); }
+    if (us > 0) { text_addf(text, "%s %s; ", what, units_format_duration(us * 1000, time)); }
 }
 
 static void add_entries(struct buf *text, const char *what, uint64_t count) {
@@ -101,15 +101,15 @@ static void add_entries(struct buf *text, const char *what, uint64_t count) {
 static struct slice trouble_text(const struct row *row, struct buf *text) {
     const Lightcone__V1__ShardTrouble *is = &row->is;
     buf_reset(text);
-    if (row->leader == 0) { text_addf(text, "no leader answers; "); }
+    if (row->leader == 0) { text_addf(text, "no leader responds; "); }
     if (is->voters_short > 0) {
-        text_addf(text, "%" PRIu32 " voter%s short; ", is->voters_short,
+        text_addf(text, "%" PRIu32 " voter%s missing; ", is->voters_short,
                   is->voters_short == 1 ? "" : "s");
     }
     add_time(text, "keys locked for", is->lock_age_us);
     add_time(text, "a request took", is->slowest_us);
-    add_entries(text, "a follower lacks", is->replication_lag);
-    add_entries(text, "a replica has to apply", is->apply_lag);
+    add_entries(text, "a follower lags by", is->replication_lag);
+    add_entries(text, "a replica has yet to apply", is->apply_lag);
     if (is->closed_age_us >= CLOSED_AGE_US_MIN) {
         add_time(text, "the closed timestamp lags by", is->closed_age_us);
     }
@@ -136,7 +136,7 @@ static void print_rows(struct cli *cli, const struct row *rows, size_t count,
         {.title = "SHARD", .right = true},
         {.title = "KEYSPACE"},
         {.title = "LEADER", .right = true},
-        {.title = "TROUBLE", .elastic = true},
+        {.title = "PROBLEM", .elastic = true},
     };
     struct table table;
     struct buf text;

@@ -15,25 +15,27 @@
 
 const struct statement_help statement_helps[] = {
     {"get", "KEY...", "print values"},
-    {"put", "KEY VALUE [ttl 30m|expires-at TIME]", "write a value, which may end by itself"},
+    {"put", "KEY VALUE [ttl 30m|expires-at TIME]", "write a value, optionally with an expiry time"},
     {"delete", "KEY...", "delete keys"},
-    {"delete-range", "START END", "delete the keys from START up to, not including, END"},
-    {"incr", "KEY [N]", "add to a counter (1, or N, which may be negative)"},
+    {"delete-range", "START END", "delete the keys from START (inclusive) to END (exclusive)"},
+    {"incr", "KEY [N]", "add N to a counter (default 1; may be negative)"},
     {"add", "KEY ELEMENT", "add to a set"},
-    {"remove", "KEY ELEMENT", "take out of a set"},
+    {"remove", "KEY ELEMENT", "remove from a set"},
     {"members", "KEY...", "print the elements of sets"},
     {"register", "KEY VALUE", "write a register"},
-    {"emit", "TOPIC KEY PAYLOAD [HEADER=VALUE...]", "ask for an effect, with headers"},
-    {"consume", "TOPIC KEY POSITION", "remove an effect; the commit fails unless it is there"},
+    {"emit", "TOPIC KEY PAYLOAD [HEADER=VALUE...]",
+     "emit an outbox message, with optional headers"},
+    {"consume", "TOPIC KEY POSITION",
+     "consume an outbox message; the commit fails if it is missing"},
     {"scan", "[START [END]] [limit N]", "print rows in key order"},
-    {"assert", "KEY VALUE", "stop here unless the key has this value"},
-    {"assert-absent", "KEY", "stop here if the key has a value"},
-    {"begin", "", "what follows is one transaction"},
-    {"commit", "", "make it happen, all of it or nothing"},
-    {"rollback", "", "give it up"},
-    {"use", "KEYSPACE", "read and write there from now on"},
-    {"help", "[COMMAND...]", "this list, or help for a command of lightcone"},
-    {"quit", "", "leave; what was not committed is given up"},
+    {"assert", "KEY VALUE", "fail unless the key has this value"},
+    {"assert-absent", "KEY", "fail if the key exists"},
+    {"begin", "", "start a transaction"},
+    {"commit", "", "commit the transaction atomically"},
+    {"rollback", "", "roll back the transaction"},
+    {"use", "KEYSPACE", "switch to a keyspace"},
+    {"help", "[COMMAND...]", "show this list, or help for a lightcone command"},
+    {"quit", "", "exit, rolling back any open transaction"},
     {NULL, NULL, NULL},
 };
 
@@ -85,8 +87,8 @@ static enum status take_amount(struct statement *self, struct err *err) {
     errno = 0;
     const long long amount = strtoll(word(self, 2), &end, 10);
     if (end == word(self, 2) || *end != '\0' || errno != 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "incr wants a whole number of 64 bits, not \"%.80s\"", word(self, 2));
+        return err_set(err, STATUS_INVALID_ARGUMENT, "incr expects a 64-bit integer, not \"%.80s\"",
+                       word(self, 2));
     }
     self->amount = amount;
     return STATUS_OK;
@@ -100,13 +102,13 @@ static enum status take_limit(struct statement *self, struct err *err) {
     uint64_t limit = 0;
     if (has && (args_parse_number(word(self, count - 1), &limit) != STATUS_OK || limit == 0 ||
                 limit > LIMIT_MAX)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "limit wants 1 to %d, not \"%.80s\"",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "limit expects 1 to %d, not \"%.80s\"",
                        LIMIT_MAX, word(self, count - 1));
     }
     self->limit = (uint32_t)limit;
     self->word_count -= has ? 2 : 0;
     if (self->word_count > 3) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "scan wants [START [END]] [limit N]");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "scan expects [START [END]] [limit N]");
     }
     return STATUS_OK;
 }
@@ -129,7 +131,7 @@ static enum status check_headers(const struct statement *self, struct err *err) 
     for (uint32_t i = FIRST_HEADER; i < self->word_count; i++) {
         if (strchr(word(self, i), '=') != NULL) { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "\"%.80s\" is no header NAME=VALUE; a payload with blanks needs quotes",
+                       "\"%.80s\" is not a NAME=VALUE header; quote a payload that contains spaces",
                        word(self, i));
     }
     return STATUS_OK;
@@ -145,8 +147,8 @@ static enum status check(struct statement *self, const struct form *form, struct
             help++;
         }
         const char *wanted =
-            help->name == NULL || help->operands[0] == '\0' ? "nothing behind it" : help->operands;
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%s wants %s; %" PRIu32 " given", form->name,
+            help->name == NULL || help->operands[0] == '\0' ? "no arguments" : help->operands;
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s expects %s; got %" PRIu32, form->name,
                        wanted, operands);
     }
     if (form->kind == STATEMENT_INCR) { return take_amount(self, err); }
@@ -253,9 +255,10 @@ static enum status refuse(const struct statement *self, const struct lc_row *row
     text_add(&key, slice_make("", 1));
     if (row != NULL) { text_escape(&value, row->value, TEXT_LINE); }
     text_add(&value, slice_make("", 1));
-    const enum status st = err_set(err, STATUS_CONDITION_FAILED, "'%.*s' %s%.*s%s", SHOWN,
-                                   (const char *)key.data, row != NULL ? "holds '" : "has no value",
-                                   SHOWN, (const char *)value.data, row != NULL ? "'" : "");
+    const enum status st =
+        err_set(err, STATUS_CONDITION_FAILED, "'%.*s' %s%.*s%s", SHOWN, (const char *)key.data,
+                row != NULL ? "has the value '" : "has no value", SHOWN, (const char *)value.data,
+                row != NULL ? "'" : "");
     buf_deinit(&key);
     buf_deinit(&value);
     return st;
@@ -334,8 +337,9 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
 const char *statement_hint(const struct lc_result *result) {
     if (result->status == STATUS_RESOURCE_EXHAUSTED &&
         slice_has_prefix(result->message, SLICE_LITERAL("delete_range"))) {
-        return "nothing was changed; `kv delete --start --end` deletes a range in parts";
+        return "nothing was changed; `kv delete --start --end` deletes a range in batches";
     }
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
-    return "nothing was changed: an effect to consume is not there, or a counter would overflow";
+    return "nothing was changed: an outbox message to consume is missing, or a counter "
+           "would overflow";
 }

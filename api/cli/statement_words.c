@@ -48,7 +48,7 @@ static enum status take_quoted(struct cutting *self, struct err *err) {
         self->at++;
     }
     if (self->at == self->line.size) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a %c is not closed", quote);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "missing closing %c", quote);
     }
     self->at++;
     return STATUS_OK;
@@ -68,7 +68,8 @@ static bool opens_quotes(struct cutting *self, size_t start) {
         return false;
     }
     if (self->line.data[start] != '-') {
-        self->out->warning = "quotes within a word are taken off; a backslash in front keeps one";
+        self->out->warning =
+            "quotes inside a word are removed; escape a quote with a backslash to keep it";
     }
     return true;
 }
@@ -96,7 +97,8 @@ static enum status take_word(struct cutting *self, struct err *err) {
         } else if (ahead(self, 0) == '\\') {
             if (strchr("tnr", ahead(self, 1)) != NULL) {
                 self->out->warning =
-                    "\\t, \\n and \\r are read as control characters; '...' keeps a backslash";
+                    "\\t, \\n and \\r are read as control characters; use single quotes to keep "
+                    "a backslash";
             }
             st = take_escape(self, err);
         } else {
@@ -111,7 +113,7 @@ enum status statement_cut(struct statement *out, struct slice line, struct err *
     *out = (struct statement){.kind = STATEMENT_EMPTY};
     buf_init(&out->text, TEXT_BUF_MAX);
     if (line.size > 0 && memchr(line.data, 0, line.size) != NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a NUL byte; write it as \\x00");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unexpected NUL byte; write it as \\x00");
     }
     if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
     struct cutting cutting = {.line = line, .out = out};

@@ -124,7 +124,7 @@ void txn_show_driver(const Lightcone__V1__TxnDriven *driven, struct buf *out) {
     } else {
         text_addf(out, "node %" PRIu32 ", %s%s", driven->node,
                   driven->recovering != 0 ? "recovering" : txn_show_phase(driven->phase),
-                  driven->told != 0 ? ", told" : "");
+                  driven->told != 0 ? ", client notified" : "");
     }
 }
 

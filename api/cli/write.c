@@ -17,7 +17,7 @@ static enum cli_exit unknown(struct cli *cli, const struct write *write,
     text_escape(&key, write->mutation.key, TEXT_LINE);
     char hint[WRITE_HINT_SIZE];
     (void)snprintf(hint, sizeof(hint),
-                   "lightcone txn status %.127s '%.*s' %s, or the same again with --txn-id %s",
+                   "lightcone txn status %.127s '%.*s' %s, or retry with --txn-id %s",
                    args_operand(&cli->args, 0), (int)(key.size < 160 ? key.size : 160),
                    (const char *)key.data, txn, txn);
     buf_deinit(&key);
@@ -85,14 +85,14 @@ static void report(struct cli *cli, const struct session *session, const struct 
         report_text(cli, result, value);
     }
     if (write->ends_at != 0 && write->ends_at <= result->timestamp) {
-        cli_warn(cli, "that end has passed: the key has no value now");
+        cli_warn(cli, "the expiry time is in the past: the key has already expired");
     }
     lc_reply_free(&reply);
 }
 
 static const char *refusal(const struct write *write) {
     if (write->refusal != NULL) { return write->refusal; }
-    return write->condition.kind == LC_ABSENT ? "the key has a value already"
+    return write->condition.kind == LC_ABSENT ? "the key already has a value"
                                               : "the key has no value";
 }
 

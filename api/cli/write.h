@@ -24,9 +24,10 @@ struct write {
 enum cli_exit write_run(struct cli *cli, struct write write);
 
 // An option that all of them have.
-#define WRITE_OPTION_TXN_ID                                                              \
-    {                                                                                    \
-        .name = "txn-id", .kind = ARGS_TEXT, .placeholder = "HEX",                       \
-        .help = "transaction id, 32 hexadecimal digits: a repeated commit applies once " \
-                "(default: a new one)"                                                   \
+#define WRITE_OPTION_TXN_ID                                                                       \
+    {                                                                                             \
+        .name = "txn-id", .kind = ARGS_TEXT, .placeholder = "HEX",                                \
+        .help =                                                                                   \
+            "transaction id, as 32 hexadecimal digits; retries with the same id apply only once " \
+            "(default: a new id)"                                                                 \
     }

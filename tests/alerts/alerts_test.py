@@ -87,7 +87,7 @@ class IncidentTest(unittest.TestCase):
         self.fires("ClusterUnhealthy")
         self.shows("ClusterUnhealthy", r"^health +degraded", r"^warning +node 3 is unreachable")
         self.shows("NodeDown", r"2 of 3", r"^ *3 +suspect")
-        self.shows("FewVoters", r"^ *16 .*1 voter short", r"^ *3 +suspect")
+        self.shows("FewVoters", r"^ *16 .*1 voter missing", r"^ *3 +suspect")
         self.assertEqual(set(self.prometheus.firing()) & {"NoLeader", "Errors"}, set())
 
         self.nodes[1].kill()
@@ -124,7 +124,7 @@ class IncidentTest(unittest.TestCase):
         wait(write, 180, "10 000 entries")
         self.fires("ReplicaBehind", self.nodes[0])
         self.fires("DiskSlow", self.nodes[2])
-        self.shows("ReplicaBehind", r"^ *1[67] +bench .*a follower lacks \d{5,} entries")
+        self.shows("ReplicaBehind", r"^ *1[67] +bench .*a follower lags by \d{5,} entries")
         self.shows("DiskSlow", r"too slow to sync")
         sync_ms(self.nodes, "")
         self.ends("ReplicaBehind", "DiskSlow")

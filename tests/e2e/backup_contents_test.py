@@ -60,7 +60,7 @@ class ContentsTest(TopicCase):
         self.assertEqual(outbox(), before)
         (self.folder / "saved" / backup["id"] / "000002.records").write_bytes(b"")
         for words in ["verify"], ["restore", "--into", "never"]:
-            self.assertIn("000002.records is not the one", self.cli("backup", *words, self.folder / "saved", check=False).stderr)
+            self.assertIn("000002.records does not match the manifest", self.cli("backup", *words, self.folder / "saved", check=False).stderr)
         self.restore("--rows-only")
         self.assertEqual(outbox(), (before[0], [], [], []))
 
@@ -198,7 +198,7 @@ class AllTest(CommandCase):
         self.sh("lightcone keyspace create last --replicas 1; lightcone kv put last a $(seq -s, 9000)", says=".*")
         self.sh("lightcone backup create --all --to saved --rate 500 & until ls saved/last-*/progress; do sleep 0.05; done; kill -9 $!; wait",
                 says=".*")
-        self.sh("lightcone kv put last b late; lightcone backup restore saved --all", code=1, says="no such finished")
+        self.sh("lightcone kv put last b late; lightcone backup restore saved --all", code=1, says="no matching finished")
         self.ask("backup create $KS --to saved")
         self.assertEqual(self.ask("backup prune saved --keep 1")["removed"], [])
         first = self.ask("backup create --all --to saved --resume")

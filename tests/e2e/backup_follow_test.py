@@ -180,7 +180,7 @@ class ChainTest(FollowCase):
         self.save(put(b"d"))
         self.cli("backup", "verify", self.saved)
         self.assertEqual(list(self.rows(self.restore())), [b"a", b"d"])
-        self.assertIn("swapped or created again", self.warnings)
+        self.assertIn("swapped or recreated", self.warnings)
         self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1)["kept"], 2)
 
     def test_prune_keeps_the_log_of_every_backup_that_stays(self):

@@ -49,7 +49,7 @@ class StoreCase(CommandCase):
         for path in self.saved.glob("*/*"):
             self.assertNotRegex(path.read_bytes(), b"private|last_key")
         for line in 'list "$TO"', 'verify "$TO"', 'restore "$TO" --into $KS --replace', 'create $KS --to "$TO"', 'prune "$TO" --keep 1':
-            self.refused(line, "give --key-file")
+            self.refused(line, "use --key-file")
             self.refused(line + " --key-file wrong", "wrong key")
         self.check_restore("--key-file key")
 
@@ -59,10 +59,10 @@ class StoreCase(CommandCase):
         data = first.read_bytes()
         put(self.node, self.keyspace, b"later", b"kept")
         before = self.rows()
-        for path, content, says in ((first, data[:-1] + bytes([data[-1] ^ 1]), "is damaged"), (first, data[:-1], "ends too early"),
-                                    (first, b"", "is not the one"), (first, second.read_bytes(), "was replaced"),
+        for path, content, says in ((first, data[:-1] + bytes([data[-1] ^ 1]), "is damaged"), (first, data[:-1], "is truncated"),
+                                    (first, b"", "does not match the manifest"), (first, second.read_bytes(), "was replaced"),
                                     (first, records.read_bytes(), "was replaced"),
-                                    (manifest, (older / "MANIFEST").read_bytes(), "belongs in folder"), (manifest, b"{", "is damaged")):
+                                    (manifest, (older / "MANIFEST").read_bytes(), "belongs in directory"), (manifest, b"{", "is damaged")):
             original = path.read_bytes()
             self.replace(path, content)
             self.refused('restore "$TO" --key-file key --into $KS --replace --resume', says)

@@ -171,7 +171,7 @@ class BackupTest(unittest.TestCase):
         with self.assertRaises(grpc.RpcError):
             get(self.node, name, b"1")
         self.refused("--resume", "backup", "restore", self.dir, "--into", name)
-        self.assertIn("rows are there already", self.command("backup", "restore", self.dir, "--into", name, "--resume").stderr)
+        self.assertIn("rows were already restored", self.command("backup", "restore", self.dir, "--into", name, "--resume").stderr)
         self.assertEqual(self.export(name), before)
 
     def test_a_pin_outlasts_the_retention_and_a_backup_without_one_begins_anew(self):
@@ -203,8 +203,8 @@ class BackupTest(unittest.TestCase):
         second, manifest = folder / "000002.rows", folder / "MANIFEST"
         whole, text = second.read_bytes(), manifest.read_bytes()
         for path, content, told in ((second, whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], "000002.rows is damaged"),
-                                    (second, whole[:-1], "ends too early"), (second, b"", "is not the one"),
-                                    (second, (folder / "000001.rows").read_bytes(), "is not the one"),
+                                    (second, whole[:-1], "is truncated"), (second, b"", "does not match the manifest"),
+                                    (second, (folder / "000001.rows").read_bytes(), "does not match the manifest"),
                                     (manifest, text.replace(b'"rows": 2000', b'"rows": 1999'), "manifest is damaged"),
                                     (manifest, text[:100], "manifest is damaged")):
             path.write_bytes(content)
@@ -218,7 +218,7 @@ class BackupTest(unittest.TestCase):
         self.assertEqual(self.export(self.name).count("\n"), 2000)
         self.refused("No such file", "backup", "list", self.dir / "nothing")
         self.refused("Not a directory", "backup", "create", self.name, "--to", second)
-        self.refused("small letters", "backup", "restore", self.dir, "--into", "Users")
+        self.refused("lowercase letters", "backup", "restore", self.dir, "--into", "Users")
         self.assertEqual(self.pins(), [])
 
     def test_a_mistake_is_undone_without_a_backup(self):

@@ -176,7 +176,7 @@ class ExchangeTest(CertCase):
             self.assertTrue(self.verifies(both, old / leaf) and self.verifies(both, self.certs / leaf), leaf)
             self.assertFalse(self.verifies(old / "ca.crt", self.certs / leaf))
 
-        self.assertIn("the exchange is then over", self.follow(issued))
+        self.assertIn("complete the rotation", self.follow(issued))
         for path in trusts:
             self.assertEqual(path.read_text().count("BEGIN"), 1)
             self.assertTrue(self.verifies(path, self.certs / leaves[0]))
@@ -294,10 +294,10 @@ class BadInputTest(CertCase):
     def test_wrong_lines(self):
         self.make()
         for words, text in [
-            (["ca"], "wants CLUSTER"), (["ca", "a b", "--dir", "new"], "name of a cluster"), (["ca", "c" * 64], "1 to 63"),
-            (["ca", "--renew", "--retire"], "--retire makes no CA"), (["ca", "c", "--dir", ""], "empty"),
+            (["ca"], "expected CLUSTER"), (["ca", "a b", "--dir", "new"], "name of a cluster"), (["ca", "c" * 64], "1 to 63"),
+            (["ca", "--renew", "--retire"], "--retire cannot be used with"), (["ca", "c", "--dir", ""], "empty"),
             (["ca", "c", "--dir", "d/" * 2000], "too long"),
-            (["node"], "wants NAME"), (["node", "n2", "../n3"], "name of a node"), (["node", ".."], "begin with a dot"), (["node", ""], "1 to 63"),
+            (["node"], "expected NAME"), (["node", "n2", "../n3"], "name of a node"), (["node", ".."], "begin with a dot"), (["node", ""], "1 to 63"),
             (["node", "n2", "n2"], "named twice"), (["client", "*"], "name of a user"), (["client", "zoë"], "name of a user"),
             (["node", "n2", "--days", 0], "days"), (["node", "n2", "--days", 36501], "days"), (["client", "app", "--host", "h"], "host"),
             *((["node", "n2", "--host", host], "a host is") for host in ("h:7401", "a,URI:b", "", "a..b", "192.0.2.256", "192.0.2.4 x", "*")),

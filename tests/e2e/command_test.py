@@ -74,7 +74,7 @@ class CommandTest(unittest.TestCase):
 
     def test_every_command_has_help_and_no_command_takes_nonsense(self):
         overview = self.cli("--help").stdout.decode()
-        nouns = re.findall(r"^  ([a-z]+) {2,}", overview[overview.index("Commands"):overview.index("Options")], re.M)
+        nouns = re.findall(r"^  ([a-z]+) {2,}", overview[overview.index("Commands"):overview.index("Global options")], re.M)
         self.assertGreater(len(nouns), 8)
         for noun in nouns:
             self.cli(noun, "--help")
@@ -174,7 +174,7 @@ class CommandTest(unittest.TestCase):
         done = self.cli("--quiet", "kv", "get", keyspace, "a", "--verbose", "--show-token")
         self.assertRegex(done.stderr.decode(), r"^token \d+\n$")
         done = self.cli("kv", "scan", keyspace, "--verbose", "--show-token")
-        self.assertRegex(done.stderr.decode(), r"(?s)by (lease|read_index): .*age .*closed up to .*token \d+\n")
+        self.assertRegex(done.stderr.decode(), r"(?s)by (lease|read_index): .*age .*closed timestamp .*token \d+\n")
 
     def test_counters_count(self):
         keyspace = self.keyspace("counters", "--shards", "2")
@@ -186,9 +186,9 @@ class CommandTest(unittest.TestCase):
         self.assertIn(b"bounds", self.cli("kv", "incr", keyspace, "n", "--min", "0", "--", "-1", code=FAILED).stderr)
         self.cli("kv", "incr", keyspace, "n", "3", "--max", "2", code=FAILED)
         self.cli("kv", "incr", keyspace, "n", "2", "--max", "2", "--min", "-5")
-        self.assertIn(b"adding 7 to 'n' would end outside its bounds (--min -5 --max 8); its value is now 2",
+        self.assertIn(b"adding 7 to 'n' would put it outside its bounds (--min -5 --max 8); its value is now 2",
                       self.cli("kv", "incr", keyspace, "n", "7", "--max", "8", "--min", "-5", code=FAILED).stderr)
-        self.assertIn(b"adding -3 to 'new' would end outside its bounds (--min 0); it has no value now",
+        self.assertIn(b"adding -3 to 'new' would put it outside its bounds (--min 0); it has no value now",
                       self.cli("kv", "incr", keyspace, "new", "-3", "--min", "0", code=FAILED).stderr)
         txn = os.urandom(16).hex()
         for _ in range(3):
@@ -216,7 +216,7 @@ class CommandTest(unittest.TestCase):
         self.assertFalse(done.stdout)
         self.assertIn(b"has no value", run("put a 1\nassert b x\n", code=FAILED).stderr)
         self.assertEqual(self.cli("kv", "get", keyspace, "a").stdout, b"50")
-        for text, line in (("get\n", b"-: line 1"), ("get a\nfetch b\n", b"line 2"), ("\n# nothing\n", b"has no steps")):
+        for text, line in (("get\n", b"-: line 1"), ("get a\nfetch b\n", b"line 2"), ("\n# nothing\n", b"contains no statements")):
             self.assertIn(line, run(text, code=USAGE).stderr)
         self.assertIn(b"No such file", self.cli("txn", "run", keyspace, str(self.path / "absent"), code=FAILED).stderr)
         run("put t x\nincr t\n", code=FAILED)
@@ -436,7 +436,7 @@ class DevTest(unittest.TestCase):
                 regions = [node["region"] for node in json.loads(call("--format", "json", "dev", "status"))["nodes"]]
                 self.assertEqual(regions, ["north", "south", "north"])
                 self.assertEqual(json.loads(call("--format", "json", "cluster", "status"))["incomplete"], [])
-                self.assertRegex(call("cluster", "status"), r"without a whole copy +0\n")
+                self.assertRegex(call("cluster", "status"), r"under-replicated +0\n")
             finally:
                 call("dev", "down")
 

@@ -62,7 +62,7 @@ class DebtTest(unittest.TestCase):
             self.assertIn("the flushes and compactions of node 1 are behind", told.message)
         put(node, "t", b"small", b"v")
         self.assertEqual(get(node, "t", b"small"), b"v")
-        self.assertRegex(cli("node", "show", "1", address=node.rpc).stdout, r"writes +slowed, debt 9\d %")
+        self.assertRegex(cli("node", "show", "1", address=node.rpc).stdout, r"writes +slowed, compaction backlog 9\d %")
         self.assertIn("event=node.writes.slowed", node.log_text())
 
         def refused():

@@ -76,7 +76,7 @@ class DevDistanceTest(unittest.TestCase):
         self.wait_measured((1, 2))
         self.put("without 3")
         with holding(self.port + PEERS + 2):
-            self.cli("dev", "start", 3, code=1, says=f"port {self.port + PEERS + 2} of 127.0.0.1, which node 3 needs for peers, is in use")
+            self.cli("dev", "start", 3, code=1, says=f"port {self.port + PEERS + 2} on 127.0.0.1, which node 3 needs for peers, is in use")
         self.cli("dev", "start", 3)
         self.wait_measured(*all_pairs)
 
@@ -91,11 +91,11 @@ class DevDistanceTest(unittest.TestCase):
         self.cli("dev", "status", says="the relay is down")
         self.wait_measured()
         with holding(self.port + RELAY):
-            self.cli("dev", "up", code=1, says=f"port {self.port + RELAY} of 127.0.0.1, which node 1 needs for the relay, is in use")
+            self.cli("dev", "up", code=1, says=f"port {self.port + RELAY} on 127.0.0.1, which node 1 needs for the relay, is in use")
         self.cli("dev", "up")
         self.wait_measured(*all_pairs)
 
-        self.cli("dev", "up", "--nodes", 4, "--regions", "us-east,mars", code=2, says='"mars" has no known place')
+        self.cli("dev", "up", "--nodes", 4, "--regions", "us-east,mars", code=2, says='"mars" is unknown')
         self.cli("dev", "up", "--nodes", 4, "--regions", REGIONS)
         self.assertEqual(len(self.status()["round_trips"]), 6)
         self.wait_measured(*all_pairs)
@@ -117,7 +117,7 @@ class DevDistanceTest(unittest.TestCase):
         for use, name in [(CLIENTS, "clients"), (PEERS, "peers"), (METRICS, "metrics"), (RELAY, "the relay")]:
             with holding(self.port + use + 1):
                 self.cli("dev", "up", "--distance", "--port", self.port, code=1,
-                         says=f"port {self.port + use + 1} of 127.0.0.1, which node 2 needs for {name}, is in use")
+                         says=f"port {self.port + use + 1} on 127.0.0.1, which node 2 needs for {name}, is in use")
         self.cli("dev", "status", code=1, says="no development cluster")
 
     def test_a_cluster_without_distance_has_no_relay_and_keeps_its_addresses(self):
@@ -126,8 +126,8 @@ class DevDistanceTest(unittest.TestCase):
         status = self.status()
         self.assertEqual((status["relay"], status["round_trips"], status["nodes"][0]["relay_address"]), (None, [], None))
         self.cli("dev", "up", "--port", self.port)
-        self.cli("dev", "up", "--port", self.port + 1, code=1, says="keeps its ports")
-        self.cli("dev", "up", "--distance", code=1, says="was made without --distance")
+        self.cli("dev", "up", "--port", self.port + 1, code=1, says="ports cannot be changed")
+        self.cli("dev", "up", "--distance", code=1, says="was created without --distance")
 
 
 if __name__ == "__main__":

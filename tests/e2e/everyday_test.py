@@ -29,7 +29,7 @@ class EverydayTest(CommandCase):
         words = ["-5", "-hello", "-", "-----BEGIN KEY-----", "-- note", "-x=1"]
         self.sh("".join(f"lightcone kv put $KS '{word}' '{word}' --if-absent\n" for word in words) + "lightcone kv put $KS -- --help --help")
         for word in ("-h", "--help", "--force"):
-            self.sh(f"lightcone kv put $KS k {word}", code=2, says="behind --")
+            self.sh(f"lightcone kv put $KS k {word}", code=2, says="after --")
         self.assertEqual(self.rows(), {word.encode(): word.encode() for word in [*words, "--help"]})
         self.assertEqual(self.sh("lightcone kv incr $KS n -3"), b"-3\n")
         self.assertIn(b"--value-file", self.sh("lightcone kv put -h"))
@@ -43,7 +43,7 @@ class EverydayTest(CommandCase):
                 self.sh(f"lightcone {command}", "".join(f"put {key} {value}{end}" for key, value in pairs.items()).encode(encoding))
                 self.assertEqual(self.rows(), {key.encode(): value.encode() for key, value in pairs.items()})
             self.sh(f"lightcone {command}", b"put p C:\\temp\n", says="control characters")
-            self.sh(f"lightcone {command}", b'put p a="b"\n', says="quotes within a word")
+            self.sh(f"lightcone {command}", b'put p a="b"\n', says="quotes inside a word")
             self.sh(f"lightcone {command}", b"put p 'a\0b'\n", 2, "NUL")
         self.sh("lightcone shell", b"kv import %s -\nid,v\np,inline\n" % self.keyspace.encode())
         self.assertEqual(self.rows()[b"p"], b"inline")
@@ -76,7 +76,7 @@ class EverydayTest(CommandCase):
         for wrong in ("--prefix ''", "", "k --all", "--start 1 --end ''"):
             self.sh(f"lightcone kv delete $KS {wrong}", code=2, says="--all")
         self.sh("echo delete-range 10 12 | lightcone txn run $KS -", code=1, says="kv delete")
-        self.sh("echo delete-range 10 12 | lightcone shell $KS", says="20000 keys deleted in parts")
+        self.sh("echo delete-range 10 12 | lightcone shell $KS", says="20000 keys deleted in batches")
         self.assertEqual((self.sh("lightcone kv delete $KS --all"), self.rows()), (b"20000 keys deleted\n", {}))
         self.sh("lightcone shell $KS", b"".join(b"put %d %s\n" % (i, b"x" * 1000000) for i in range(9)))
         self.assertEqual(self.sh("echo scan limit 8 | lightcone shell $KS | wc -l"), b"8\n")
@@ -86,7 +86,7 @@ class EverydayTest(CommandCase):
         self.assertEqual(self.sh("lightcone kv members $KS s; lightcone kv get $KS r"), b"-a\nb\non")
         self.assertEqual(self.sh("lightcone shell $KS", b"add s d\nremove s b\nregister r off\nmembers s\nget r\n"), b"-a\nd\noff\n")
         self.assertEqual(json.loads(self.sh("lightcone kv members $KS s --format json"))["members"], [{"value": "-a"}, {"value": "d"}])
-        self.sh("lightcone kv members $KS r", code=1, says="no set")
+        self.sh("lightcone kv members $KS r", code=1, says="not a set")
         self.sh("lightcone kv add $KS s x --grow-only", code=1, says="another type")
 
     def test_typos_and_the_version(self):

@@ -62,7 +62,7 @@ class CommandTest(ExpiryCase):
         wait(lambda: not self.scan())
         self.assertEqual(self.ask(f"kv get $KS k --at {end - 1}")["expires_at"], str(end))
         self.sh(f"lightcone kv get $KS k --at {end}", code=1, says="no value")
-        self.sh("lightcone kv put $KS k again --if-absent; lightcone kv put $KS k v --expires-at -1h", says="has passed")
+        self.sh("lightcone kv put $KS k again --if-absent; lightcone kv put $KS k v --expires-at -1h", says="already expired")
         self.assertEqual(self.scan(), {})
 
     def test_what_reads_a_row_tells_its_end(self):
@@ -77,28 +77,28 @@ class CommandTest(ExpiryCase):
                      *(step["rows"] for step in self.ask("txn run $KS -", steps)["results"])):
             self.assertEqual([(row.get("expires_at"), row.get("expires_at_text")) for row in rows], [(str(FAR_TS), FAR), (None, None)])
         for line in ("kv scan $KS", watch, "txn run $KS -", "shell $KS"):
-            self.assertRegex(self.sh(f"lightcone {line} --verbose", steps, says=".*").decode(), rf"a\t1\tends at {re.escape(FAR)}\n.*b\t2\n")
+            self.assertRegex(self.sh(f"lightcone {line} --verbose", steps, says=".*").decode(), rf"a\t1\texpires at {re.escape(FAR)}\n.*b\t2\n")
             for words in ("", "--verbose --quiet"):
-                self.assertNotIn(b"ends", self.sh(f"lightcone {line} {words}", steps, says=".*"))
-        self.assertEqual(self.sh("lightcone kv scan $KS", says="rows with an end: 1;"), b"a\t1\nb\t2\n")
+                self.assertNotIn(b"expires", self.sh(f"lightcone {line} {words}", steps, says=".*"))
+        self.assertEqual(self.sh("lightcone kv scan $KS", says="rows with an expiry time: 1;"), b"a\t1\nb\t2\n")
         self.assertEqual(self.sh("lightcone kv get $KS a"), b"1")
-        self.assertEqual(self.sh("lightcone kv get $KS a --verbose", says=r"ends at 2090\S+, in about \d+d\n"), b"1")
-        self.assertRegex(self.sh("lightcone history $KS a"), rb"ENDS\n.*2090")
-        self.assertNotIn(b"ENDS", self.sh("lightcone history $KS b; lightcone history $KS a --quiet"))
+        self.assertEqual(self.sh("lightcone kv get $KS a --verbose", says=r"expires at 2090\S+, in about \d+d\n"), b"1")
+        self.assertRegex(self.sh("lightcone history $KS a"), rb"EXPIRES\n.*2090")
+        self.assertNotIn(b"EXPIRES", self.sh("lightcone history $KS b; lightcone history $KS a --quiet"))
         terminal = Terminal(self.environment, "shell", self.keyspace, "--no-history")
         self.addCleanup(terminal.close)
         terminal.type(b"get a\n")
-        terminal.expect(f"1\tends at {FAR}".encode())
+        terminal.expect(f"1\texpires at {FAR}".encode())
         again = self.ask("kv put $KS a 3")["timestamp"]
         self.assertIn(f'"old_expires_at":"{FAR_TS}"'.encode(), self.sh(f"lightcone --format json watch $KS --after {last} --until {again} --old"))
 
     def test_a_wrong_end_is_refused(self):
-        for words, says in (("--ttl 30", "no duration"), ("--ttl -5s", "no duration"), ("--ttl 0s", "between 1ms and 3660d"),
-                            ("--ttl 3661d", "between"), ("--expires-at 5m", "is a ttl"), ("--expires-at 0", "no time to end at"),
-                            ("--expires-at 2090-01-01", "needs a time of day"), (f"--ttl 1s --expires-at {FAR}", "excludes")):
+        for words, says in (("--ttl 30", "not a valid duration"), ("--ttl -5s", "not a valid duration"), ("--ttl 0s", "1ms to 3660d"),
+                            ("--ttl 3661d", "out of range"), ("--expires-at 5m", "is a TTL"), ("--expires-at 0", "--ttl never. to keep the key"),
+                            ("--expires-at 2090-01-01", "expected a time of day"), (f"--ttl 1s --expires-at {FAR}", "cannot be used with")):
             self.sh(f"lightcone kv put $KS k v {words}", code=2, says=says)
         for line in ("keyspace create other", "keyspace alter $KS", "kv import $KS -"):
-            self.sh(f"lightcone {line} --ttl soon", code=2, says="--ttl: .soon. is no duration")
+            self.sh(f"lightcone {line} --ttl soon", code=2, says="--ttl: .soon. is not a valid duration")
         self.assertEqual(self.scan(), {})
 
     def test_export_and_import_keep_the_ends(self):
@@ -107,16 +107,16 @@ class CommandTest(ExpiryCase):
         self.renew()
         self.assertEqual(self.ask("kv import $KS all.jsonl")["rows_with_end"], 1)
         self.assertEqual(self.ends(), ends)
-        self.sh("lightcone keyspace alter $KS --ttl 2h; lightcone kv import $KS all.jsonl", says="keyspace's ttl of 2h: 1;")
+        self.sh("lightcone keyspace alter $KS --ttl 2h; lightcone kv import $KS all.jsonl", says="keyspace's TTL of 2h: 1;")
         self.assertEqual((self.ends()["a"], self.lives()["z"]), (ends["a"], 7200))
-        self.sh("lightcone kv import $KS all.jsonl --ttl 3h", says="take no ttl; such rows: 1")
+        self.sh("lightcone kv import $KS all.jsonl --ttl 3h", says="cannot have a TTL; rows affected: 1")
         self.assertEqual((self.ends()["a"], self.lives()["z"]), (ends["a"], 10800))
         self.sh("lightcone kv import $KS all.jsonl --ttl never")
         self.assertEqual(self.ends(), ends)
         self.sh("lightcone kv import $KS - --ttl 4h", b"key,value\nc,3\n")
         self.assertEqual(self.lives()["c"], 14400)
         self.renew()
-        self.sh("lightcone kv import $KS all.jsonl --value-column value", says="left out because of --value-column: 1")
+        self.sh("lightcone kv import $KS all.jsonl --value-column value", says="ignored because of --value-column: 1")
 
 
 class BackupTest(ExpiryCase):
@@ -178,9 +178,9 @@ class BackupTest(ExpiryCase):
         robbed.send_signal(signal.SIGCONT)
         report = json.loads(slow.communicate(timeout=120)[0])
         self.assertEqual((report["rows"], report["rows_ended"]), (153, 2))
-        self.assertIn("other rows than were restored", robbed.communicate(timeout=120)[1])
-        self.sh("lightcone backup restore saved --into $KS-killed --resume", says="rows are there already")
-        self.assertIn(b"ended since: 2\n", self.sh("lightcone backup restore saved --into $KS-late"))
+        self.assertIn("differ from those that were restored", robbed.communicate(timeout=120)[1])
+        self.sh("lightcone backup restore saved --into $KS-killed --resume", says="rows were already restored")
+        self.assertIn(b"since expired: 2\n", self.sh("lightcone backup restore saved --into $KS-late"))
         for name in ("slow", "killed", "late"):
             self.assertEqual(self.ends(f"{self.keyspace}-{name}"), self.ends())
         self.sh("lightcone backup verify saved --live")

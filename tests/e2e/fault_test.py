@@ -171,7 +171,7 @@ class FaultTest(unittest.TestCase):
         wait(all_asked, 30, "three nodes that know each other")
         late = cluster.nodes[2]
         late.pause()
-        self.assertIn(f"member at {late.peer} has not answered",
+        self.assertIn(f"member at {late.peer} has not responded",
                       cli("cluster", "init", "--replicas", "3", address=cluster.nodes[0].rpc).stderr)
         with self.assertRaises(grpc.RpcError) as caught:
             admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=3), timeout=10)

@@ -191,7 +191,7 @@ class FenceCase(unittest.TestCase):
         topics = self.admin.TopicList(pb.TopicListRequest(keyspace=self.name), timeout=10)
         txn = self.transaction()
         txn.put(b"a", b"lost")
-        self.assertIn("stay behind", self.swap().stderr)
+        self.assertIn("not carried over", self.swap().stderr)
         self.assert_fails("UNAVAILABLE", txn.commit)
         self.assertEqual(self.admin.TopicList(pb.TopicListRequest(keyspace=self.name), timeout=10), topics)
         self.command("keyspace", "restore", self.name, "--name", self.other)

@@ -64,16 +64,17 @@ class ImportTest(CommandCase):
         for text, says in [
                 (b"ada,1\nbob,2\n", "line 1: .*--key-column.*--no-header"), (b"id,a;b\n1,2;3\n", "--delimiter ',' or --delimiter ';'"),
                 (b'id\tv\n1\t"x"\n', "line 2: .*--quotes csv.*--quotes none"), (b"id,v\n1,M\xfcller\n", "line 2: .*--encoding"),
-                (b"id,v\n1,2,5\n", "line 2: 3 fields"), (b"id,v,w\n1,2\n", "line 2: 2 fields"), (b'id,v\n1,"x\n2,y\n', "line 2: .*not closed"),
-                (b"id,v,v\n1,2,3\n", "same name"), (b"id,v\n,x\n", "a key of 0 bytes"), (b"id,v\nid,v\n", "repeats the header"),
-                (b'{"name":"Ada"}', "--key-column"), (b'{"key":"a","value":null}', "null"), (b"[", "cut short"),
-                (b'{"key":"a"\n{"key":"b","value":""}', "line 1: is no JSON"), (b'{"key":"a","value":"x","type":"counter"}', "line 1: .*type"),
-                (gzip.compress(b"id,v\n1,abcdefgh")[:-12], "gzip data is cut short"), ("id,v\n1,xy".encode("utf-16")[:-1], "cut short"),
+                (b"id,v\n1,2,5\n", "line 2: found 3 fields"), (b"id,v,w\n1,2\n", "line 2: found 2 fields"),
+                (b'id,v\n1,"x\n2,y\n', "line 2: .*unterminated quote"),
+                (b"id,v,v\n1,2,3\n", "same name"), (b"id,v\n,x\n", "the key is 0 bytes"), (b"id,v\nid,v\n", "repeats the header"),
+                (b'{"name":"Ada"}', "--key-column"), (b'{"key":"a","value":null}', "null"), (b"[", "truncated"),
+                (b'{"key":"a"\n{"key":"b","value":""}', "line 1: invalid JSON"), (b'{"key":"a","value":"x","type":"counter"}', "line 1: .*type"),
+                (gzip.compress(b"id,v\n1,abcdefgh")[:-12], "gzip data is truncated"), ("id,v\n1,xy".encode("utf-16")[:-1], "incomplete character"),
                 (b"PK\3\4rest", "xlsx"), (lzma.compress(b"id\n"), "xzcat")]:
             with self.subTest(text=text):
                 self.sh(IMPORT, text, 1, says)
                 self.assertEqual(self.rows(), {})
-        self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: replaced.*--last-wins")
+        self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: overwrote.*--last-wins")
 
     def test_random_tables_as_python_writes_them(self):
         rows = [[str(i)] + ["".join(random.choices(' ",;\t\r\n\\aé😀', k=random.randrange(40))) for _ in "ab"] for i in range(8000)]

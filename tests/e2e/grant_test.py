@@ -49,11 +49,11 @@ class OneNodeTest(unittest.TestCase):
         self.assertEqual([line.split()[1] for line in self.command("grant list").stdout.splitlines()], ["USER", "raw", "boss"])
         me = ask(self.node, "whoami")
         self.assertEqual((me["user"], me["proof"], me["role"], me["grants"]), (None, "plain", "admin", []))
-        self.assertIn("no TLS", self.command("whoami").stdout)
+        self.assertIn("does not use TLS", self.command("whoami").stdout)
 
     def test_wrong_lines_name_the_cause(self):
         self.command("grant add other admin")
-        for line, code, text in (("grant add app boss", 2, "none of reader, writer"), ("grant add app reader", 2, "needs a KEYSPACE"),
+        for line, code, text in (("grant add app boss", 2, "not one of reader, writer"), ("grant add app reader", 2, "requires a KEYSPACE"),
                                  ("grant add app admin orders", 2, "whole cluster"), ("grant add app operator --prefix a", 2, "whole cluster"),
                                  ("grant add app reader orders --prefix=", 2, "--prefix is empty"),
                                  ("grant add app reader orders --prefix " + "p" * 257, 1, "at most 256"),
@@ -62,7 +62,7 @@ class OneNodeTest(unittest.TestCase):
                                  ("token create root", 1, "by its certificate"), ("grant remove app", 1, "no grant and no token"),
                                  ("grant remove app --id 1", 1, "app has no grant 1"), ("token create app --ttl 0s", 2, "--ttl"),
                                  ("token create app --ttl 90", 2, "--ttl"), ("token create app --ttl 4000d", 1, "10 years"),
-                                 ("token revoke 5", 1, "no token 5"), ("token revoke lc_5_abc", 2, "only the number"),
+                                 ("token revoke 5", 1, "no token 5"), ("token revoke lc_5_abc", 2, "only the token's number"),
                                  ("cluster settings auth=off", 1, "neither on nor log")):
             with self.subTest(line=line):
                 done = cli(*line.split(), address=self.node.rpc, check=False)
@@ -80,7 +80,7 @@ class OneNodeTest(unittest.TestCase):
     def test_a_token_is_shown_once_and_only_its_hash_is_kept(self):
         made = self.command("token create ci")
         self.assertRegex(made.stdout, r"\Alc_1_[0-9a-f]{64}\n\Z")
-        self.assertIn("no grant yet", made.stderr)
+        self.assertIn("no grants yet", made.stderr)
         secret = made.stdout.strip().split("_")[2]
         forever = ask(self.node, "token create ci --ttl never")
         self.assertNotIn(secret, forever["token"])

@@ -35,7 +35,8 @@ class HealthTest(unittest.TestCase):
             three.kill()
             wait(lambda: status(one) == (1, [2, 3], [1, 16]) and not serves(one))
             self.assertEqual([serves(one, f"lightcone.v1.{name}") for name in ("Data", "Data.Read", "Outbox", "Admin")], [False, False, False, True])
-            self.assertRegex(cli("cluster", "status", address=one.rpc).stdout, r"(?s)away +2: node 2, 3\n.*leader +2: shard 1, 16\n.*leader unknown")
+            self.assertRegex(cli("cluster", "status", address=one.rpc).stdout,
+                             r"(?s)unreachable +2: node 2, 3\n.*leader +2: shard 1, 16\n.*leader unknown")
             two.resume()
             wait(lambda: serves(one))
 

@@ -48,7 +48,7 @@ class HeatTest(unittest.TestCase):
 
     def test_mistakes_are_named(self):
         for arguments, code, text in ((("hot", "none"), 1, "no such keyspace"), (("list", "none", "--worst"), 1, "no such keyspace"),
-                                      (("list", "--limit", "3"), 2, "--limit goes with --worst")):
+                                      (("list", "--limit", "3"), 2, "--limit requires --worst")):
             done = cli("shard", *arguments, address=self.cluster.addresses, check=False)
             self.assertEqual(done.returncode, code)
             self.assertIn(text, done.stderr)

@@ -101,14 +101,16 @@ class LockTest(CommandCase):
 
     def test_bad_input(self):
         put(self.node, self.keyspace, b"data", b"Ada")
-        for line, code, says in (("lock $KS", 2, "wants KEYSPACE KEY"), ("lock $KS '' -- true", 2, "KEY is empty"),
-                                 ("lock $KS k --ttl 15 -- true", 2, "--ttl: .* no duration"), ("lock $KS k --ttl 99ms -- true", 2, "100ms to 24h"),
-                                 ("lock $KS k --ttl 50d -- true", 2, "100ms to 24h"), ("lock $KS k --grace soon -- true", 2, "--grace"),
-                                 ("lock $KS k --wait 1s --no-wait -- true", 2, "either"), ("lock $KS k ls -l", 2, "-l: no such option"),
+        for line, code, says in (("lock $KS", 2, "expected KEYSPACE KEY"), ("lock $KS '' -- true", 2, "KEY is empty"),
+                                 ("lock $KS k --ttl 15 -- true", 2, "--ttl: .* not a valid duration"),
+                                 ("lock $KS k --ttl 99ms -- true", 2, "100ms to 1d"),
+                                 ("lock $KS k --ttl 50d -- true", 2, "100ms to 1d"), ("lock $KS k --grace soon -- true", 2, "--grace"),
+                                 ("lock $KS k --wait 1s --no-wait -- true", 2, "cannot be used with"), ("lock $KS k ls -l", 2, "-l: no such option"),
                                  ("lock nowhere k -- true", 1, "no keyspace"), (f"lock $KS {'k' * 4097} -- true", 1, "4096"),
                                  ("lock $KS data -- true", 1, "no lock"), ("elect $KS data --observe", 1, "no lock"),
-                                 (f"elect $KS k --text {'t' * 1025} -- true", 2, "1024"), ("elect $KS k --observe -- true", 2, "no COMMAND"),
-                                 ("elect $KS k --leader --ttl 1s", 2, "for candidates"), ("elect $KS k --leader --observe", 2, "either")):
+                                 (f"elect $KS k --text {'t' * 1025} -- true", 2, "1024"), ("elect $KS k --observe -- true", 2, "with a COMMAND"),
+                                 ("elect $KS k --leader --ttl 1s", 2, "applies to candidates"),
+                                 ("elect $KS k --leader --observe", 2, "cannot be used with")):
             self.assertEqual(self.sh(f"lightcone {line}", code=code, says=says), b"")
         self.assertEqual(self.rows(), {b"data": b"Ada"})
 
@@ -120,7 +122,7 @@ class LockTest(CommandCase):
         self.assertEqual(list(self.folder.iterdir()), [])
         leaver, waiter = self.start("lock", "--", "echo", "ran"), self.start("lock", "--", "echo", "ran")
         self.assertEqual({leaver.remark(), waiter.remark()}, {f"waiting for k, held by {owner}"})
-        self.assertEqual((leaver.end(signal.SIGTERM), leaver.remark()), (1, "lightcone lock: the wait for the lock was given up"))
+        self.assertEqual((leaver.end(signal.SIGTERM), leaver.remark()), (1, "lightcone lock: gave up waiting for the lock"))
         self.assertEqual(holder.end(signal.SIGTERM), 0)
         self.assertEqual((waiter.line(), waiter.end()), ("ran", 0))
 

@@ -86,7 +86,7 @@ class OperationsTest(unittest.TestCase):
         self.assertEqual(self.ask("keyspace", "list")["keyspaces"][0]["policy"]["leaders"], "region4")
         self.assertIn("3 voters, 3 alive, 3 wanted", self.command("shard", "why", "16").stdout)
         for words, code, text in ((["op", "cancel", "node", "1"], 1, "node 1 is decommissioned"), (["op", "why", "node", "9"], 1, "no node 9"),
-                                  (["op", "why", "table", "9"], 2, "not node"), (["node", "drain", "2", "2"], 1, "twice"),
+                                  (["op", "why", "table", "9"], 2, "not one of node"), (["node", "drain", "2", "2"], 1, "twice"),
                                   (["node", "decommission", "2", "3", "4"], 1, "no node would be left"),
                                   (["keyspace", "alter", "t", "--voters", "4"], 1, "odd"),
                                   (["keyspace", "alter", "t", "--leaders", "mars"], 1, "none of the regions allowed")):
@@ -145,7 +145,7 @@ class OperationsTest(unittest.TestCase):
         writer.start()
         try:
             for number in (1, 2, 3):
-                self.assertIn("may be stopped", self.command("node", "drain", str(number)).stdout)
+                self.assertIn("can be stopped", self.command("node", "drain", str(number)).stdout)
                 self.assertEqual(self.leads(ids[number]), 0)
                 self.assertIn("no majority", self.command("node", "drain", str(number % 3 + 1), check=False).stderr)
                 ids[number].stop()

@@ -69,15 +69,15 @@ class RecoverTest(unittest.TestCase):
         self.refused("node 4 does not answer", "16", "--gone", "5")
         self.refused("the catalogue has no majority", "--gone", "3,4,5")
         self.refused("--reason", "--gone", "4,5", "--confirm", plan["token"])
-        self.refused("not the token", "16", "--gone", "4,5", "--confirm", plan["token"], "--reason", "fire")
+        self.refused("token does not match", "16", "--gone", "4,5", "--confirm", plan["token"], "--reason", "fire")
         self.assertEqual(self.members()[16], {3, 4, 5})
 
-        self.assertIn("shard 17 goes on on node 2", self.recover("--gone", "4,5", "--confirm", plan["token"], "--reason", "fire").stdout)
+        self.assertIn("shard 17 continues on node 2", self.recover("--gone", "4,5", "--confirm", plan["token"], "--reason", "fire").stdout)
         self.wait_until_repaired()
         load.check(self.cluster, self.cluster.nodes.index(self.node[1]))
         self.assertRegex(self.command("shard", "show", "16").stdout, "recovered unsafely at .* of node 3: fire")
         self.assertIn("shard.unsafe_recovery", "".join(node.log_text() for node in self.running()))
-        self.assertIn("every shard has a majority", self.recover("--gone", "4,5").stdout)
+        self.assertIn("every shard has a quorum", self.recover("--gone", "4,5").stdout)
 
         # A lost node stops itself, also after a new node has taken its place.
         for number in (4, 5):

@@ -133,9 +133,9 @@ class RelayTest(unittest.TestCase):
     def test_it_names_what_it_refuses(self):
         wire = f"{self.port}={self.target}"
         cases = [([text], 2, "is not PORT=TARGET") for text in ("7", "7=", "=7", "0=7", "7=65536", "7=8x", "127.0.0.1:7=8")]
-        cases += [([wire + "@mars"], 2, '"mars" has no known place'),
+        cases += [([wire + "@mars"], 2, '"mars" is unknown'),
                   (["--delay", "10", wire], 2, "--delay"), (["--delay", "601s", wire], 2, "--delay"),
-                  ([f"{self.port}={self.other}", f"{self.other}={self.port}"], 2, "a port of the relay itself"),
+                  ([f"{self.port}={self.other}", f"{self.other}={self.port}"], 2, "the relay's own ports"),
                   ([f"{self.target}={self.unused}"], 1, f"port {self.target} of 127.0.0.1: address already in use")]
         for words, code, says in cases:
             done = subprocess.run([LIGHTCONE, "dev", "relay", *words], capture_output=True, text=True, timeout=PATIENCE, check=False)

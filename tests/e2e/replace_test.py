@@ -508,7 +508,7 @@ class ResumeTest(ReplaceCase):
 
     def test_latest_warns_without_a_log(self):
         self.command("backup create KS --to DIR")
-        self.assertIn("no log continues", self.command("backup restore DIR --until latest --into KS-new").stderr)
+        self.assertIn("has no change log", self.command("backup restore DIR --until latest --into KS-new").stderr)
 
     # Regression: `kv scan`, `export` and `checksum` ignored `--timeout`.
     def test_a_scan_at_a_fence_times_out(self):
@@ -550,10 +550,10 @@ class KilledAllTest(ReplaceCase):
             self.spoil()
             self.kill_at(line + " --replace", "fill")
             self.assertEqual(self.frozen.stdout.read().count("to undo this restore"), finished)
-            self.refused(line + " --resume", "give --replace")
+            self.refused(line + " --resume", "use --replace")
             if finished:
                 self.command("backup restore --into KS --abort")  # as if killed between two keyspaces
-                self.refused(line + " --resume", f"stopped at keyspace {self.name}: give --replace")
+                self.refused(line + " --resume", f"stopped at keyspace {self.name}: use --replace")
             self.command(line + " --resume --replace")
             self.command(line + " --resume")
             self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
@@ -586,7 +586,7 @@ class ResumeAllTest(ReplaceCase):
         self.kill_at(line, "fill")
         self.command("backup create --all --to DIR")
         self.refused(line + " --resume", "not to the newest backup")
-        self.refused(line + " --resume --at -1s", "a relative one has moved")
+        self.refused(line + " --resume --at -1s", "not a relative time")
 
 
 class NodeFaultTest(ReplaceCase):

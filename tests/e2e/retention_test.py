@@ -50,7 +50,8 @@ class RetentionTest(unittest.TestCase):
             rows = node.data_service.Read(pb.ReadRequest(keyspace="t", keys=[b"a", b"gone", b"z"], **more), timeout=10).rows
             self.assertEqual([(row.value, row.version == 0) for row in rows], [(b"2", False), (b"", True), (b"idle", False)])
         self.assertEqual(len(json.loads(self.command("--format", "json", "history", "t", "a").stdout)["versions"]), 1)
-        self.assertRegex(self.command("shard", "show", busy).stdout, "outcomes of the last 24 hours.*\n(.*\n)?retention 10s; reads go back to 20")
+        self.assertRegex(self.command("shard", "show", busy).stdout,
+                         "outcomes of the last 24 hours.*\n(.*\n)?retention 10s; history is readable from 20")
 
         self.command("keyspace", "alter", "t", "--retention", "forever")
         for item in self.cluster.nodes:

@@ -96,7 +96,7 @@ class SendTest(TopicCase):
             waiting, = self.show()
             sender = self.hook(secret=secret)
             self.drained()
-            self.assertEqual(self.stop(sender)[0], "1 done, 0 later, 0 refused\n")
+            self.assertEqual(self.stop(sender)[0], "1 delivered, 0 deferred, 0 refused\n")
             headers, body = server.posts.pop()
             self.assertEqual(headers["webhook-signature"].split()[0], signature(SECRET, headers, payload))
             self.assertLessEqual({
@@ -129,11 +129,11 @@ class SendTest(TopicCase):
         server = self.serve(lambda body: 503)
         self.commit(*(emit(b"%d" % number) for number in range(500)))
         sender = self.hook("--concurrency", 8)
-        next(line for line in sender.stderr if "again in 2 s" in line)
+        next(line for line in sender.stderr if "retrying in 2 s" in line)
         self.assertLess(len(server.posts), 20)
         server.judge = lambda body: 200
         self.drained()
-        self.assertIn("the receiver is back", self.stop(sender)[1])
+        self.assertIn("the receiver has recovered", self.stop(sender)[1])
 
     def test_certificates_are_checked(self):
         key, certificate = self.folder / "key", self.folder / "certificate"
@@ -156,11 +156,12 @@ class SendTest(TopicCase):
         self.addCleanup(kafka.close)
         hook, settings = ["--webhook", self.url, "--secret-file"], ["--kafka", kafka.target, "--kafka-config"]
         for text, *words in (
-                ("one of",), ("go together", *hook[:2]), ("No such file", *hook, "hidden"), ("holds no secret", *hook, self.saved(b"\n")),
-                ("line 2: a secret is 16", *hook, self.saved(b"\r\nhidden")), ("is one line", *hook, self.saved(base64.encodebytes(bytes(90)))),
-                ("https://", "--webhook", "hidden", "--secret-file", "x"), ("no regular file", "--file", self.folder),
+                ("one of",), ("used together", *hook[:2]), ("No such file", *hook, "hidden"), ("contains no secret", *hook, self.saved(b"\n")),
+                ("line 2: a secret must be at least 16", *hook, self.saved(b"\r\nhidden")),
+                ("on one line", *hook, self.saved(base64.encodebytes(bytes(90)))),
+                ("https://", "--webhook", "hidden", "--secret-file", "x"), ("not a regular file", "--file", self.folder),
                 ("No such file", "--file", self.folder / "a/b"), ("/TOPIC", "--kafka", "orders"),
-                ("line 1: librdkafka does not", *settings, self.saved(b"acks=hidden")), ("acks", *settings, self.saved(b"acks = 1\r\n"))):
+                ("line 1: librdkafka rejects", *settings, self.saved(b"acks=hidden")), ("acks", *settings, self.saved(b"acks = 1\r\n"))):
             sender = self.send(*words)
             error = sender.communicate(timeout=30)[1]
             self.assertTrue(text in error and "hidden" not in error and sender.returncode in (1, 2), error)
@@ -206,7 +207,7 @@ class SendTest(TopicCase):
         said = sender.stderr.readline()
         for node in self.cluster.nodes:
             node.resume()
-        self.assertIn("trying on", said)
+        self.assertIn("unavailable, retrying", said)
         wait(path.read_text)
 
     def test_kafka_has_every_effect_after_kills(self):

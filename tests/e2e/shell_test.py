@@ -64,7 +64,7 @@ class ShellTest(unittest.TestCase):
     def test_the_first_failure_ends_it(self):
         done = self.pipe("put f 1\nassert f 2\nput f 3\n", "t", code=FAILED)
         self.assertIn("'f' holds '1'", done.stderr)
-        self.assertIn("ended at line 2", done.stderr)
+        self.assertIn("stopped at line 2", done.stderr)
         self.assertEqual(get(self.cluster.nodes[0], "t", b"f"), b"1")
         self.assertIn("no such statement", self.pipe("frob\n", "t", code=USAGE).stderr)
         self.assertIn("use KEYSPACE", self.pipe("get a\n", code=FAILED).stderr)
@@ -73,7 +73,7 @@ class ShellTest(unittest.TestCase):
 
     def test_an_open_transaction_is_given_up(self):
         done = self.pipe("begin\nput g 1\n", "t", code=FAILED)
-        self.assertIn("given up", done.stderr)
+        self.assertIn("rolled back", done.stderr)
         self.assertIsNone(get(self.cluster.nodes[0], "t", b"g"))
 
     def test_a_conflict_is_told(self):

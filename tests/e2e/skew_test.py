@@ -150,7 +150,7 @@ class SkewTest(unittest.TestCase):
         wait(lambda: state(cluster.nodes[2]) == "QUARANTINED", 10, "a quarantined node")
         address = cluster.nodes[0].rpc
         table = cli("node", "skew", address=address).stdout
-        self.assertRegex(table, r"quarantined +\d+\.\d+ ms outside +no ")
+        self.assertRegex(table, r"quarantined +\d+\.\d+ m?s outside +no ")
         self.assertEqual(table.count("synced"), 2)
         listed = json.loads(cli("node", "skew", "--format", "json", address=address).stdout)["nodes"]
         odd = next(item for item in listed if item["state"] == "quarantined")

@@ -101,7 +101,7 @@ class SplitTest(unittest.TestCase):
             put(self.cluster.nodes[0], self.name, b"user/%02d" % number, b"x")
         self.assertRegex(self.cli("shard", "split", shard).stdout, r"user/(09|10) ")
         for words, code, text in (((shard, "user/15"), 1, "lies in shard"), ((99999,), 1, "no such shard"), ((1,), 1, "catalogue"),
-                                  ((shard, ""), 2, "empty key"), ((shard, "k" * 5000), 1, "4096")):
+                                  ((shard, ""), 2, "cannot be empty"), ((shard, "k" * 5000), 1, "4096")):
             done = self.cli("shard", "split", *words, check=False)
             self.assertEqual(done.returncode, code, done.stderr)
             self.assertIn(text, done.stderr)

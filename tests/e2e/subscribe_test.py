@@ -54,7 +54,7 @@ class SubscribeTest(TopicCase):
         self.assertEqual((letter["payload"], letter["reason"], self.tally()["dead"]), ("bad", "x" + "ü" * 127, 1))
         self.assertRegex(self.outbox("dead list").stdout, r"BURIED +PAYLOAD +REASON\na .* bad +xü")
         wait(lambda: "dead letter" in self.cli("cluster", "status").stdout, 60, "a notice of the dead letter")
-        self.assertEqual(self.outbox("dead back", "a").stdout, "1 sent back\n")
+        self.assertEqual(self.outbox("dead back", "a").stdout, "1 requeued\n")
         again, = consumer.take(done=True)
         self.assertEqual((again.id, again.effect, again.position > good.position), (first.id, first.effect, True))
         self.assertIn("no such dead letter", self.outbox("dead back", "a", first.position, check=False).stderr)
@@ -68,7 +68,7 @@ class SubscribeTest(TopicCase):
         for words in ([], [""], ["a", "--all"]):
             self.assertEqual(self.outbox("dead drop", *words, check=False).returncode, 2)
         self.assertEqual(self.outbox("dead drop", "a").stdout, "150 dropped\n")
-        self.assertEqual(self.outbox("dead back", "--all").stdout, "300 sent back\n")
+        self.assertEqual(self.outbox("dead back", "--all").stdout, "300 requeued\n")
         self.assertEqual([int(it.effect.payload) for it in self.show()], 2 * list(range(150)))
 
     def test_the_list_tells_why_keys_wait(self):

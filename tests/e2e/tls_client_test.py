@@ -286,7 +286,7 @@ class DevTest(Case):
         told = json.loads(self.passes("--format", "json", "dev", "up", "--nodes", "1", "--port", str(dev_port()),
                                       LIGHTCONE_CERTS="no-such-folder", **self.dev))
         self.assertIsNone(told["certs"])
-        self.fails("made without --secure", "dev", "up", "--secure", **self.dev)
+        self.fails("created without --secure", "dev", "up", "--secure", **self.dev)
 
 
 if __name__ == "__main__":

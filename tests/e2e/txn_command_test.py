@@ -25,7 +25,7 @@ def escaped(key):
 
 class Stuck:
     """A transaction that stays prepared on one shard: its gateway is killed, and the node that alone has the other
-    shard hangs, so that nobody can tell whether it prepared there.
+    shard hangs, so that it is unknown whether the transaction prepared there.
 
     The keyspace has one replica a shard: `held` is a key of a shard of `witness`, `gone` one of a shard of `silent`.
     """
@@ -89,7 +89,7 @@ class TxnCommandTest(unittest.TestCase):
     # --- what is stuck
 
     def test_nothing_is_prepared(self):
-        self.assertIn("nothing is prepared", self.cli("txn", "list").stdout)
+        self.assertIn("no prepared transactions", self.cli("txn", "list").stdout)
         told = self.json("txn", "list")
         self.assertEqual((told["transactions"], told["prepared_count"], told["locks_oldest_age_us"]), ([], 0, 0))
         self.assertEqual(len(told["nodes"]), 3)
@@ -155,13 +155,13 @@ class TxnCommandTest(unittest.TestCase):
         self.assertTrue(all(item["recovering"] for item in told["driven"]))  # its gateway is dead
         shown = self.cli("txn", "why", txn, address=witness).stdout
         self.assertIn("Prepared on 1 of 2 shards", shown)
-        self.assertIn("nobody can tell whether it prepared there", shown)
-        self.assertIn("1 request waits for it", shown)
+        self.assertIn("it is unknown whether the transaction prepared there", shown)
+        self.assertIn("1 request is waiting for it", shown)
         self.assertIn(waiter.hex(), shown)
         blocked = self.json("txn", "why", waiter.hex(), address=witness)
         self.assertEqual((blocked["state"], blocked["participants"]), ("waiting", []))
         self.assertEqual([(item["holder"], item["shard"]) for item in blocked["waits"]], [(txn, stuck.shard.id)])
-        self.assertIn(f"It waits on shard {stuck.shard.id} for {txn}", self.cli("txn", "why", waiter.hex(), address=witness).stdout)
+        self.assertIn(f"It is waiting on shard {stuck.shard.id} for {txn}", self.cli("txn", "why", waiter.hex(), address=witness).stdout)
         stuck.end()
         self.assertEqual(waiting.result().result, pb.COMMIT_RESULT_COMMITTED)
         # The other half was never prepared, or it was: one outcome on both in any case.
@@ -203,7 +203,7 @@ class TxnCommandTest(unittest.TestCase):
             self.assertIn("transaction id", self.cli("txn", "why", bad, code=USAGE).stderr)
         self.cli("txn", "why", code=USAGE)
         unknown = self.cli("txn", "why", os.urandom(16).hex(), code=FAILED)
-        self.assertIn("no node that answers knows this transaction", unknown.stderr)
+        self.assertIn("no reachable node knows this transaction", unknown.stderr)
         self.assertEqual(unknown.stdout, "")
 
     def test_a_long_list_is_cut(self):
@@ -225,7 +225,7 @@ class TxnCommandTest(unittest.TestCase):
                          [item["txn_id"] for item in told["transactions"]])
         drivers = {item["node"] for item in everything["driven"] if not item["recovering"]}
         self.assertEqual(drivers, {stuck.ids[stuck.gateway]})
-        self.assertIn("7 younger ones are not shown", self.cli("txn", "list", "--limit", "5", address=witness).stderr)
+        self.assertIn("7 newer transactions are not shown", self.cli("txn", "list", "--limit", "5", address=witness).stderr)
         stuck.silent.resume()
         for future in futures:
             self.assertEqual(future.result().result, pb.COMMIT_RESULT_COMMITTED)
@@ -397,7 +397,7 @@ class TxnCommandTest(unittest.TestCase):
         self.assertEqual(shown[0][:32], txn.hex())
         self.assertLessEqual(max(len(line) for line in shown), 80)
         self.assertTrue(all(f"NODE {number}" in shown[2] for number in found))
-        for text in ("prepare -> shard", "proposes prepare", "prepared, p +", "decided: committed, c +", "told the client: OK"):
+        for text in ("prepare -> shard", "proposes prepare", "prepared, p +", "decided: committed, c +", "replied to the client: OK"):
             self.assertTrue(any(text in line for line in shown), (text, shown))
         one = os.urandom(16)
         request = pb.CommitRequest(keyspace="t", txn_id=one, mutations=[put(found[leaders[0]][0], b"w")])
@@ -439,7 +439,7 @@ class TxnCommandTest(unittest.TestCase):
             self.assertIn("transaction id", self.cli("trace", bad, code=USAGE).stderr)
         self.cli("trace", code=USAGE)
         unknown = self.cli("trace", os.urandom(16).hex(), code=FAILED)
-        self.assertIn("remembers anything", unknown.stderr)
+        self.assertIn("has trace events", unknown.stderr)
         error = self.cli("--format", "json", "trace", os.urandom(16).hex(), code=FAILED)
         self.assertEqual(json.loads(error.stdout or error.stderr)["error"]["status"], "NOT_FOUND")
 

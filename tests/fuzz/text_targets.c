@@ -208,7 +208,10 @@ static void run_value(struct slice in) {
         ASSERT(hlc_parse(slice_from_string(hlc_format(ts, formatted)), &again) == STATUS_OK);
         ASSERT(again.v == ts.v);
     }
-    (void)!text_parse_duration(text, &number);
+    for (enum units_unit unit = UNITS_US; unit <= UNITS_TIB; unit++) {
+        (void)!units_parse(text, (struct units_range){.unit = unit, .max = UINT64_MAX}, &number,
+                           &err);
+    }
     (void)!moment_parse(text, UINT64_C(1) << 50, &number, &err);
     (void)!text_parse_i64(text, &signed_number);
     (void)!args_parse_number(text, &number);

@@ -210,7 +210,8 @@ class RunbooksTest(unittest.TestCase):
                 book.look("--worst")
                 book.look("rpc.slow")
                 book.look("shard hot")
-                self.assertGreater(float(re.search(r"longest ([\d.]+) ms", book.look("node show"))[1]), 450)
+                longest, unit = re.search(r"longest ([\d.]+) (m?s)", book.look("node show")).groups()
+                self.assertGreater(float(longest) * (1000 if unit == "s" else 1), 450)
                 book.look("node drain")
                 results.clear()
 

@@ -74,7 +74,7 @@ class Install(InRoot):
 
     def test_1_installing_starts_a_confined_node_that_waits_for_init(self):
         self.assertEqual((self.unit("Type"), self.unit("ActiveState"), self.unit("UnitFileState")), ("notify", "active", "enabled"))
-        self.assertIn("belongs to no cluster yet", self.root.run("lightcone", "cluster", "status", code=1))
+        self.assertIn("has not joined a cluster yet", self.root.run("lightcone", "cluster", "status", code=1))
         status = self.root.run("cat", f"/proc/{self.unit('MainPID')}/status")
         self.assertRegex(status, rf"(?s)Uid:\t{self.root.run('id', '-u', 'lightcone').strip()}\t.*CapBnd:\t0+\nCapAmb.*Seccomp:\t2")
         self.assertEqual(self.root.run("stat", "--format=%U %a", "/var/lib/lightcone"), "lightcone 700\n")

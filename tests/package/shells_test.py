@@ -130,7 +130,7 @@ class Man(InFolder):
             page = self.page(f"lightcone-{noun}")
             self.assertNotRegex(page + overview, "troff:|warning:")
             for command in commands_of(noun):
-                own, _, rest = help_of(command).partition("\nOptions of every command\n")
+                own, _, rest = help_of(command).partition("\nGlobal options\n")
                 shared, _, examples = rest.partition("\nExamples\n")
                 for paragraph in re.split(r"\n\n(?:usage: |Options\n)?", own.partition(" - ")[2]):
                     self.assertIn(" ".join(paragraph.split()), " ".join(page.split()), command)

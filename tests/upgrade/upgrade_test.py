@@ -500,7 +500,7 @@ class UpgradeTest(RollingCase):
             with contextlib.nullcontext(old.addresses) if FORMER[9].is_real else ignoring_ttl(old.nodes[0]) as address:
                 done = cli(*"keyspace alter some --ttl 1h --retention 1d".split(), address=address, check=False)
             self.assertEqual(done.returncode, 1)
-            self.assertIn("former release", done.stderr)
+            self.assertIn("older release", done.stderr)
 
     def test_a_replace_swaps_keyspaces_below_version_11(self):
         with begin([FORMER[10].daemon()]) as cluster:

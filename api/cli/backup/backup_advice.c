@@ -23,8 +23,8 @@ static void warn_of_break(struct cli *cli, const struct backup_manifest *previou
     const bool same_keyspace = backup_shares_log(previous, backup);
     if (same_keyspace && (reach == previous->timestamp || reach >= backup->timestamp)) { return; }
     cli_warn(cli, "warning: %s before backup %s; --until %s restores the state before that",
-             same_keyspace ? "the log broke off, perhaps at an unsafe recovery,"
-                           : "the keyspace was swapped or created again",
+             same_keyspace ? "the log was interrupted, possibly by an unsafe recovery,"
+                           : "the keyspace was swapped or recreated",
              backup->id, text_format_timestamp(reach, time));
 }
 

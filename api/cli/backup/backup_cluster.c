@@ -26,7 +26,7 @@ static enum status read_file(struct backup_store *store, const char *folder, jso
         st = backup_json_decode(&store->key, path.file, buf_slice(&text), &cluster, err);
     }
     if (st == STATUS_OK && strcmp(backup_json_text(cluster, "id"), folder) != 0) {
-        st = err_set(err, STATUS_CORRUPT, "its file belongs in another folder");
+        st = err_set(err, STATUS_CORRUPT, "its file is in the wrong directory");
     }
     size_t place = 0;
     while (backup_json_number(json_array_get(list, place), "timestamp") >

@@ -105,7 +105,7 @@ static enum status list_keyspaces(struct saving *self) {
     }
     backup_call_free(list);
     if (json_array_size(self->keyspaces) > 0) { return STATUS_OK; }
-    return err_set(&self->err, STATUS_NOT_FOUND, "the cluster has no keyspace");
+    return err_set(&self->err, STATUS_NOT_FOUND, "the cluster has no keyspaces");
 }
 
 static enum status read_catalog(struct saving *self) {
@@ -166,7 +166,7 @@ static enum status resume(struct saving *self) {
     json_decref(list);
     const enum status st = pin_from(self, 0);
     if (st != STATUS_SNAPSHOT_TOO_OLD && st != STATUS_NOT_FOUND) { return st; }
-    cli_warn(self->cli, "backup %s starts again: %s", backup_json_text(self->cluster, "id"),
+    cli_warn(self->cli, "restarting backup %s: %s", backup_json_text(self->cluster, "id"),
              self->err.message);
     give_up(self);
     return STATUS_OK;

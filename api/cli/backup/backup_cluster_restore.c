@@ -55,7 +55,7 @@ static enum status choose(struct restoring *self, uint64_t at) {
     }
     return any ? backup_origin_ambiguous(&self->err)
                : err_set(&self->err, STATUS_NOT_FOUND,
-                         "there is no such finished backup from `backup create --all`");
+                         "no matching finished backup from `backup create --all`");
 }
 
 // With --until, later backups count too: a keyspace may have been created or swapped since, or
@@ -109,7 +109,7 @@ static enum status check_no_replace(struct restoring *self) {
     if (st == STATUS_OK && self->replaced > 0 && self->members[self->replaced] != NULL) {
         return err_set(
             &self->err, STATUS_FAILED_PRECONDITION,
-            "a restore with --replace stopped at keyspace %s: give --replace to resume it",
+            "a restore with --replace stopped at keyspace %s: use --replace to resume it",
             self->members[self->replaced]->keyspace);
     }
     self->replaced = 0;
@@ -122,10 +122,11 @@ static enum status check_no_replace(struct restoring *self) {
             st = backup_staging_find(&target, name, &staging, &self->err);
         }
         if (st == STATUS_OK && staging.id != 0) {
-            st = err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                         "a replace of keyspace %s is unfinished: if it was part of --all, "
-                         "give --replace to resume it; otherwise finish or abort it first",
-                         name);
+            st = err_set(
+                &self->err, STATUS_FAILED_PRECONDITION,
+                "a replace of keyspace %s is unfinished: if it was part of --all, use --replace to "
+                "resume it; otherwise finish or abort it first",
+                name);
         }
     }
     return st;
@@ -137,12 +138,12 @@ static enum status check_target(struct restoring *self) {
     if (args_flag(args, "tokens") &&
         !backup_has_version(&self->session, CLUSTER_VERSION_TOKEN_RESTORE)) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "--tokens needs cluster version 11: run `lightcone cluster upgrade`");
+                       "--tokens requires cluster version 11: run `lightcone cluster upgrade`");
     }
     for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
         if (is_in_the_way(self, it->keyspace)) {
             return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                           "keyspace %s exists: give --resume to skip it, or --replace",
+                           "keyspace %s exists: use --resume to skip it, or --replace",
                            it->keyspace);
         }
     }
@@ -166,7 +167,7 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
     const struct backup_manifest *backup = self->members[index];
     const bool replaced = index < self->replaced;
     if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace))) {
-        cli_warn(cli, "keyspace %s %s, and is left as it is", backup->keyspace,
+        cli_warn(cli, "keyspace %s %s; skipping it", backup->keyspace,
                  replaced ? "was already restored" : "exists");
         (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
                                     json_string(backup->keyspace));
@@ -221,7 +222,7 @@ static enum status restore_tokens(struct restoring *self) {
     for (size_t i = 0; i < json_array_size(skipped); i++) {
         const json_t *it = json_array_get(skipped, i);
         cli_warn(self->cli,
-                 "warning: token %" PRIu64 " of %s is skipped: this cluster has used its id",
+                 "warning: skipping token %" PRIu64 " of %s: this cluster has already used its id",
                  backup_json_number(it, "id"), backup_json_text(it, "user"));
     }
     return st;

@@ -40,7 +40,8 @@ static enum status pin(const struct creating *self, struct backup_manifest *back
 static void release(const struct creating *self, const struct backup_manifest *backup) {
     struct err why;
     if (retain_release(self->order->session, backup->pin, &why) != STATUS_OK) {
-        cli_warn(self->cli, "its pin stays for a day (`pin list`): %s", why.message);
+        cli_warn(self->cli, "the backup's pin remains for up to a day (see `pin list`): %s",
+                 why.message);
     }
 }
 
@@ -77,9 +78,9 @@ static enum status choose_parent(struct creating *self) {
     const uint32_t length = parent != NULL ? backup_chain_length(self->order->shelf, parent) : 0;
     if (length == 0 || length >= BACKUP_CHAIN_MAX) {
         cli_warn(self->cli, "this is a full backup: %s",
-                 parent == NULL ? "there is none before it"
-                 : length == 0  ? "the one before it lacks a parent"
-                                : "the chain before it is full");
+                 parent == NULL ? "there is no previous backup"
+                 : length == 0  ? "a parent of the previous backup is missing"
+                                : "the incremental chain has reached its maximum length");
         return STATUS_OK;
     }
     memcpy(self->backup->parent, parent->id, sizeof(parent->id));
@@ -120,7 +121,7 @@ static enum status resume(struct creating *self) {
     backup_manifest_deinit(st == STATUS_OK ? self->backup : &backup);
     if (st == STATUS_OK) { *self->backup = backup; }
     if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
-    cli_warn(self->cli, "backup %s begins anew: the cluster no longer has its timestamp",
+    cli_warn(self->cli, "restarting backup %s: the cluster no longer retains data at its timestamp",
              found->id);
     st = retain_release(self->order->session, found->pin, self->err);
     return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
@@ -323,11 +324,11 @@ void backup_create_print(struct cli *cli, const struct backup_manifest *backup) 
     char texts[2][TEXT_SIZE];
     (void)fprintf(cli->out, "backup %s: %" PRIu64 " rows at %s, %s written%s%s\n", backup->id,
                   backup->state.rows, text_format_timestamp(backup->timestamp, texts[0]),
-                  text_format_size(backup_manifest_size(backup), texts[1]),
+                  units_format_size(backup_manifest_size(backup), texts[1]),
                   backup->parent[0] != '\0' ? " on top of " : "", backup->parent);
 }
 
 const char *backup_create_hint(enum status failure) {
-    return failure == STATUS_CORRUPT ? "take a full backup: leave --since and --resume out"
+    return failure == STATUS_CORRUPT ? "take a full backup: omit --since and --resume"
                                      : "run it again with --resume";
 }

@@ -53,7 +53,8 @@ static enum status amend_page(const struct session *session, struct backup_effec
     const bool locked = response->locked > 0;
     effects->amended += response->amended;
     backup_call_free(response);
-    return locked ? err_set(err, STATUS_ABORTED_RETRY, "a prepared transaction holds an effect")
+    return locked ? err_set(err, STATUS_ABORTED_RETRY,
+                            "an outbox message is locked by a prepared transaction")
                   : STATUS_OK;
 }
 

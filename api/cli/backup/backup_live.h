@@ -12,9 +12,11 @@
 
 #define BACKUP_RATE_OPTION                                                                 \
     {                                                                                      \
-        .name = "rate", .kind = ARGS_NUMBER, .placeholder = "BYTES",                       \
-        .help = "of keys and values a second, as in 50M; 0 = no bound", .fallback = "64M", \
-        .number_max = UINT64_MAX / 2                                                       \
+        .name = "rate", .kind = ARGS_NUMBER, .placeholder = "SIZE", .unit = UNITS_BYTES,   \
+        .bare_unit = UNITS_BYTES, .number_max = UINT64_MAX,                                \
+        .help = "maximum size of keys and values to transfer per second, such as 50MB; 0 " \
+                "means unlimited",                                                         \
+        .fallback = "64MB"                                                                 \
     }
 
 // Slows its caller down to a rate. All zero but for `rate` at first.

@@ -55,7 +55,7 @@ bool backup_origin_fits(const struct backup_manifest *backup, const char *requir
 }
 
 enum status backup_origin_ambiguous(struct err *err) {
-    return err_set(
-        err, STATUS_FAILED_PRECONDITION,
-        "there are backups of several clusters, and none of this cluster matches: give --backup");
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "found backups of several clusters, but none matches this cluster: choose one "
+                   "with --backup");
 }

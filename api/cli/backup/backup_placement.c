@@ -84,7 +84,8 @@ static enum status wait_until_inside(const struct session *session,
         (void)poll(NULL, 0, POLL_MS);
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "replicas stay outside the regions: see `op why keyspace %.63s`, then --resume",
+                   "some replicas are still outside the regions: see `op why keyspace %.63s`, then "
+                   "use --resume",
                    keyspace->name);
 }
 
@@ -99,7 +100,7 @@ enum status backup_placement_apply(struct cli *cli, const struct session *sessio
     if (response == NULL) { return err->status; }
     enum status st = STATUS_OK;
     if (response->keyspace == NULL) {
-        st = err_set(err, STATUS_CORRUPT, "the node's answer names no keyspace");
+        st = err_set(err, STATUS_CORRUPT, "the node's response contains no keyspace");
     } else if (policy->regions[0] != '\0') {
         cli_note(cli, "waiting until keyspace %s is in %s", keyspace, policy->regions);
         st = wait_until_inside(session, response->keyspace, policy->regions, err);

@@ -124,7 +124,7 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     if (command_fact_decode(&record, &fact) != STATUS_OK) {
-        return err_set(self->err, STATUS_CORRUPT, "a record of the backup does not decode");
+        return err_set(self->err, STATUS_CORRUPT, "cannot decode a record in the backup");
     }
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
     if (fact.topic != 0) {
@@ -184,6 +184,6 @@ enum status backup_records_import(struct cli *cli, const struct session *session
         buf_deinit(bufs[i]);
     }
     backup_manifest_deinit(&self.target);
-    if (st == STATUS_CLOCK_AHEAD) { err_wrap(err, "correct the clocks, or give --rows-only"); }
+    if (st == STATUS_CLOCK_AHEAD) { err_wrap(err, "correct the clocks, or use --rows-only"); }
     return st;
 }

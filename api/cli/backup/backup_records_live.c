@@ -54,7 +54,8 @@ static enum status export_page(struct live *self, struct err *err) {
     backup_call_free(page);
     if (!inexact) { return STATUS_OK; }
     if (self->backup == NULL) {
-        return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "no pin has kept the outbox of that time");
+        return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
+                       "no pin has retained the outbox at that timestamp");
     }
     self->backup->records.inexact = true;
     return STATUS_OK;
@@ -132,7 +133,7 @@ static enum status show_page(struct live *self, struct err *err) {
     set_resume(self, page->resume);
     self->list += page->resume.len == 0;
     backup_call_free(page);
-    return st == STATUS_OK ? st : err_set(err, st, "an outbox message does not decode");
+    return st == STATUS_OK ? st : err_set(err, st, "cannot decode an outbox message");
 }
 
 // --- The source
@@ -145,7 +146,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     *out = (struct backup_row){0};
     while (!command_record_next(&self->unread, &record)) {
         if (self->unread.status != STATUS_OK) {
-            return err_set(err, STATUS_CORRUPT, "the cluster's records do not decode");
+            return err_set(err, STATUS_CORRUPT, "cannot decode the cluster's records");
         }
         if (self->last) { return STATUS_OK; }
         buf_reset(&self->page);

@@ -60,7 +60,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
         const struct command_record record = {.key = out->key, .value = out->value};
         struct command_fact fact;
         if (command_fact_decode(&record, &fact) != STATUS_OK) {
-            return err_set(err, STATUS_CORRUPT, "backup %s: a record does not decode", id);
+            return err_set(err, STATUS_CORRUPT, "backup %s: cannot decode a record", id);
         }
         if (fact.topic == 0 || self->current == self->newest) { break; }
     }

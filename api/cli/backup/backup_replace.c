@@ -203,8 +203,8 @@ static void warn_of_ttl(const struct run *self) {
     char texts[2][TEXT_SIZE];
     const char *old = lifetime_format_ttl(self->settings.ttl_ms, texts[0]);
     cli_warn(self->cli,
-             "warning: the keyspace's ttl changes from %s to %s, and an undo keeps that; "
-             "to revert it, run: lightcone keyspace alter %s --ttl %s",
+             "warning: the keyspace's TTL changes from %s to %s, and undoing the restore does not "
+             "change it back; to revert it, run: lightcone keyspace alter %s --ttl %s",
              old, lifetime_format_ttl(self->restore.plan.ttl_ms, texts[1]), self->order->into, old);
 }
 

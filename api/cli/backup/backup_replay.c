@@ -56,7 +56,7 @@ static enum status choose_time(const struct backup_log *log, const struct backup
                    until <= reach     ? "an in-place restore was in progress at that time"
                    : reach < log->end ? "the log has a gap"
                    : log->count > 0   ? "the log ends before that time"
-                                      : "there is no log, which `backup follow` writes",
+                                      : "there is no change log (see `backup follow`)",
                    text_format_timestamp(*out, time));
 }
 

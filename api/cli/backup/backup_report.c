@@ -49,7 +49,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
 static void print_in_place(struct cli *cli, const struct backup_report *report) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "rows changed: %" PRIu64 "; unavailable for %s\n", report->rows_changed,
-                  text_format_duration(report->fenced_us * 1000, text));
+                  units_format_duration(report->fenced_us * 1000, text));
     (void)fprintf(cli->out, "to undo this restore, use --from live --at %s\n",
                   text_format_timestamp(report->previous, text));
     if (report->dead_letters > 0) {
@@ -71,11 +71,11 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
 static void print_text(struct cli *cli, const struct backup_restore *order,
                        const struct backup_plan *plan, const struct backup_report *report) {
     char text[TEXT_SIZE];
-    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " rows, as %s had them at %s\n", order->into,
-                  plan->rows, order->of != NULL ? order->of->keyspace : "the source",
+    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " rows, restored from %s as of %s\n",
+                  order->into, plan->rows, order->of != NULL ? order->of->keyspace : "the source",
                   text_format_timestamp(plan->timestamp, text));
     if (plan->rows_expired > 0) {
-        (void)fprintf(cli->out, "rows that have ended since: %" PRIu64 "\n", plan->rows_expired);
+        (void)fprintf(cli->out, "rows that have since expired: %" PRIu64 "\n", plan->rows_expired);
     }
     if (report->in_place) { print_in_place(cli, report); }
     backup_locks_print(&report->locks, cli->out);
@@ -112,7 +112,7 @@ void backup_report_print(struct cli *cli, const struct backup_restore *order,
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, to_json(order, plan, report));
     } else if (report->aborted) {
-        (void)fprintf(cli->out, "keyspace %s: the restore is aborted\n", order->into);
+        (void)fprintf(cli->out, "keyspace %s: restore aborted\n", order->into);
     } else {
         print_text(cli, order, plan, report);
     }

@@ -86,17 +86,18 @@ static enum status check_name(struct restoring *self) {
     const size_t size = strspn(into, "abcdefghijklmnopqrstuvwxyz0123456789_-");
     if (size == 0 || size >= BACKUP_NAME_SIZE || into[size] != '\0') {
         return err_set(&self->err, STATUS_INVALID_ARGUMENT,
-                       "--into: a name has 1 to 63 small letters, digits, '_' and '-'");
+                       "--into: a name must be 1 to 63 lowercase letters, digits, '_' or '-'");
     }
     if (self->session.cluster_version < CLUSTER_VERSION_8) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "this needs version 8 of the cluster: run `lightcone cluster upgrade`");
+                       "this requires cluster version 8: run `lightcone cluster upgrade`");
     }
     if (self->session.cluster_version < CLUSTER_VERSION_10 &&
         backup_manifest_has_ends(self->order->of)) {
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "the backup has keys that end, which needs version 10 of the cluster: run "
-                       "`lightcone cluster upgrade`");
+        return err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "the backup contains expiring keys, which require cluster version 10: run `lightcone "
+            "cluster upgrade`");
     }
     return STATUS_OK;
 }
@@ -116,7 +117,7 @@ static enum status find_target(struct restoring *self) {
     if (st != STATUS_OK || self->target.keyspace == 0) { return st; }
     if (!order->replace) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "keyspace %s exists: choose another name, or give --replace", order->into);
+                       "keyspace %s exists: choose another name, or use --replace", order->into);
     }
     st = backup_describe(&self->target, &self->replaced, &self->err);
     if (st == STATUS_OK) { st = backup_origin_ask(&self->target, cluster_id, &self->err); }
@@ -127,16 +128,17 @@ static enum status find_target(struct restoring *self) {
     const char *saved = regions_of(order->of);
     if (self->foreign && !order->ignore_policy && strcmp(saved, "any") != 0 &&
         strcmp(saved, regions_of(&self->replaced)) != 0) {
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "the source has --regions %.60s, and the target %.60s: "
-                       "alter the target, or give --ignore-policy",
-                       saved, regions_of(&self->replaced));
+        return err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "the source has --regions %.60s, and the target %.60s: alter the target, or use "
+            "--ignore-policy",
+            saved, regions_of(&self->replaced));
     }
     if (!self->in_place && !order->swap) {
         cli_warn(
             self->cli,
             "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
-            "locks stay behind, and commits in flight may be lost");
+            "locks are not carried over, and commits in flight may be lost");
     }
     return STATUS_OK;
 }
@@ -150,7 +152,7 @@ static enum status open_keyspace(struct restoring *self) {
     if (st != STATUS_OK) { return st; }
     if (existed && !self->order->resume) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "this restore has begun before: give --resume, or delete keyspace %s",
+                       "this restore was already started: use --resume, or delete keyspace %s",
                        self->name);
     }
     if (self->in_place) { lc_set_restore(self->session.client, self->session.keyspace, 0); }
@@ -216,7 +218,8 @@ static enum status pass_what_is_there(struct restoring *self) {
     bool equal = false;
     const enum status st = compare(self, &equal);
     if (self->written.rows > self->ended) {
-        cli_warn(self->cli, "%" PRIu64 " rows are there already", self->written.rows - self->ended);
+        cli_warn(self->cli, "%" PRIu64 " rows were already restored",
+                 self->written.rows - self->ended);
     }
     return st;
 }
@@ -272,8 +275,8 @@ static enum status read_back(struct restoring *self) {
         equal = backup_digests_equal(&found, &self->written);
     }
     if (st != STATUS_OK || equal) { return st; }
-    return err_set(&self->err, STATUS_CORRUPT, "keyspace %s has other rows than were restored",
-                   self->name);
+    return err_set(&self->err, STATUS_CORRUPT,
+                   "keyspace %s: its rows differ from those that were restored", self->name);
 }
 
 // --- The end

@@ -52,10 +52,11 @@ static enum status check_existed(const struct session *source, struct backup_man
     bool empty = false;
     const enum status st = is_empty(source, moment, &empty, err);
     if (st != STATUS_OK || !empty || was_written(source, moment->timestamp)) { return st; }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "keyspace %s had no rows at %s, and may not have existed: "
-                   "choose a later time, or give --allow-empty",
-                   moment->keyspace, text_format_timestamp(moment->timestamp, text));
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "keyspace %s had no rows at %s, and may not have existed: choose a later time, or use "
+        "--allow-empty",
+        moment->keyspace, text_format_timestamp(moment->timestamp, text));
 }
 
 // A read of the future would wait for it. This machine's clock may be a little ahead.

@@ -81,10 +81,11 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
     enum status st = STATUS_OK;
     if (other != NULL && order->relative) {
-        st = err_set(err, STATUS_ALREADY_EXISTS,
-                     "the unfinished restore has another time, source or options: "
-                     "give the original ones, or delete keyspace %.63s to start again",
-                     other);
+        st = err_set(
+            err, STATUS_ALREADY_EXISTS,
+            "the unfinished restore has a different time, source or options: use the original "
+            "ones, or delete keyspace %.63s to start again",
+            other);
     } else if (other != NULL) {
         cli_warn(cli, "warning: starting a new restore; keyspace %s remains from a different one",
                  other);
@@ -187,10 +188,11 @@ enum status backup_resume_count(const struct session *session, const struct back
     if (has_time(all, &newest.plan)) {
         *out = count;
     } else if (st == STATUS_OK && all->is_newest && all->members[count] != NULL) {
-        st = err_set(err, STATUS_ALREADY_EXISTS,
-                     "the unfinished restore is to %s, not to the newest backup: "
-                     "give that time, or omit --resume",
-                     text_format_timestamp(newest.plan.timestamp, text));
+        st = err_set(
+            err, STATUS_ALREADY_EXISTS,
+            "the unfinished restore is to %s, not to the newest backup: specify that time, or "
+            "omit --resume",
+            text_format_timestamp(newest.plan.timestamp, text));
     }
     return st;
 }

@@ -160,10 +160,11 @@ enum status backup_staging_check_policy(const struct session *staging, const jso
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && st == STATUS_OK; i++) {
         const char *has = backup_json_text(json_object_get(present, "policy"), fields[i]);
         if (strcmp(has, backup_json_text(wanted, fields[i])) == 0) { continue; }
-        st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "the staging keyspace has the policy --%s %.50s instead of %.50s: alter it, "
-                     "or give --ignore-policy",
-                     fields[i], has, backup_json_text(wanted, fields[i]));
+        st = err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "the staging keyspace has the policy --%s %.50s instead of %.50s: alter it, or use "
+            "--ignore-policy",
+            fields[i], has, backup_json_text(wanted, fields[i]));
     }
     json_decref(present);
     return st;

@@ -78,6 +78,40 @@ enum status args_parse_number(const char *text, uint64_t *out) {
     return STATUS_OK;
 }
 
+static enum status parse_quantity(const struct args_option *option, const char *text, uint64_t *out,
+                                  struct err *err) {
+    const struct units_range range = {option->unit, option->number_min, option->number_max,
+                                      .needs_unit = true};
+    const struct units_range lenient = {UNITS_US, 1000, UINT64_MAX, .needs_unit = true};
+    char with_unit[UNITS_TEXT_SIZE];
+    uint64_t bare = 0;
+    if (option->bare_unit != UNITS_NONE && args_parse_number(text, &bare) == STATUS_OK) {
+        text = units_format(bare, option->bare_unit, with_unit);
+    }
+    if (option->node_checks_range && units_parse(text, lenient, out, NULL) == STATUS_OK) {
+        return STATUS_OK;
+    }
+    const enum status st = units_parse(text, range, out, err);
+    if (st == STATUS_OK || option->word == NULL || err == NULL) { return st; }
+    return err_set(err, st, "%s, or %s", err->message, option->word);
+}
+
+enum status args_parse_value(const struct args_option *option, const char *text, uint64_t *out,
+                             struct err *err) {
+    if (option->word != NULL && strcmp(text, option->word) == 0) {
+        *out = 0;
+        return STATUS_OK;
+    }
+    if (option->unit != UNITS_NONE) { return parse_quantity(option, text, out, err); }
+    if (args_parse_number(text, out) == STATUS_OK && *out >= option->number_min &&
+        *out <= option->number_max) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.40s\" is not a number from %llu to %llu",
+                   text, (unsigned long long)option->number_min,
+                   (unsigned long long)option->number_max);
+}
+
 bool args_is_choice(const char *choices, const char *word) {
     size_t size = strlen(word);
     for (const char *at = choices; at != NULL; at = strchr(at, '|')) {
@@ -91,18 +125,13 @@ static enum status check(const struct args_option *option, const char *text, str
     switch (option->kind) {
     case ARGS_NUMBER: {
         uint64_t number = 0;
-        if (args_parse_number(text, &number) != STATUS_OK || number < option->number_min ||
-            number > option->number_max) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "--%s: \"%.40s\" is no number from %llu to %llu", option->name, text,
-                           (unsigned long long)option->number_min,
-                           (unsigned long long)option->number_max);
-        }
-        return STATUS_OK;
+        const enum status st = args_parse_value(option, text, &number, err);
+        if (st != STATUS_OK) { err_wrap(err, "--%s", option->name); }
+        return st;
     }
     case ARGS_CHOICE:
         if (!args_is_choice(option->choices, text)) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "--%s: \"%.40s\" is none of %s",
+            return err_set(err, STATUS_INVALID_ARGUMENT, "--%s: \"%.40s\" is not one of %s",
                            option->name, text, option->choices);
         }
         return STATUS_OK;
@@ -153,7 +182,7 @@ static const struct args_option *option_named(const struct args *self, const cha
         }
     }
     (void)err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: no such option%s%s", word, suggest.text,
-                  self->takes_data ? " (as a key or value it goes behind --)" : "");
+                  self->takes_data ? " (to use it as a key or value, put it after --)" : "");
     return NULL;
 }
 
@@ -167,7 +196,7 @@ static enum status take_option(struct args *self, int count, char **words, int *
     const bool is_flag = option->kind == ARGS_FLAG;
     if (is_flag ? equals != NULL : equals == NULL && *at + 1 == count) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: %s", word,
-                       is_flag ? "takes no value" : "wants a value");
+                       is_flag ? "takes no value" : "requires a value");
     }
     const char *text = "";
     if (!is_flag) { text = equals != NULL ? equals + 1 : words[++*at]; }
@@ -224,7 +253,7 @@ uint64_t args_number(const struct args *self, const char *name) {
     const char *text = last_value(self, name, ARGS_NUMBER);
     uint64_t number = 0;
     if (text != NULL) {
-        enum status st = args_parse_number(text, &number);
+        enum status st = args_parse_value(find(self, name), text, &number, NULL);
         ASSERT(st == STATUS_OK);
     }
     return number;

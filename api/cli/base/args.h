@@ -8,6 +8,7 @@
 #pragma once
 
 #include "dataplane/base/err.h"
+#include "dataplane/base/units.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -31,7 +32,16 @@ struct args_option {
     const char *choices;   // "table|json"
     uint64_t number_min;
     uint64_t number_max;
+    // A NUMBER that is a duration or a size:
+    enum units_unit unit;       // of the range and of args_number
+    enum units_unit bare_unit;  // of a number typed without a unit; UNITS_NONE rejects it
+    const char *word;           // also accepted, and read as 0: "never"
+    bool node_checks_range;     // with UNITS_US: any value from 1ms passes; errors show the range
 };
+
+#define ARGS_SECOND_US UINT64_C(1000000)
+#define ARGS_HOUR_US   (3600 * ARGS_SECOND_US)
+#define ARGS_DAY_US    (24 * ARGS_HOUR_US)
 
 struct args_table {
     const struct args_option *options;
@@ -78,6 +88,9 @@ const char *args_list(const struct args *self, const char *name, size_t i);
 // The i-th operand, NULL beyond the last.
 const char *args_operand(const struct args *self, size_t i);
 
+// Parses the value of a NUMBER option. The error does not include the option's name.
+NODISCARD enum status args_parse_value(const struct args_option *option, const char *text,
+                                       uint64_t *out, struct err *err);
 // A number with an optional k, M or G (powers of 1000) behind it.
 NODISCARD enum status args_parse_number(const char *text, uint64_t *out);
 // True when `word` is one of "a|b|c".

@@ -64,19 +64,16 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
         text_add_string(&text, ": ");
     }
     text_escape(&text, slice_from_string(message), TEXT_BLOCK);
-    char limit[24];
-    (void)snprintf(limit, sizeof(limit), "%" PRIu64, error->limit);
-    if (error->limit != 0 && strstr(message, limit) == NULL) {
-        text_addf(&text, " (limit %s)", limit);
-    }
+    if (error->limit != 0) { text_addf(&text, " (limit %" PRIu64 ")", error->limit); }
     text_add_string(&text, "\n");
     if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
     if (cli->quorum_lost &&
         (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
          error->status == STATUS_UNKNOWN_OUTCOME)) {
-        text_add_string(&text,
-                        "  note: the node reaches no quorum. If the others are permanently lost: "
-                        "lightcone help cluster unsafe-recover\n");
+        text_add_string(
+            &text,
+            "  note: the node cannot reach a quorum. If the other nodes are permanently lost, see: "
+            "lightcone help cluster unsafe-recover\n");
     }
     (void)fwrite(text.data, 1, text.size, cli->err);
     buf_deinit(&text);
@@ -105,7 +102,7 @@ static const char *hint_of(const struct cli_error *error) {
                "lightcone whoami";
     }
     if (error->status == STATUS_PERMISSION_DENIED) {
-        return "lightcone whoami shows your grants; an admin gives one by lightcone grant add";
+        return "lightcone whoami shows your grants; an admin can add one with lightcone grant add";
     }
     return error->hint;
 }

@@ -63,7 +63,7 @@ enum status json_text_check(struct slice text, struct err *err) {
     json_error_t error;
     json_t *value = json_loadb((const char *)text.data, text.size, FLAGS, &error);
     if (value == NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON: %s (column %d)", error.text,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "invalid JSON: %s (column %d)", error.text,
                        error.column);
     }
     json_decref(value);

@@ -3,10 +3,9 @@
 // it from a Unix time, and tells the units of those apart.
 #include "api/cli/base/moment.h"
 
-#include "api/cli/base/text.h"
+#include "dataplane/base/units.h"
 #include "dataplane/hlc/hlc.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -46,17 +45,9 @@ static uint64_t from_unix(const char *text) {
 
 // "1h30m" before now.
 static uint64_t from_age(const char *text, uint64_t now_us) {
-    do {
-        char part[TEXT_SIZE];
-        uint64_t us = 0;
-        size_t size = strspn(text, DIGITS);
-        size += strcspn(text + size, DIGITS);
-        (void)snprintf(part, sizeof(part), "%.*s", (int)size, text);
-        if (text_parse_duration(part, &us) != STATUS_OK || us >= now_us) { return 0; }
-        now_us -= us;
-        text += size;
-    } while (*text != '\0');
-    return now_us;
+    const struct units_range range = {.unit = UNITS_US, .max = now_us, .needs_unit = true};
+    uint64_t us = 0;
+    return units_parse(text, range, &us, NULL) == STATUS_OK ? now_us - us : 0;
 }
 
 static uint64_t from_calendar(const char *text, const char **why) {
@@ -70,7 +61,7 @@ static uint64_t from_calendar(const char *text, const char **why) {
     if (at == NULL) { return 0; }
     const uint64_t fraction = take_fraction(&at);
     at += strspn(at, " ");
-    *why = "it needs a time of day and a zone, as in 2026-11-20T12:00:00Z or "
+    *why = "expected a time of day and a time zone, such as 2026-11-20T12:00:00Z or "
            "2026-11-20T13:00:00+01:00";
     if (strcasecmp(at, "z") != 0 && strcmp(at, "UTC") != 0) {
         at = strptime(at, "%z", &zone);
@@ -78,7 +69,7 @@ static uint64_t from_calendar(const char *text, const char **why) {
     }
     const int day = given.tm_mday;
     const time_t seconds = timegm(&given) - zone.tm_gmtoff;
-    *why = "there is no such day between 1970 and 2096";
+    *why = "expected a valid date between 1970 and 2096";
     return given.tm_mday == day && seconds > 0 && (uint64_t)seconds < UNTIL_S
                ? (uint64_t)seconds * SECOND_US + fraction
                : 0;
@@ -86,7 +77,8 @@ static uint64_t from_calendar(const char *text, const char **why) {
 
 enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struct err *err) {
     const char *why =
-        "write 2026-11-20T13:00:00+01:00, a Unix time as 1795176000s, or an age as -5m";
+        "expected a time such as 2026-11-20T13:00:00+01:00, a Unix time such as 1795176000s, or a "
+        "relative time such as -5m";
     struct hlc_ts own = HLC_ZERO;
     // 0 and 1 name the beginning of all history.
     if (hlc_parse(slice_from_string(text), &own) == STATUS_OK &&
@@ -103,7 +95,8 @@ enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struc
         us = from_unix(text[0] == '@' ? text + 1 : text);
     }
     if (us == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is no timestamp: %s", text, why);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is not a valid timestamp: %s", text,
+                       why);
     }
     *out = hlc_from_wall(us).v;
     return STATUS_OK;

@@ -41,7 +41,7 @@ void progress_show(struct progress *self, uint64_t count, uint32_t permille) {
     uint64_t elapsed_ms = (now - self->begin_ns) / 1000000;
     (void)fputs("\r\033[K", cli->err);
     if (permille > 0) { bar(cli->err, permille > 1000 ? 1000 : permille); }
-    (void)fprintf(cli->err, "%s %s, %s a second", text_format_count(count, text), self->unit,
+    (void)fprintf(cli->err, "%s %s, %s per second", text_format_count(count, text), self->unit,
                   text_format_count(elapsed_ms == 0 ? 0 : count * 1000 / elapsed_ms, rate));
     (void)fflush(cli->err);
 }

@@ -22,7 +22,9 @@
 static_assert((int)TEXT_SIZE >= (int)HLC_TEXT_SIZE, "a timestamp fits");
 
 void text_add(struct buf *out, struct slice more) {
-    if (buf_append(out, more) != STATUS_OK) { FATAL("out of memory: %zu bytes wanted", more.size); }
+    if (buf_append(out, more) != STATUS_OK) {
+        FATAL("out of memory: cannot allocate %zu bytes", more.size);
+    }
 }
 
 void text_add_string(struct buf *out, const char *text) {
@@ -177,9 +179,11 @@ enum status text_unescape(struct buf *out, const char *text, struct err *err) {
         const char *at = text++;
         int byte = read_escape(&text);
         if (byte < 0) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "\"%.4s\" is no escape; write \\\\ for a backslash, \\xNN for a byte",
-                           at);
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "\"%.4s\" is not a valid escape sequence; use \\\\ for a backslash, \\xNN "
+                "for a byte",
+                at);
         }
         const uint8_t single = (uint8_t)byte;
         text_add(out, slice_make(&single, 1));
@@ -271,54 +275,14 @@ char *text_format_count(uint64_t v, char out[TEXT_SIZE]) {
     return out;
 }
 
-char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]) {
-    if (ns < 1000) {
-        (void)snprintf(out, TEXT_SIZE, "%" PRIu64 " ns", ns);
-    } else if (ns < 1000000) {
-        (void)snprintf(out, TEXT_SIZE, "%.1f us", (double)ns / 1e3);
-    } else if (ns < 1000000000) {
-        (void)snprintf(out, TEXT_SIZE, "%.2f ms", (double)ns / 1e6);
-    } else if (ns < UINT64_C(60000000000)) {
-        (void)snprintf(out, TEXT_SIZE, "%.2f s", (double)ns / 1e9);
-    } else {
-        uint64_t seconds = ns / 1000000000;
-        (void)snprintf(out, TEXT_SIZE, "%" PRIu64 " min %02" PRIu64 " s", seconds / 60,
-                       seconds % 60);
-    }
+char *text_format_offset(int64_t us, char out[TEXT_SIZE]) {
+    out[0] = us < 0 ? '-' : '+';
+    (void)units_format_duration((us < 0 ? -(uint64_t)us : (uint64_t)us) * 1000, out + 1);
     return out;
 }
 
-char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
-    size_t i = 0;
-    while (ms % units[i].ms != 0) {
-        i++;
-    }
-    if (ms == 0) {
-        (void)snprintf(out, TEXT_SIZE, "forever");
-    } else {
-        (void)snprintf(out, TEXT_SIZE, "%" PRIu64 "%s", ms / units[i].ms, units[i].name);
-    }
-    return out;
-}
-
-char *text_format_size(uint64_t size, char out[TEXT_SIZE]) {
-    static const char *const units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    if (size < 1024) {
-        (void)snprintf(out, TEXT_SIZE, "%" PRIu64 " B", size);
-        return out;
-    }
-    double scaled = (double)size / 1024;
-    size_t unit = 0;
-    while (scaled >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0])) {
-        scaled /= 1024;
-        unit++;
-    }
-    (void)snprintf(out, TEXT_SIZE, "%.1f %s", scaled, units[unit]);
-    return out;
+const char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
+    return ms == 0 ? "forever" : units_format(ms, UNITS_MS, out);
 }
 
 char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]) {
@@ -332,27 +296,6 @@ char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]) {
 }
 
 // --- Numbers that are typed
-
-enum status text_parse_duration(const char *text, uint64_t *out_us) {
-    static const struct {
-        const char *name;
-        uint64_t us;
-    } units[] = {{"us", 1},
-                 {"ms", 1000},
-                 {"s", 1000000},
-                 {"m", UINT64_C(60000000)},
-                 {"h", UINT64_C(3600000000)},
-                 {"d", UINT64_C(86400000000)}};
-    char *end = NULL;
-    if (text[0] < '0' || text[0] > '9') { return STATUS_INVALID_ARGUMENT; }
-    unsigned long long number = strtoull(text, &end, 10);
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (strcmp(end, units[i].name) != 0) { continue; }
-        return __builtin_mul_overflow(number, units[i].us, out_us) ? STATUS_INVALID_ARGUMENT
-                                                                   : STATUS_OK;
-    }
-    return STATUS_INVALID_ARGUMENT;
-}
 
 enum status text_parse_i64(const char *text, int64_t *out) {
     char *end = NULL;

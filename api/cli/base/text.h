@@ -9,6 +9,7 @@
 
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
+#include "dataplane/base/units.h"
 #include "dataplane/base/utf8.h"
 
 enum {
@@ -53,16 +54,12 @@ NODISCARD enum status text_unhex(struct buf *out, const char *text);
 
 // "12 345 678": groups of three, for tables.
 char *text_format_count(uint64_t v, char out[TEXT_SIZE]);
-// "950 ns", "12.3 us", "4.56 ms", "1.20 s", "2 min 05 s".
-char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]);
-// "4h", "90s" as text_parse_duration reads them; "forever" for 0.
-char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]);
-// "512 B", "3.4 MiB".
-char *text_format_size(uint64_t size, char out[TEXT_SIZE]);
+// A signed duration: "+4.56 ms", "-2 min 05 s".
+char *text_format_offset(int64_t us, char out[TEXT_SIZE]);
+// "4h", "90s" as units_parse reads them; "forever" for 0.
+const char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]);
 // An HLC timestamp, "-" for 0.
 char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]);
 
-// "500ms", "2s", "5m", "1h", "7d", "250us": a whole number and its unit. INVALID_ARGUMENT.
-NODISCARD enum status text_parse_duration(const char *text, uint64_t *out_us);
 // A whole number with a sign or without. INVALID_ARGUMENT.
 NODISCARD enum status text_parse_i64(const char *text, int64_t *out);

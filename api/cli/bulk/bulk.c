@@ -82,12 +82,13 @@ enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipe
     pipeline_destroy(pipeline);
     if (ok) { return CLI_OK; }
     char message[ERR_MESSAGE_SIZE + 64];
-    if (failure.tag != 0) { err_wrap(&failure.err, "row of line %" PRIu64, failure.tag); }
-    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows are done",
+    if (failure.tag != 0) { err_wrap(&failure.err, "row on line %" PRIu64, failure.tag); }
+    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows were committed",
                    failure.err.message, out->rows);
     const enum cli_exit exit = cli_fail(
-        cli, &(struct cli_error){failure.err.status, .message = message,
-                                 .hint = "run it again: rows that are done already do no harm"});
+        cli, &(struct cli_error){
+                 failure.err.status, .message = message,
+                 .hint = "run it again: it is safe to repeat rows that were already committed"});
     return failure.outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
 }
 
@@ -118,6 +119,8 @@ enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const 
     const enum cli_exit closed = bulk_close(cli, self.pipeline, &stats);
     *out_count = stats.rows;
     if (closed != CLI_OK) { return closed; }
-    if (exit != CLI_OK) { cli_warn(cli, "%" PRIu64 " keys were deleted before that", stats.rows); }
+    if (exit != CLI_OK) {
+        cli_warn(cli, "%" PRIu64 " keys were deleted before the error", stats.rows);
+    }
     return exit;
 }

@@ -27,15 +27,15 @@ static const char DEV_DEFAULT_REGIONS[] = "eu-central,us-east,ap-southeast";
 static enum status absolute(const char *path, char out[DEV_PATH_SIZE], struct err *err) {
     char here[DEV_PATH_SIZE] = "";
     if (path[0] != '/' && getcwd(here, sizeof(here)) == NULL) {
-        return err_set(err, STATUS_IO, "the current directory: %s", strerror(errno));
+        return err_set(err, STATUS_IO, "cannot get the current directory: %s", strerror(errno));
     }
     int size = snprintf(out, DEV_PATH_SIZE, "%s%s%s", here, path[0] == '/' ? "" : "/", path);
     // The path stands in node.yaml between double quotes.
     if (size < 0 || size >= DEV_PATH_SIZE || strpbrk(out, "\"\\\n\t") != NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "--dir: at most %d bytes, without quotes, backslashes and control "
-                       "characters",
-                       DEV_PATH_SIZE - 1);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "--dir: expected at most %d bytes, with no quotes, backslashes or control characters",
+            DEV_PATH_SIZE - 1);
     }
     return STATUS_OK;
 }
@@ -48,7 +48,7 @@ enum status dev_cluster_directory(const char *given, char out[DEV_PATH_SIZE], st
     bool has_state = state != NULL && state[0] == '/';
     if (!has_state && (home == NULL || home[0] != '/')) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "neither XDG_STATE_HOME nor HOME is set; name a directory with --dir");
+                       "neither XDG_STATE_HOME nor HOME is set; specify a directory with --dir");
     }
     char path[DEV_PATH_SIZE];
     int size = snprintf(path, sizeof(path), "%s%s/lightcone/dev", has_state ? state : home,
@@ -150,8 +150,8 @@ enum status dev_cluster_load(struct dev_cluster *self, const char *dir, struct e
     bool ok = root != NULL && read_state(self, root);
     json_decref(root);
     if (!ok) {
-        return err_set(err, STATUS_CORRUPT, "%.150s is not the state of a development cluster",
-                       path);
+        return err_set(err, STATUS_CORRUPT,
+                       "%.150s does not contain valid development cluster state", path);
     }
     self->exists = true;
     return STATUS_OK;
@@ -231,9 +231,11 @@ static enum status region_of(const char *regions, uint32_t i, char out[DEV_REGIO
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
     if (size == 0 || size >= DEV_REGION_SIZE || strspn(at, allowed) < size) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "--regions: \"%.*s\" is no name of 1 to %d letters, digits, '_', '-', '.'",
-                       (int)(size < 80 ? size : 80), at, DEV_REGION_SIZE - 1);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "--regions: \"%.*s\" is not a valid name; expected 1 to %d letters, digits, '_', "
+            "'-' or '.'",
+            (int)(size < 80 ? size : 80), at, DEV_REGION_SIZE - 1);
     }
     (void)snprintf(out, DEV_REGION_SIZE, "%.*s", (int)size, at);
     return STATUS_OK;

@@ -53,7 +53,7 @@ enum status dev_ports_check(const struct dev_node *node, enum dev_port_use use, 
     const uint16_t port = port_of(node, use);
     const int reason = port == 0 ? 0 : try_listen(port);
     if (reason == 0) { return STATUS_OK; }
-    return err_set(err, STATUS_UNAVAILABLE, "port %u of 127.0.0.1, which node %u needs for %s%s%s",
+    return err_set(err, STATUS_UNAVAILABLE, "port %u on 127.0.0.1, which node %u needs for %s%s%s",
                    port, dev_cluster_name(node), use_names[use],
                    reason == EADDRINUSE ? ", is in use" : ": ",
                    reason == EADDRINUSE ? "" : strerror(reason));

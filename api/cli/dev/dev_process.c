@@ -239,7 +239,7 @@ static enum status start(const struct dev_spawn *spawn, int log_fd, struct dev_p
     }
     if (dev_process_of(pid, out) != STATUS_OK) {
         reap(pid);
-        return err_set(err, STATUS_IO, "%s ended at once", spawn->program);
+        return err_set(err, STATUS_IO, "%s exited immediately", spawn->program);
     }
     return STATUS_OK;
 }

@@ -32,8 +32,7 @@ const struct dev_region *dev_region_find(const char *name, struct err *err) {
                        regions[i].name);
     }
     (void)err_set(err, STATUS_INVALID_ARGUMENT,
-                  "\"%.40s\" has no known place, so its distance is unknown; choose from %.140s",
-                  name, known);
+                  "the location of region \"%.40s\" is unknown; choose from %.140s", name, known);
     return NULL;
 }
 

@@ -52,12 +52,12 @@ static enum status wait_listening(const struct dev_cluster *cluster,
     const uint16_t last = cluster->nodes[cluster->node_count - 1].relay_port;
     for (uint32_t waited = 0; waited < START_MS; waited += PAUSE_MS) {
         if (dev_process_wait(process, PAUSE_MS)) {
-            return err_set(err, STATUS_IO, "the relay has ended; see relay.log in %.180s",
+            return err_set(err, STATUS_IO, "the relay has exited; see relay.log in %.180s",
                            cluster->dir);
         }
         if (dev_ports_accepts(last)) { return STATUS_OK; }
     }
-    return err_set(err, STATUS_DEADLINE_EXCEEDED, "the relay does not listen after %d s",
+    return err_set(err, STATUS_DEADLINE_EXCEEDED, "the relay is not listening after %d s",
                    START_MS / 1000);
 }
 
@@ -79,7 +79,7 @@ enum status dev_relay_stop(const struct dev_cluster *cluster, struct err *err) {
         // It has nothing to save, and KILL also ends a process that stands still.
         (void)!dev_process_signal(&process, SIGKILL);
         if (!dev_process_wait(&process, STOP_MS)) {
-            return err_set(err, STATUS_DEADLINE_EXCEEDED, "the relay (pid %d) still runs",
+            return err_set(err, STATUS_DEADLINE_EXCEEDED, "the relay (pid %d) is still running",
                            (int)process.pid);
         }
     }

@@ -119,14 +119,15 @@ enum status dev_cluster_program(char out[DEV_FILE_SIZE], struct err *err) {
     const char *named = getenv("LIGHTCONED");
     if (named != NULL && named[0] != '\0') {
         if (!is_program(named)) {
-            return err_set(err, STATUS_NOT_FOUND, "LIGHTCONED: %.150s is no program", named);
+            return err_set(err, STATUS_NOT_FOUND, "LIGHTCONED: %.150s is not an executable", named);
         }
         (void)snprintf(out, DEV_FILE_SIZE, "%s", named);
         return STATUS_OK;
     }
     if (beside_us(out) || in_path(out)) { return STATUS_OK; }
-    return err_set(err, STATUS_NOT_FOUND,
-                   "lightconed is neither beside this program nor in PATH; set LIGHTCONED to it");
+    return err_set(
+        err, STATUS_NOT_FOUND,
+        "cannot find lightconed next to this binary or in PATH; set LIGHTCONED to its path");
 }
 
 // --- Wiping

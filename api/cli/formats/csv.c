@@ -49,15 +49,17 @@ static enum status read_field(struct input *input, struct csv_dialect *dialect, 
         if (dialect->quotes == ROWS_QUOTES_AUTO &&
             (!whole ||
              !(holds(out, before, '"') || holds(out, before, '\t') != holds(out, before, '\n')))) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "a field begins with a quote, which either wraps it, as spreadsheets do "
-                           "(--quotes csv), or belongs to its text (--quotes none)");
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "a field starts with a quote: use --quotes csv if quotes enclose fields, as in "
+                "spreadsheets, or --quotes none if they are part of the text");
         }
         if (!whole) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT,
-                "%s; a quote within quotes is written \"\", and --quotes none takes quotes as text",
-                end == 0 ? "a quote is not closed" : "text follows a closing quote");
+                "%s; write a quote inside a quoted field as \"\", or use --quotes none to treat "
+                "quotes as text",
+                end == 0 ? "unterminated quote" : "unexpected text after a closing quote");
         }
         dialect->quotes = ROWS_QUOTES_CSV;
         *at = end;
@@ -135,6 +137,6 @@ enum status csv_find_delimiter(struct input *input, struct csv_record *scratch, 
         if (rival == best) { return STATUS_OK; }
     }
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "the columns can be cut in two ways: --delimiter %s or --delimiter %s",
-                   names[best], names[rival]);
+                   "the delimiter is ambiguous: use --delimiter %s or --delimiter %s", names[best],
+                   names[rival]);
 }

@@ -17,7 +17,9 @@
 enum { CHUNK_SIZE = 256 << 10, MAGIC_SIZE = 4, QUIET_MS = 200, GZIP_WINDOW_BITS = 16 + MAX_WBITS };
 
 static uint8_t *room(struct buf *buf, size_t size) {
-    if (buf_reserve(buf, size) != STATUS_OK) { FATAL("out of memory: %zu bytes wanted", size); }
+    if (buf_reserve(buf, size) != STATUS_OK) {
+        FATAL("out of memory: cannot allocate %zu bytes", size);
+    }
     return buf->data + buf->size;
 }
 
@@ -64,7 +66,7 @@ static bool read_raw(struct input *self) {
     struct pollfd source = {.fd = fileno(self->file), .events = POLLIN};
     while (source.fd >= 0 && poll(&source, 1, self->gives_up != NULL ? QUIET_MS : -1) <= 0) {
         if (self->gives_up != NULL && self->gives_up(self->ctx)) {
-            return fail(self, STATUS_CANCELLED, "given up", "");
+            return fail(self, STATUS_CANCELLED, "canceled", "");
         }
     }
     uint8_t *to = room(&self->raw, CHUNK_SIZE);
@@ -98,7 +100,7 @@ static bool inflate_more(struct input *self) {
         self->unpacked.size += CHUNK_SIZE - z->avail_out;
         if (z->avail_out < CHUNK_SIZE) { return true; }
     } while (self->raw.size > 0 || read_raw(self));
-    return self->in_member && fail(self, STATUS_INVALID_ARGUMENT, "the gzip data is cut short", "");
+    return self->in_member && fail(self, STATUS_INVALID_ARGUMENT, "the gzip data is truncated", "");
 }
 
 static bool unpack(struct input *self) {
@@ -125,23 +127,24 @@ static bool convert(struct input *self) {
         self->text.size += CHUNK_SIZE - to_left;
         if (to_left < CHUNK_SIZE) { return true; }
         if (wrong) {
-            return fail(self, STATUS_INVALID_ARGUMENT, "holds bytes that are not ", self->encoding);
+            return fail(self, STATUS_INVALID_ARGUMENT, "contains bytes that are not valid ",
+                        self->encoding);
         }
     } while (unpack(self));
     return self->unpacked.size > 0 && fail(self, STATUS_INVALID_ARGUMENT,
-                                           "is cut short within a character of ", self->encoding);
+                                           "ends with an incomplete character in ", self->encoding);
 }
 
 // --- The first bytes
 
 static const char *foreign_kind(struct slice head) {
     static const char *const kinds[][2] = {
-        {"PK\3\4", "a zip archive or a workbook (xlsx, ods); unpack it, or save it as CSV"},
+        {"PK\3\4", "a zip archive or a workbook (xlsx, ods); extract it, or save it as CSV"},
         {"\xD0\xCF\x11\xE0", "an Excel workbook (xls); save it as CSV"},
-        {"\3757zX", "packed with xz; pipe it through xzcat"},
-        {"\x28\xB5\x2F\xFD", "packed with zstd; pipe it through zstdcat"},
-        {"\x04\x22\x4D\x18", "packed with lz4; pipe it through lz4cat"},
-        {"BZh9", "packed with bzip2; pipe it through bzcat"},
+        {"\3757zX", "compressed with xz; pipe it through xzcat"},
+        {"\x28\xB5\x2F\xFD", "compressed with zstd; pipe it through zstdcat"},
+        {"\x04\x22\x4D\x18", "compressed with lz4; pipe it through lz4cat"},
+        {"BZh9", "compressed with bzip2; pipe it through bzcat"},
         {"PAR1\x15", "Parquet; convert it to CSV or JSON"},
         {"SQLite format 3", "an SQLite database; export a table as CSV or JSON"},
     };
@@ -183,7 +186,7 @@ static bool begin(struct input *self) {
     while (self->raw.size < MAGIC_SIZE && read_raw(self)) {}
     if (slice_has_prefix(buf_slice(&self->raw), SLICE_LITERAL("\x1F\x8B"))) {
         self->gzip = mem_alloc(sizeof(*self->gzip));
-        if (inflateInit2(self->gzip, GZIP_WINDOW_BITS) != Z_OK) { FATAL("zlib cannot start"); }
+        if (inflateInit2(self->gzip, GZIP_WINDOW_BITS) != Z_OK) { FATAL("cannot initialize zlib"); }
     }
     while (self->unpacked.size < MAGIC_SIZE && unpack(self)) {}
     const char *foreign = foreign_kind(buf_slice(&self->unpacked));
@@ -192,8 +195,8 @@ static bool begin(struct input *self) {
     if (self->encoding != NULL) {
         iconv_t converter = iconv_open("UTF-8", self->encoding);
         if ((intptr_t)converter == -1) {
-            return fail(self, STATUS_INVALID_ARGUMENT, "`iconv -l` lists no encoding ",
-                        self->encoding);
+            return fail(self, STATUS_INVALID_ARGUMENT,
+                        "unknown encoding (see `iconv -l`): ", self->encoding);
         }
         self->converter = converter;
     }
@@ -252,6 +255,6 @@ static ssize_t read_rest(void *ctx, char *out, size_t size) {
 
 FILE *input_rest(struct input *self) {
     FILE *rest = fopencookie(self, "r", (cookie_io_functions_t){.read = read_rest});
-    if (rest == NULL) { FATAL("out of memory for a stream"); }
+    if (rest == NULL) { FATAL("out of memory opening a stream"); }
     return rest;
 }

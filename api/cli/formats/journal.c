@@ -32,7 +32,7 @@ enum status journal_close(struct journal *self, struct err *err) {
     bool failed = ferror(self->file) != 0;
     failed = fclose(self->file) != 0 || failed;
     buf_deinit(&self->line);
-    return failed ? err_set(err, STATUS_IO, "the journal could not be written") : STATUS_OK;
+    return failed ? err_set(err, STATUS_IO, "cannot write the journal") : STATUS_OK;
 }
 
 static enum status parse_hex(struct slice digits, size_t size_max, struct buf *out) {

@@ -64,7 +64,7 @@ int output_open(struct output *self, const char *path) {
     if (exists) { (void)!fchown(fd, old.st_uid, old.st_gid); }
     (void)fchmod(fd, exists ? old.st_mode & 0777 : 0666 & ~mask);
     self->file = fdopen(fd, "w");
-    if (self->file == NULL) { FATAL("out of memory for a stream"); }
+    if (self->file == NULL) { FATAL("out of memory opening a stream"); }
     catch_signals(self);
     return 0;
 }

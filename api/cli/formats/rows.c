@@ -93,7 +93,7 @@ static enum status read_row(struct rows *self, struct rows_row *row, struct err 
         (picks && self->format == ROWS_DEBIAN)) {
         row->line = self->lines.input.line;
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the options for tables do not go with the format %s",
+                       "CSV and TSV options cannot be used with the format %s",
                        rows_names[self->format]);
     }
     return self->format == ROWS_DEBIAN ? rows__next_debian(self, row, err)
@@ -102,12 +102,14 @@ static enum status read_row(struct rows *self, struct rows_row *row, struct err 
 
 static enum status check(const struct rows *self, struct err *err) {
     if (self->key.size == 0 || self->key.size > ROWS_KEY_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a key of %zu bytes; keys have 1 to %d",
-                       self->key.size, ROWS_KEY_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the key is %zu bytes; keys must be 1 to %d bytes", self->key.size,
+                       ROWS_KEY_SIZE_MAX);
     }
     if (self->value.size > ROWS_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a value of %zu bytes; values have at most %d",
-                       self->value.size, ROWS_VALUE_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the value is %zu bytes; the limit is %d bytes", self->value.size,
+                       ROWS_VALUE_SIZE_MAX);
     }
     return STATUS_OK;
 }

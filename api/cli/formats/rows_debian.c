@@ -18,7 +18,7 @@ struct paragraph {
 // Keeps the value of Package and Version; a second one in the same paragraph is refused.
 static enum status keep(struct buf *out, const char *name, struct slice value, struct err *err) {
     if (out->size > 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a second %s in one paragraph", name);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "duplicate %s field in a paragraph", name);
     }
     if (value.size == 0) { return err_set(err, STATUS_INVALID_ARGUMENT, "%s is empty", name); }
     text_add(out, value);
@@ -29,11 +29,12 @@ static enum status read_field(struct paragraph *self, struct slice line, struct 
     if (line.data[0] == ' ' || line.data[0] == '\t') {
         return self->line != 0 ? STATUS_OK
                                : err_set(err, STATUS_INVALID_ARGUMENT,
-                                         "a continuation line without a field before it");
+                                         "continuation line without a preceding field");
     }
     const uint8_t *colon = memchr(line.data, ':', line.size);
     if (colon == NULL || colon == line.data) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "neither \"Field: value\" nor a continuation");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "expected \"Field: value\" or a continuation line");
     }
     struct slice field = slice_make(line.data, (size_t)(colon - line.data));
     struct slice value = text_trim(slice_make(colon + 1, line.size - field.size - 1));

@@ -22,8 +22,8 @@ static enum cli_exit take_options(struct cli *cli, struct rows_options *out) {
     if (args_is_choice("tab|\\t", delimiter)) { delimiter = "\t"; }
     if (strlen(delimiter) != 1 || (uint8_t)delimiter[0] >= 0x80 ||
         strchr("\"\r\n", delimiter[0]) != NULL) {
-        return cli_usage(cli,
-                         "--delimiter: wants tab, or one ASCII sign that is no quote or line end");
+        return cli_usage(
+            cli, "--delimiter: expected tab, or one ASCII character other than a quote or newline");
     }
     out->delimiter = delimiter[0];
     return CLI_OK;

@@ -28,17 +28,18 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
 // clang-format off
 #define ROWS_FILE_OPTIONS \
     {.name = "key-column", .kind = ARGS_TEXT, .placeholder = "NAME", \
-     .help = "column or JSON member of the file with the key; default key, else id"}, \
+     .help = "column or JSON field to use as the key (default: key, then id)"}, \
     {.name = "value-column", .kind = ARGS_TEXT, .placeholder = "NAME", \
-     .help = "the one column or member that is the value"}, \
+     .help = "column or JSON field to use as the value"}, \
     {.name = "no-header", .kind = ARGS_FLAG, \
-     .help = "the first line is a row; columns are named 1, 2, ..., and 1 is the key"}, \
+     .help = "treat the first line as data; columns are named 1, 2, ..., and 1 is the key"}, \
     {.name = "skip-lines", .kind = ARGS_NUMBER, .placeholder = "N", .number_max = UINT32_MAX, \
-     .help = "pass over a title of so many lines"}, \
-    {.name = "delimiter", .kind = ARGS_TEXT, .placeholder = "SIGN|tab", \
-     .help = "between columns; comma, semicolon, tab and | are found without it"}, \
+     .help = "skip this many lines at the start of the file"}, \
+    {.name = "delimiter", .kind = ARGS_TEXT, .placeholder = "CHAR|tab", \
+     .help = "column delimiter; comma, semicolon, tab and | are detected automatically"}, \
     {.name = "quotes", .kind = ARGS_CHOICE, .placeholder = "csv|none", .fallback = "auto", \
-     .choices = "auto|csv|none", .help = "whether quotes wrap a field, or are text"}, \
+     .choices = "auto|csv|none", \
+     .help = "whether quotes enclose fields (csv) or are literal text (none)"}, \
     {.name = "encoding", .kind = ARGS_TEXT, .placeholder = "NAME", \
-     .help = "of a file that is neither UTF-8 nor UTF-16, such as windows-1252"}
+     .help = "character encoding of the file, such as windows-1252; not needed for UTF-8 or UTF-16"}
 // clang-format on

@@ -9,7 +9,7 @@
 
 #include "api/cli/formats/rows.h"
 
-#define ROWS_NOT_UTF8 "is not UTF-8; name its encoding, as in --encoding windows-1252"
+#define ROWS_NOT_UTF8 "is not UTF-8; specify its encoding, for example --encoding windows-1252"
 
 enum status rows__next_json(struct rows *self, struct rows_row *row, struct err *err);
 enum status rows__next_debian(struct rows *self, struct rows_row *row, struct err *err);

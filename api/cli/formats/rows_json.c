@@ -87,26 +87,27 @@ static enum status parse(struct rows *self, struct slice text, struct object *ou
     if (take_members(self, text, out)) { return STATUS_OK; }
     if (!utf8_is_valid(text)) { return err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8); }
     if (json_text_check(text, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON object%s",
-                   text.data[0] == '{' ? " with each member once" : "");
+    return err_set(err, STATUS_INVALID_ARGUMENT, "expected a JSON object%s",
+                   text.data[0] == '{' ? " without duplicate fields" : "");
 }
 
 static enum status check_member(const struct object *object, enum member member, struct err *err) {
     const char *name = object->names[member];
     const struct slice text = object->members[member];
     if (text.size == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the object has no member \"%.60s\"", name);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the object has no field \"%.60s\"", name);
     }
     const uint8_t first = text.data[0];
     if (member == VALUE && first == 'n') {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "\"%.60s\" is null, which may mean no row or the text null; leave the "
-                       "row out, or write \"null\"",
-                       name);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "\"%.60s\" is null, which is ambiguous; omit the row, or use the string \"null\"",
+            name);
     }
     const bool fits =
         first == '"' || member == VALUE || (member == KEY && (isdigit(first) || first == '-'));
-    return fits ? STATUS_OK : err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is no string", name);
+    return fits ? STATUS_OK
+                : err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is not a string", name);
 }
 
 // Wants exactly one of a member and its form in base64.
@@ -115,7 +116,7 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
     const enum member encoded = plain + 1;
     const bool is_plain = object->members[plain].size > 0;
     if (is_plain == (object->members[encoded].size > 0)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "wants either \"%s\" or \"%s\"",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "expected either \"%s\" or \"%s\"",
                        put_names[plain], put_names[encoded]);
     }
     const enum status st = check_member(object, is_plain ? plain : encoded, err);
@@ -126,7 +127,7 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
     self->scratch = digits;
     buf_reset(bytes);
     if (text_unbase64(bytes, buf_slice(&digits)) == STATUS_OK) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" is no base64", put_names[encoded]);
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" is not valid base64", put_names[encoded]);
 }
 
 // Takes a time that means the same whenever the file is read, so no age. Null is no end.
@@ -145,9 +146,10 @@ static enum status finish_end(struct slice member, struct rows_row *row, struct 
          row->expires_at != 1)) {
         return STATUS_OK;
     }
-    return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "\"expires_at\" is no time: write \"2030-01-01T00:00:00Z\", a Unix time, or "
-                   "\"never\"");
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "\"expires_at\" is not a valid time: expected \"2030-01-01T00:00:00Z\", a Unix time, "
+        "or \"never\"");
 }
 
 static enum status finish_put(struct rows *self, const struct object *object, struct rows_row *row,
@@ -164,9 +166,9 @@ static enum status finish_put(struct rows *self, const struct object *object, st
     if (unknown.size > 0) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
-            "unknown %s %.*s: either a row {\"key\": ..., \"value\": ...} is "
-            "misspelt, or the whole object is the value, and --key-column NAME names its key",
-            odd_type ? "type" : "member", (int)(unknown.size < 40 ? unknown.size : 40),
+            "unknown %s %.*s: expected {\"key\": ..., \"value\": ...}; to import the whole object "
+            "as the value, select its key with --key-column NAME",
+            odd_type ? "type" : "field", (int)(unknown.size < 40 ? unknown.size : 40),
             (const char *)unknown.data);
     }
     enum status st = finish_end(object->members[EXPIRES_AT], row, err);
@@ -231,11 +233,11 @@ static enum status seek(struct rows *self, struct err *err) {
             self->format = ROWS_JSON;
         } else if (c == EOF && self->in_array) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "the file is cut short: its array has no ]");
+                           "the file is truncated: the array has no closing ]");
         } else if (!behind_object) {
             if (c != ',' || self->in_array || self->count == 0) { return STATUS_OK; }
         } else if (c != ',') {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "is no JSON: a comma or ] is missing");
+            return err_set(err, STATUS_INVALID_ARGUMENT, "invalid JSON: expected a comma or ]");
         }
         input_take(input, 1);
     }

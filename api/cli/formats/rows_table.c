@@ -89,8 +89,8 @@ static enum status no_column(struct rows *self, const char *wanted, struct err *
     }
     if (wanted != NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "no column \"%.40s\" among: %.90s (--skip-lines N passes a title)", wanted,
-                       text_string(list));
+                       "no column \"%.40s\" among: %.90s (use --skip-lines N to skip a title)",
+                       wanted, text_string(list));
     }
     return err_set(err, STATUS_INVALID_ARGUMENT,
                    "no column is named key or id (%.60s). Is this line the header "
@@ -222,13 +222,13 @@ static enum status check_fields(const struct rows *self, struct err *err) {
         if (i >= table->names.count ||
             (i >= record->count && (name.size > 0 || i == table->key || i == table->value))) {
             return err_set(
-                err, STATUS_INVALID_ARGUMENT, "%zu fields where the first line has %zu%s",
+                err, STATUS_INVALID_ARGUMENT, "found %zu fields, but the first line has %zu%s",
                 record->count, table->names.count,
-                i >= table->names.count ? "; a field with a delimiter in it needs quotes" : "");
+                i >= table->names.count ? "; quote fields that contain the delimiter" : "");
         }
         if (name.size == 0 && field.size > 0 && self->options.value_column == NULL) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "column %zu holds text, and has no name in the header", i + 1);
+                           "column %zu contains data but has no name in the header", i + 1);
         }
         if (slice_has_prefix(field, SLICE_LITERAL("\xEF\xBB\xBF"))) {
             field = slice_make(field.data + 3, field.size - 3);
@@ -236,7 +236,7 @@ static enum status check_fields(const struct rows *self, struct err *err) {
         repeats = repeats && slice_equal(field, name);
     }
     return repeats ? err_set(err, STATUS_INVALID_ARGUMENT,
-                             "repeats the header; import joined files one by one")
+                             "repeats the header; import concatenated files separately")
                    : STATUS_OK;
 }
 

@@ -21,7 +21,7 @@ static const char *visit_line(struct slice line, secrets_line_fn visit, void *ct
     char text[LINE_SIZE_MAX + 1];
     if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
     (void)snprintf(text, sizeof(text), "%.*s", (int)line.size, (const char *)line.data);
-    if (strcspn(text, "\r\n") != line.size) { return "it is no text; save it as UTF-8"; }
+    if (strcspn(text, "\r\n") != line.size) { return "not a text file; save it as UTF-8"; }
     char *trimmed = secrets_trim(text);
     return trimmed[0] == '\0' || trimmed[0] == '#' ? NULL : visit(ctx, trimmed);
 }

@@ -26,33 +26,17 @@ struct holding {
 
 // --- The line
 
-static enum cli_exit read_duration(struct cli *cli, const char *name, uint64_t *out_ms) {
-    const char *text = args_text(&cli->args, name);
-    uint64_t us = 0;
-    if (text == NULL) { return CLI_OK; }
-    if (strcmp(text, "0") != 0 && text_parse_duration(text, &us) != STATUS_OK) {
-        return cli_usage(cli, "--%s: \"%.40s\" is no duration, as in 500ms, 15s or 2m", name, text);
-    }
-    *out_ms = us / 1000;
-    return CLI_OK;
-}
-
 static enum cli_exit read_options(struct holding *self) {
     struct cli *cli = self->cli;
     const bool tries = args_flag(&cli->args, "no-wait");
     if (tries && args_has(&cli->args, "wait")) {
-        return cli_usage(cli, "wants either --wait or --no-wait");
+        return cli_usage(cli, "--wait cannot be used with --no-wait");
     }
-    uint64_t ttl_ms = 0;
-    self->options.wait_ms = tries ? 0 : LC_WAIT_FOREVER;
-    enum cli_exit exit = read_duration(cli, "ttl", &ttl_ms);
-    if (exit == CLI_OK) { exit = read_duration(cli, "wait", &self->options.wait_ms); }
-    if (exit == CLI_OK) { exit = read_duration(cli, "grace", &self->grace_ms); }
-    if (exit == CLI_OK && (ttl_ms < LC_LOCK_TTL_MS_MIN || ttl_ms > LC_LOCK_TTL_MS_MAX)) {
-        return cli_usage(cli, "--ttl: that of a lock is 100ms to 24h");
-    }
-    self->options.ttl_ms = (uint32_t)ttl_ms;
-    return exit;
+    const bool bounded = tries || args_has(&cli->args, "wait");
+    self->options.wait_ms = bounded ? args_number(&cli->args, "wait") / 1000 : LC_WAIT_FOREVER;
+    self->options.ttl_ms = (uint32_t)(args_number(&cli->args, "ttl") / 1000);
+    self->grace_ms = args_number(&cli->args, "grace") / 1000;
+    return CLI_OK;
 }
 
 enum cli_exit lock_hold_open(struct cli *cli, struct buf *key, struct session *out) {
@@ -85,7 +69,7 @@ static enum cli_exit take(struct holding *self, struct lc_client *client, const 
     if (st == STATUS_OK && interrupt_came()) {
         (void)lc_lock_release(self->lock, NULL);
         self->lock = NULL;
-        (void)err_set(&err, STATUS_CANCELLED, "the wait for the lock was given up");
+        (void)err_set(&err, STATUS_CANCELLED, "gave up waiting for the lock");
     }
     if (self->lock != NULL) { return CLI_OK; }
     if (st != STATUS_CONDITION_FAILED) { return cli_fail_err(cli, &err, NULL); }
@@ -160,7 +144,7 @@ static void print_token(struct holding *self) {
 
 static struct lock_child_end await_interrupt(struct holding *self) {
     print_token(self);
-    cli_note(self->cli, "held until Ctrl-C");
+    cli_note(self->cli, "lock acquired; press Ctrl-C to release it");
     struct lock_child_end end = {.code = (int)cli_written(self->cli)};
     while (end.code == CLI_OK && !end.lost && !interrupt_came()) {
         end.lost = lc_lock_wait_lost(self->lock, WAIT_MS);
@@ -180,7 +164,8 @@ static enum cli_exit give_back(struct holding *self, struct lock_child_end end) 
         return (enum cli_exit)EXIT_LOST;
     }
     if (st != STATUS_OK) {
-        cli_warn(self->cli, "the lock was not given back, and ends with its ttl: %s", err.message);
+        cli_warn(self->cli, "the lock could not be released and will expire after its TTL: %s",
+                 err.message);
     }
     return (enum cli_exit)end.code;
 }

@@ -7,18 +7,23 @@
 #pragma once
 
 #include "api/cli/session/session.h"
+#include "api/client/lightcone_lock.h"
 
 // clang-format off
 #define LOCK_HOLD_OPTIONS                                                                          \
-    {.name = "ttl", .kind = ARGS_TEXT, .placeholder = "DURATION", .fallback = "15s",               \
-     .help = "how long the key outlasts an owner that has fallen silent, 100ms to 24h"},           \
-    {.name = "wait", .kind = ARGS_TEXT, .placeholder = "DURATION",                                 \
-     .help = "give up after so long; without it, wait for ever"},                                  \
-    {.name = "no-wait", .kind = ARGS_FLAG, .help = "give up at once when the key is taken"},       \
+    {.name = "ttl", .kind = ARGS_NUMBER, .placeholder = "DURATION", .fallback = "15s",             \
+     .unit = UNITS_US, .number_min = LC_LOCK_TTL_MS_MIN * UINT64_C(1000),                          \
+     .number_max = LC_LOCK_TTL_MS_MAX * UINT64_C(1000),                                            \
+     .help = "time until the lock expires if its owner stops renewing it, from 100ms to 24h"},     \
+    {.name = "wait", .kind = ARGS_NUMBER, .placeholder = "DURATION", .unit = UNITS_US,             \
+     .word = "0", .number_max = UINT64_MAX,                                                        \
+     .help = "maximum time to wait for the lock (default: wait indefinitely)"},                    \
+    {.name = "no-wait", .kind = ARGS_FLAG, .help = "fail immediately if the lock is held"},        \
     {.name = "conflict-exit-code", .kind = ARGS_NUMBER, .placeholder = "N", .fallback = "75",      \
-     .number_max = 255, .help = "the exit code of giving up"},                                     \
-    {.name = "grace", .kind = ARGS_TEXT, .placeholder = "DURATION", .fallback = "10s",             \
-     .help = "how long after SIGTERM the command gets SIGKILL"},                                   \
+     .number_max = 255, .help = "exit code to use if the lock is not acquired"},                   \
+    {.name = "grace", .kind = ARGS_NUMBER, .placeholder = "DURATION", .fallback = "10s",           \
+     .unit = UNITS_US, .word = "0", .number_max = UINT64_MAX,                                      \
+     .help = "grace period between sending SIGTERM and SIGKILL to the command"},                   \
     SESSION_OPTION_LITERAL
 // clang-format on
 

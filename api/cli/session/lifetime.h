@@ -21,7 +21,7 @@ NODISCARD enum status lifetime_parse_ttl(const char *text, struct lifetime *out,
 // Reads a point in time. INVALID_ARGUMENT.
 NODISCARD enum status lifetime_parse_end(const char *text, struct lifetime *out, struct err *err);
 // Reads --ttl; LIFETIME_DEFAULT without it.
-NODISCARD enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out);
+struct lifetime lifetime_take_ttl(const struct cli *cli);
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
 
@@ -34,7 +34,13 @@ bool lifetime_is_shown(const struct cli *cli);
 // Puts the row's end in front of the newline that `line` ends with, if it has one to show.
 void lifetime_add_field(const struct cli *cli, struct buf *line, const struct lc_row *row);
 
-#define LIFETIME_TTL_OPTION(text) \
-    { .name = "ttl", .kind = ARGS_TEXT, .placeholder = "DURATION|never", .help = (text) }
-#define LIFETIME_VERBOSE_OPTION \
-    { .name = "verbose", .kind = ARGS_FLAG, .help = "say when rows end, also into a pipe" }
+#define LIFETIME_TTL_OPTION(text)                                                              \
+    {                                                                                          \
+        .name = "ttl", .kind = ARGS_NUMBER, .placeholder = "DURATION|never", .unit = UNITS_US, \
+        .word = "never", .number_min = 1000, .number_max = 3660 * ARGS_DAY_US, .help = (text)  \
+    }
+#define LIFETIME_VERBOSE_OPTION                                            \
+    {                                                                      \
+        .name = "verbose", .kind = ARGS_FLAG,                              \
+        .help = "show expiry times even when the output is not a terminal" \
+    }

@@ -70,14 +70,14 @@ enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, list_json(list));
     } else {
-        if (list->n_operations == 0) { (void)fprintf(cli->out, "nothing is to be done\n"); }
+        if (list->n_operations == 0) { (void)fprintf(cli->out, "no pending operations\n"); }
         for (size_t i = 0; i < list->n_operations; i++) {
             print_operation(cli, list->operations[i]);
         }
         for (size_t i = 0; i < list->n_facts; i++) {
             (void)fprintf(cli->out, "  %s\n", list->facts[i]);
         }
-        if (list->more) { cli_warn(cli, "there are more"); }
+        if (list->more) { cli_warn(cli, "more operations are not shown"); }
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
@@ -98,7 +98,8 @@ static enum status look(const struct session_addresses *addresses, const struct 
     const bool done = current && (list->n_operations == 0 || list->operations[0]->done);
     if (!done) {
         (void)snprintf(why, WHY_SIZE, "%s",
-                       current ? list->operations[0]->why : "the node has not heard of the order");
+                       current ? list->operations[0]->why
+                               : "the node has not learned of the operation yet");
     }
     const bool stuck = current && !done && strcmp(list->operations[0]->cause, "region") == 0;
     protobuf_c_message_free_unpacked(message, NULL);
@@ -107,7 +108,7 @@ static enum status look(const struct session_addresses *addresses, const struct 
 }
 
 uint64_t operation_deadline_ns(const struct cli *cli) {
-    return progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000000);
+    return progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
 }
 
 enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest *subject,
@@ -123,13 +124,15 @@ enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest
         const enum status st = look(&addresses, &call, version, why);
         if (st == STATUS_OK) { break; }
         if (st == STATUS_FAILED_PRECONDITION) {
-            const char *hint = "the keyspace has this policy now: lightcone keyspace alter";
+            const char *hint =
+                "the new policy remains in effect; change it with lightcone keyspace alter";
             return cli_fail(cli, &(struct cli_error){st, .message = why, .hint = hint});
         }
         if (progress_now_ns() >= end_ns) {
-            return cli_fail(cli,
-                            &(struct cli_error){STATUS_DEADLINE_EXCEEDED, .message = why,
-                                                .hint = "the order stands: lightcone op list"});
+            return cli_fail(
+                cli, &(struct cli_error){
+                         STATUS_DEADLINE_EXCEEDED, .message = why,
+                         .hint = "the operation continues in the background: lightcone op list"});
         }
         if (strcmp(why, told) != 0) { cli_warn(cli, "waiting: %s", why); }
         memcpy(told, why, sizeof(told));
@@ -170,8 +173,8 @@ static enum cli_exit check_end(struct cli *cli, const Lightcone__V1__NodeChangeR
             (drain && node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED)) {
             continue;
         }
-        exit = cli_fail(cli, &(struct cli_error){STATUS_CANCELLED,
-                                                 .message = "the order was taken back meanwhile"});
+        exit = cli_fail(
+            cli, &(struct cli_error){STATUS_CANCELLED, .message = "the operation was canceled"});
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return exit;

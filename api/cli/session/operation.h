@@ -11,8 +11,11 @@
 
 enum { OPERATION_NODES_MAX = 64, OPERATION_BY_SIZE = 64 };
 
-#define OPERATION_WAIT_OPTION \
-    { .name = "wait", .kind = ARGS_FLAG, .help = "wait for the end, and tell what it waits for" }
+#define OPERATION_WAIT_OPTION                                               \
+    {                                                                       \
+        .name = "wait", .kind = ARGS_FLAG,                                  \
+        .help = "wait for the operation to finish, and report its progress" \
+    }
 
 // Prints what differs about the subject, or about everything.
 enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest *subject);

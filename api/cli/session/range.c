@@ -25,14 +25,14 @@ static enum cli_exit add_option(struct cli *cli, const char *name, struct buf *o
 static enum cli_exit read_options(struct cli *cli, struct range *out) {
     bool has_prefix = args_has(&cli->args, "prefix");
     if (has_prefix && (args_has(&cli->args, "start") || args_has(&cli->args, "end"))) {
-        return cli_usage(cli, "--prefix excludes --start and --end");
+        return cli_usage(cli, "--prefix cannot be used with --start or --end");
     }
     enum cli_exit exit = add_option(cli, has_prefix ? "prefix" : "start", &out->start);
     if (exit == CLI_OK && has_prefix) { range_prefix_end(buf_slice(&out->start), &out->end); }
     if (exit == CLI_OK) { exit = add_option(cli, "end", &out->end); }
     if (exit == CLI_OK && out->end.size > 0 &&
         slice_compare(buf_slice(&out->start), buf_slice(&out->end)) >= 0) {
-        return cli_usage(cli, "--end must be above --start");
+        return cli_usage(cli, "--end must be greater than --start");
     }
     return exit;
 }

@@ -38,14 +38,17 @@ struct range_walk {
 NODISCARD enum cli_exit range_walk(struct cli *cli, const struct session *session,
                                    const struct range *range, struct range_walk *walk);
 
-#define RANGE_OPTIONS                                                                            \
-    {.name = "start",                                                                            \
-     .kind = ARGS_TEXT,                                                                          \
-     .placeholder = "KEY",                                                                       \
-     .help = "first key, inclusive (escapes as in kv get)"},                                     \
-        {.name = "end", .kind = ARGS_TEXT, .placeholder = "KEY", .help = "last key, exclusive"}, \
-        {.name = "prefix",                                                                       \
-         .kind = ARGS_TEXT,                                                                      \
-         .placeholder = "KEY",                                                                   \
-         .help = "only keys that begin like this; excludes --start and --end"},                  \
+#define RANGE_OPTIONS                                                                         \
+    {.name = "start",                                                                         \
+     .kind = ARGS_TEXT,                                                                       \
+     .placeholder = "KEY",                                                                    \
+     .help = "start of the key range, inclusive; accepts the same escapes as `kv get`"},      \
+        {.name = "end",                                                                       \
+         .kind = ARGS_TEXT,                                                                   \
+         .placeholder = "KEY",                                                                \
+         .help = "end of the key range, exclusive"},                                          \
+        {.name = "prefix",                                                                    \
+         .kind = ARGS_TEXT,                                                                   \
+         .placeholder = "KEY",                                                                \
+         .help = "include only keys with this prefix; cannot be used with --start or --end"}, \
         SESSION_OPTION_LITERAL

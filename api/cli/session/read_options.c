@@ -39,16 +39,6 @@ enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t
     return CLI_OK;
 }
 
-static enum cli_exit take_staleness(struct cli *cli, uint64_t *out) {
-    const char *text = args_text(&cli->args, "max-staleness");
-    *out = 0;
-    if (text != NULL && (text_parse_duration(text, out) != STATUS_OK || *out == 0)) {
-        return cli_usage(cli, "--max-staleness: \"%.40s\" is no duration like 500ms, 2s or 5m",
-                         text);
-    }
-    return CLI_OK;
-}
-
 // Options that stand for a consistency; the option of the same consistency is what it needs.
 static enum cli_exit choose(struct cli *cli, enum lc_consistency *out) {
     static const struct {
@@ -65,10 +55,10 @@ static enum cli_exit choose(struct cli *cli, enum lc_consistency *out) {
         bool given = args_has(&cli->args, stands_for[i].option);
         bool meant = reason != NULL && *out == stands_for[i].consistency;
         if (meant && !given && stands_for[i].needed) {
-            return cli_usage(cli, "--consistency %s wants --%s", word, stands_for[i].option);
+            return cli_usage(cli, "--consistency %s requires --%s", word, stands_for[i].option);
         }
         if (given && reason != NULL && !meant) {
-            return cli_usage(cli, "--%s does not go with --%s%s%s", stands_for[i].option, reason,
+            return cli_usage(cli, "--%s cannot be used with --%s%s%s", stands_for[i].option, reason,
                              word == NULL ? "" : " ", word == NULL ? "" : word);
         }
         if (given) {
@@ -87,7 +77,7 @@ enum cli_exit read_options_take(struct cli *cli, struct lc_snapshot *out) {
     if (exit == CLI_OK) { exit = read_options_timestamp(cli, "at", &out->at); }
     if (exit == CLI_OK) { exit = read_options_timestamp(cli, "at-least", &out->at_least); }
     if (exit == CLI_OK) { exit = read_options_timestamp(cli, "session", &token); }
-    if (exit == CLI_OK) { exit = take_staleness(cli, &out->max_staleness_us); }
+    out->max_staleness_us = args_number(&cli->args, "max-staleness");
     if (token > out->at_least) { out->at_least = token; }
     return exit;
 }
@@ -97,8 +87,8 @@ void read_options_note(struct cli *cli, const struct session *session,
     char closed[TEXT_SIZE];
     if (args_flag(&cli->args, "verbose")) {
         session_note_certificate(cli, certificate);
-        cli_note(cli, "membership %" PRIu64 ", closed up to %s", certificate->config_epoch,
-                 text_format_timestamp(certificate->closed, closed));
+        cli_note(cli, "membership epoch %" PRIu64 ", closed timestamp %s",
+                 certificate->config_epoch, text_format_timestamp(certificate->closed, closed));
     }
     if (args_flag(&cli->args, "show-token") && cli->format == CLI_TABLE) {
         (void)fflush(cli->out);

@@ -16,37 +16,43 @@ NODISCARD enum cli_exit read_options_timestamp(struct cli *cli, const char *name
 void read_options_note(struct cli *cli, const struct session *session,
                        const struct lc_certificate *certificate);
 
-#define READ_OPTIONS                                                                             \
-    {.name = "consistency",                                                                      \
-     .kind = ARGS_CHOICE,                                                                        \
-     .placeholder = "WORD",                                                                      \
-     .help = "strong (the newest), read-index (the same, confirmed by a majority), strict (and " \
-             "all keys at one instant), session (what --session saw), bounded (at most "         \
-             "--max-staleness old), at (exactly --at), any (whatever a replica has)",            \
-     .fallback = "strong",                                                                       \
-     .choices = "strong|read-index|strict|session|bounded|at|any"},                              \
-        {.name = "at",                                                                           \
-         .kind = ARGS_TEXT,                                                                      \
-         .placeholder = "TIMESTAMP",                                                             \
-         .help =                                                                                 \
-             "the state at a timestamp, a time with its zone, a Unix time, or an age like -5m"}, \
-        {.name = "max-staleness",                                                                \
-         .kind = ARGS_TEXT,                                                                      \
-         .placeholder = "DURATION",                                                              \
-         .help = "how old it may be: 500ms, 2s, 5m"},                                            \
-        {.name = "session",                                                                      \
-         .kind = ARGS_TEXT,                                                                      \
-         .placeholder = "TOKEN",                                                                 \
-         .help = "a token of --show-token, or the timestamp of a commit: what was seen or "      \
-                 "written up to there is there"},                                                \
-        {.name = "at-least",                                                                     \
-         .kind = ARGS_TEXT,                                                                      \
-         .placeholder = "TIMESTAMP",                                                             \
-         .help = "read at or above this timestamp, with any consistency"},                       \
-        {.name = "verbose",                                                                      \
-         .kind = ARGS_FLAG,                                                                      \
-         .help = "show the whole certificate, and when rows end"},                               \
-    {                                                                                            \
-        .name = "show-token", .kind = ARGS_FLAG,                                                 \
-        .help = "print the token for the next --session, on standard error"                      \
+#define READ_OPTIONS                                                                               \
+    {.name = "consistency",                                                                        \
+     .kind = ARGS_CHOICE,                                                                          \
+     .placeholder = "LEVEL",                                                                       \
+     .help =                                                                                       \
+         "consistency level: strong (latest data), read-index (latest data, confirmed by a "       \
+         "quorum), strict (latest data, with all keys read at one instant), session (at least as " \
+         "new as --session), bounded (no older than --max-staleness), at (as of --at), or any "    \
+         "(whatever a replica has)",                                                               \
+     .fallback = "strong",                                                                         \
+     .choices = "strong|read-index|strict|session|bounded|at|any"},                                \
+        {.name = "at",                                                                             \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "TIMESTAMP",                                                               \
+         .help =                                                                                   \
+             "read as of this time: a commit timestamp, a time with a time zone, a Unix time, or " \
+             "a relative time such as -5m"},                                                       \
+        {.name = "max-staleness",                                                                  \
+         .kind = ARGS_NUMBER,                                                                      \
+         .placeholder = "DURATION",                                                                \
+         .unit = UNITS_US,                                                                         \
+         .number_min = 1,                                                                          \
+         .number_max = UINT64_MAX,                                                                 \
+         .help = "allow data that is stale by up to this duration, such as 500ms or 2s"},          \
+        {.name = "session",                                                                        \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "TOKEN",                                                                   \
+         .help = "session token from --show-token, or a commit timestamp; the read reflects "      \
+                 "everything seen or written up to that point"},                                   \
+        {.name = "at-least",                                                                       \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "TIMESTAMP",                                                               \
+         .help = "read at or after this timestamp, at any consistency level"},                     \
+        {.name = "verbose",                                                                        \
+         .kind = ARGS_FLAG,                                                                        \
+         .help = "show the full read proof and expiry times"},                                     \
+    {                                                                                              \
+        .name = "show-token", .kind = ARGS_FLAG,                                                   \
+        .help = "print a token for --session to standard error"                                    \
     }

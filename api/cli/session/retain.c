@@ -142,24 +142,25 @@ void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *sha
     char texts[3][TEXT_SIZE];
     const uint64_t all = shard->versions_size + shard->effects_size + shard->outcomes_size;
     (void)fprintf(cli->out,
-                  "on disk: versions %s, effects %s, outcomes of the last 24 hours %s (%" PRIu64
+                  "on disk: versions %s, outbox %s, outcomes of the last 24 hours %s (%" PRIu64
                   " %%)\n",
-                  text_format_size(shard->versions_size, texts[0]),
-                  text_format_size(shard->effects_size, texts[1]),
-                  text_format_size(shard->outcomes_size, texts[2]),
+                  units_format_size(shard->versions_size, texts[0]),
+                  units_format_size(shard->effects_size, texts[1]),
+                  units_format_size(shard->outcomes_size, texts[2]),
                   all > 0 ? shard->outcomes_size * 100 / all : 0);
     if (shard->swept_gc != 0) {
-        (void)fprintf(cli->out, "versions at the last sweep: alive %s, history %s, garbage %s\n",
-                      text_format_size(shard->alive_size, texts[0]),
-                      text_format_size(shard->history_size, texts[1]),
-                      text_format_size(shard->dead_size, texts[2]));
+        (void)fprintf(cli->out,
+                      "versions at the last garbage collection: live %s, history %s, garbage %s\n",
+                      units_format_size(shard->alive_size, texts[0]),
+                      units_format_size(shard->history_size, texts[1]),
+                      units_format_size(shard->dead_size, texts[2]));
     }
-    (void)fprintf(cli->out, "retention %s; reads go back to %s\n",
+    (void)fprintf(cli->out, "retention %s; history is readable from %s\n",
                   text_format_retention(shard->retention_ms, texts[0]),
                   shard->gc != 0 ? text_format_timestamp(shard->gc, texts[1]) : "the beginning");
     for (size_t i = 0; i < shard->n_pins; i++) {
         const Lightcone__V1__Pin *pin = shard->pins[i];
-        (void)fprintf(cli->out, "pin %016" PRIx64 " (%s) keeps versions from %s on, until %s\n",
+        (void)fprintf(cli->out, "pin %016" PRIx64 " (%s) retains versions from %s, expires at %s\n",
                       pin->id, pin->owner,
                       pin->at != 0 ? text_format_timestamp(pin->at, texts[0]) : "the beginning",
                       text_format_timestamp(pin->until, texts[1]));

@@ -27,7 +27,7 @@ static bool is_address(const char *text) {
 enum status session_split(const char *text, struct session_addresses *out, struct err *err) {
     *out = (struct session_addresses){.count = 0};
     if (strlen(text) >= sizeof(out->text)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "more than %d bytes of addresses",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the address list exceeds %d bytes",
                        SESSION_ADDRESSES_SIZE - 1);
     }
     (void)snprintf(out->text, sizeof(out->text), "%s", text);
@@ -78,7 +78,7 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
     }
     // An empty value is most likely a variable that a script forgot to set.
     if (cli->certs != NULL && cli->certs[0] == '\0') {
-        return cli_usage(cli, "--certs: names no folder");
+        return cli_usage(cli, "--certs: expected a directory");
     }
     out->certs = cli->certs;
     if (dev && cli->certs == NULL && !is_set("LIGHTCONE_CERTS")) { take_dev_certs(dir, out); }
@@ -90,7 +90,7 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
     const char *hint = NULL;
     if (err->status == STATUS_UNAVAILABLE || err->status == STATUS_DEADLINE_EXCEEDED) {
-        hint = "is a node running there? lightcone dev status; --address";
+        hint = "check --address and that the node is running: lightcone dev status";
     } else if (err->status == STATUS_ALREADY_EXISTS) {
         hint = "lightcone cluster status";
     }
@@ -144,7 +144,7 @@ static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
     if (initialized) { return CLI_OK; }
     return cli_fail(cli,
                     &(struct cli_error){.status = STATUS_FAILED_PRECONDITION,
-                                        .message = "the node belongs to no cluster yet",
+                                        .message = "the node has not joined a cluster yet",
                                         .hint = "lightcone cluster init, once the nodes are up"});
 }
 
@@ -154,11 +154,13 @@ static enum cli_exit connect_failed(struct cli *cli, const struct session_addres
     char message[ERR_MESSAGE_SIZE + 128];
     (void)snprintf(message, sizeof(message), "%.100s%s: %s", addresses->items[0],
                    addresses->count > 1 ? " and others" : "", err->message);
-    return cli_fail(cli, &(struct cli_error){
-                             .status = err->status,
-                             .message = message,
-                             .hint = "is a node running there, in a cluster that was initialised? "
-                                     "lightcone cluster status; lightcone dev status; --address"});
+    return cli_fail(
+        cli,
+        &(struct cli_error){
+            .status = err->status,
+            .message = message,
+            .hint = "check --address, and that the node is running and the cluster is initialized: "
+                    "lightcone cluster status; lightcone dev status"});
 }
 
 static enum cli_exit keyspace_failed(struct cli *cli, const struct session *session,
@@ -200,7 +202,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         if (!options->patient || (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED)) {
             return connect_failed(cli, &addresses, &err);
         }
-        cli_warn(cli, "no node answers at %s%s, trying on: %s", addresses.items[0],
+        cli_warn(cli, "no response from %s%s, retrying: %s", addresses.items[0],
                  addresses.count > 1 ? " and others" : "", err.message);
     }
     if (options->keyspace != NULL &&
@@ -233,7 +235,7 @@ enum cli_exit session_number(struct cli *cli, size_t operand, const char *name, 
     ASSERT(text != NULL);
     uint64_t number = 0;
     if (args_parse_number(text, &number) != STATUS_OK || number == 0 || number > max) {
-        return cli_usage(cli, "%s: \"%.40s\" is no number from 1 to %" PRIu64, name, text, max);
+        return cli_usage(cli, "%s: \"%.40s\" is not a number from 1 to %" PRIu64, name, text, max);
     }
     *out = number;
     return CLI_OK;
@@ -244,12 +246,13 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
     if (literal) {
         text_add_string(out, text);
     } else if (text_unescape(out, text, &err) != STATUS_OK) {
-        return cli_usage(cli, "%s (--literal takes keys as they are)", err.message);
+        return cli_usage(cli, "%s (--literal disables escapes in keys)", err.message);
     } else if (text_has_letter_escape(text)) {
-        cli_warn(cli,
-                 "in \"%.80s\", \\t, \\n and \\r are read as control characters; "
-                 "--literal takes keys as they are",
-                 text);
+        cli_warn(
+            cli,
+            "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal disables "
+            "escapes in keys",
+            text);
     }
     return CLI_OK;
 }
@@ -263,8 +266,11 @@ enum cli_exit session_txn_id(struct cli *cli, const char *text, uint8_t out[LC_T
     if (ok) { memcpy(out, bytes.data, LC_TXN_ID_SIZE); }
     buf_deinit(&bytes);
     return ok ? CLI_OK
-              : cli_usage(cli, "\"%.40s\" is no transaction id: 32 hexadecimal digits, not all 0",
-                          text);
+              : cli_usage(
+                    cli,
+                    "\"%.40s\" is not a valid transaction id: expected 32 hexadecimal digits, "
+                    "not all zero",
+                    text);
 }
 
 // --- Results
@@ -290,7 +296,7 @@ static void add_conflict(char *message, size_t size, const struct lc_result *res
     text_escape(&key, result->conflict_key, TEXT_LINE);
     session_txn_text(result->holder, txn);
     size_t used = strlen(message);
-    (void)snprintf(message + used, size - used, "; in conflict: '%.*s', with transaction %s",
+    (void)snprintf(message + used, size - used, "; conflict on '%.*s' with transaction %s",
                    (int)(key.size < SESSION_KEY_SHOWN ? key.size : SESSION_KEY_SHOWN),
                    (const char *)key.data, txn);
     buf_deinit(&key);
@@ -358,7 +364,7 @@ static void describe(const struct lc_certificate *c, char *out, size_t size) {
     (void)snprintf(out, size,
                    "at %s, by %s: shard %" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", age %s",
                    text_format_timestamp(c->timestamp, timestamp), method_name(c->method), c->shard,
-                   c->term, c->index, text_format_duration(c->age_us * 1000, age));
+                   c->term, c->index, units_format_duration(c->age_us * 1000, age));
 }
 
 void session_note_certificate(struct cli *cli, const struct lc_certificate *certificate) {

@@ -85,8 +85,11 @@ NODISCARD enum cli_exit session_number(struct cli *cli, size_t operand, const ch
 // A key with escapes, or as it is when `literal`. Appended.
 NODISCARD enum cli_exit session_key(struct cli *cli, const char *text, bool literal,
                                     struct buf *out);
-#define SESSION_OPTION_LITERAL \
-    { .name = "literal", .kind = ARGS_FLAG, .help = "take keys on the line without escapes" }
+#define SESSION_OPTION_LITERAL                                                   \
+    {                                                                            \
+        .name = "literal", .kind = ARGS_FLAG,                                    \
+        .help = "do not interpret backslash escapes in keys on the command line" \
+    }
 // 32 hexadecimal digits, not all zero.
 NODISCARD enum cli_exit session_txn_id(struct cli *cli, const char *text,
                                        uint8_t out[LC_TXN_ID_SIZE]);

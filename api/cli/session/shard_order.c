@@ -41,12 +41,13 @@ bool shard_order_parse(struct cli *cli, const char *option, const char *text,
         if (fits) { (void)snprintf(item, sizeof(item), "%.*s", (int)length, at); }
         if (!fits || args_parse_number(item, &node) != STATUS_OK || node == 0 ||
             node > UINT32_MAX || shard_order_has(out, (uint32_t)node)) {
-            *exit = cli_usage(cli, "--%s: \"%.40s\" is no list of different nodes, like 1,2,4",
-                              option, text);
+            *exit =
+                cli_usage(cli, "--%s: \"%.40s\" is not a list of distinct node ids, such as 1,2,4",
+                          option, text);
             return false;
         }
         if (out->count == SHARD_REPLICAS_MAX) {
-            *exit = cli_usage(cli, "--%s: at most %d nodes", option, SHARD_REPLICAS_MAX);
+            *exit = cli_usage(cli, "--%s: expected at most %d nodes", option, SHARD_REPLICAS_MAX);
             return false;
         }
         out->nodes[out->count++] = (uint32_t)node;
@@ -107,13 +108,13 @@ static enum cli_exit print_plan(struct cli *cli, const Lightcone__V1__ShardPlace
         cli_print_json(cli, object);
         return plan->n_blockers == 0 ? CLI_OK : CLI_FAILED;
     }
-    (void)fprintf(cli->out, "shard %" PRIu64 ", nothing is done yet:\n", answer->shard->id);
+    (void)fprintf(cli->out, "plan for shard %" PRIu64 " (no changes made):\n", answer->shard->id);
     for (size_t i = 0; i < plan->n_steps; i++) {
         (void)fprintf(cli->out, "  - %s\n", plan->steps[i]);
     }
     (void)fprintf(cli->out,
-                  "voters alive now %" PRIu32 " of %" PRIu32 " (%" PRId64
-                  " may fail), then %" PRIu32 " of %" PRIu32 " (%" PRId64 " may fail)\n",
+                  "live voters: %" PRIu32 " of %" PRIu32 " now (%" PRId64 " may fail), %" PRIu32
+                  " of %" PRIu32 " afterward (%" PRId64 " may fail)\n",
                   plan->alive_before, plan->voters_before,
                   spare(plan->alive_before, plan->voters_before), plan->alive_after,
                   plan->voters_after, spare(plan->alive_after, plan->voters_after));
@@ -142,7 +143,7 @@ static void print_members(struct cli *cli, const Lightcone__V1__Shard *shard, bo
     shard_order_text(&learners, text, sizeof(text));
     if (learners.count > 0) { (void)fprintf(cli->out, "; learners %s", text); }
     (void)fprintf(cli->out, "%s\n",
-                  done ? "" : "; ordered, `lightcone shard show` tells how far it is");
+                  done ? "" : "; requested, see `lightcone shard show` for progress");
 }
 
 // --- Waiting
@@ -167,16 +168,18 @@ static void tell_step(struct cli *cli, const Lightcone__V1__ShardMembers *member
 }
 
 static enum cli_exit wait_failed(struct cli *cli, const char *message) {
-    return cli_fail(cli, &(struct cli_error){.status = STATUS_DEADLINE_EXCEEDED,
-                                             .message = message,
-                                             .hint = "lightcone shard show tells what it waits "
-                                                     "for; it goes on by itself"});
+    return cli_fail(
+        cli, &(struct cli_error){
+                 .status = STATUS_DEADLINE_EXCEEDED,
+                 .message = message,
+                 .hint = "the operation continues in the background; see lightcone shard show "
+                         "for progress"});
 }
 
 enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
                                const Lightcone__V1__Shard *since, const struct shard_order *order) {
     char told[ORDER_TEXT_SIZE] = "";
-    uint64_t limit_ms = args_number(&cli->args, "wait-seconds") * 1000;
+    uint64_t limit_ms = args_number(&cli->args, "wait-seconds");
     for (uint64_t waited = 0; waited <= limit_ms; waited += ORDER_POLL_MS) {
         Lightcone__V1__ShardShowResponse *show = NULL;
         struct err err = {0};
@@ -189,15 +192,17 @@ enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
             if (ended && reached) { return CLI_OK; }
             if (ended) {
                 return cli_fail(
-                    cli, &(struct cli_error){.status = STATUS_FAILED_PRECONDITION,
-                                             .message = "the operation ended with other members",
-                                             .hint = "it was cancelled, or undone to meet "
-                                                     "--survive; lightcone shard show"});
+                    cli,
+                    &(struct cli_error){
+                        .status = STATUS_FAILED_PRECONDITION,
+                        .message = "the operation finished with different members than requested",
+                        .hint = "it was canceled, or reverted to satisfy --survive; see lightcone "
+                                "shard show"});
             }
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = ORDER_POLL_MS * 1000000L}, NULL);
     }
-    return wait_failed(cli, told[0] == '\0' ? "the operation has not ended yet" : told);
+    return wait_failed(cli, told[0] == '\0' ? "the operation has not finished yet" : told);
 }
 
 // --- Ordering

@@ -17,20 +17,21 @@ struct shard_order_nodes {
 };
 
 // Options of these commands: --plan, --wait, --wait-seconds.
-#define SHARD_ORDER_PLAN_OPTION                                            \
-    {                                                                      \
-        .name = "plan", .kind = ARGS_FLAG,                                 \
-        .help = "only say what would be done, and what stands in the way", \
+#define SHARD_ORDER_PLAN_OPTION                                                   \
+    {                                                                             \
+        .name = "plan", .kind = ARGS_FLAG,                                        \
+        .help = "show the planned steps and any blockers without making changes", \
     }
-#define SHARD_ORDER_WAIT_OPTION                                                 \
-    {                                                                           \
-        .name = "wait", .kind = ARGS_FLAG,                                      \
-        .help = "wait until the members are those ordered, and tell the steps", \
+#define SHARD_ORDER_WAIT_OPTION                                                   \
+    {                                                                             \
+        .name = "wait", .kind = ARGS_FLAG,                                        \
+        .help = "wait for the membership change to finish, and report each step", \
     }
-#define SHARD_ORDER_LIMIT_OPTION                                                            \
-    {                                                                                       \
-        .name = "wait-seconds", .kind = ARGS_NUMBER, .placeholder = "S", .fallback = "600", \
-        .number_min = 1, .number_max = 86400, .help = "how long --wait waits",              \
+#define SHARD_ORDER_LIMIT_OPTION                                                                  \
+    {                                                                                             \
+        .name = "wait-seconds", .kind = ARGS_NUMBER, .placeholder = "DURATION", .unit = UNITS_MS, \
+        .bare_unit = UNITS_SECONDS, .number_min = 1, .number_max = 86400000, .fallback = "10m",   \
+        .help = "maximum time to wait for the operation to finish; a bare number means seconds",  \
     }
 
 // "1,2,4" into a list. False: reported as a wrong line.

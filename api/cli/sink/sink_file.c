@@ -115,7 +115,7 @@ static void work(struct sink *sink) {
         return;
     }
     const char *reason =
-        error == EWOULDBLOCK ? "another process keeps the file locked" : strerror(error);
+        error == EWOULDBLOCK ? "the file is locked by another process" : strerror(error);
     for (uint32_t i = 0; i < self->count; i++) {
         self->parcels[i]->outcome = LC_DONE;
         if (error != 0) { parcel_fail(self->parcels[i], LC_LATER, reason); }
@@ -134,7 +134,7 @@ struct sink *sink_file(const struct sink_options *options, struct err *err) {
     if (strcmp(options->target, "-") == 0 ||
         (stat(options->target, &about) == 0 && !S_ISREG(about.st_mode))) {
         (void)err_set(err, STATUS_INVALID_ARGUMENT,
-                      "--file: %s is no regular file, so it cannot be synced", options->target);
+                      "--file: %s is not a regular file, so it cannot be synced", options->target);
         return NULL;
     }
     struct file *self = mem_alloc(sizeof(*self));

@@ -116,13 +116,13 @@ static void destroy(struct sink *sink) {
 // Returns NULL, or what is wrong. The library's own words would show the value.
 static const char *set(struct kafka *self, const char *name, const char *value) {
     const rd_kafka_conf_res_t result = rd_kafka_conf_set(self->settings, name, value, NULL, 0);
-    if (result == RD_KAFKA_CONF_UNKNOWN) { return "librdkafka has no setting of this name"; }
-    return result == RD_KAFKA_CONF_OK ? NULL : "librdkafka does not take this value";
+    if (result == RD_KAFKA_CONF_UNKNOWN) { return "unknown librdkafka setting"; }
+    return result == RD_KAFKA_CONF_OK ? NULL : "librdkafka rejects this value";
 }
 
 static const char *take_setting(void *ctx, char *line) {
     char *value = strchr(line, '=');
-    if (value == NULL) { return "a setting is NAME=VALUE"; }
+    if (value == NULL) { return "expected NAME=VALUE"; }
     *value++ = '\0';
     return set(ctx, secrets_trim(line), secrets_trim(value));
 }
@@ -131,7 +131,7 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
                              struct err *err) {
     const char *slash = strrchr(options->target, '/');
     if (slash == NULL || slash == options->target || slash[1] == '\0' || slash[-1] == '/') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "--kafka: it is HOST:PORT[,...]/TOPIC");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--kafka: expected HOST:PORT[,...]/TOPIC");
     }
     char timeout[TEXT_SIZE];
     (void)snprintf(timeout, sizeof(timeout), "%u", options->timeout_ms);

@@ -105,7 +105,7 @@ static void sign(struct post *self, const struct webhook *webhook) {
         unsigned size = 0;
         if (HMAC(EVP_sha256(), it->data, (int)it->size, content.data, content.size, mac, &size) ==
             NULL) {
-            FATAL("OpenSSL computes no HMAC-SHA256");
+            FATAL("OpenSSL cannot compute HMAC-SHA256");
         }
         text_add_string(&self->line, " v1,");
         text_base64(&self->line, slice_make(mac, size));
@@ -207,10 +207,10 @@ static void destroy(struct sink *sink) {
 
 static const char *take_secret(void *ctx, char *line) {
     struct webhook *self = ctx;
-    if (self->secret_count == SECRETS_MAX) { return "there may be 4 secrets at most"; }
+    if (self->secret_count == SECRETS_MAX) { return "at most 4 secrets are allowed"; }
     const bool marked = slice_has_prefix(slice_from_string(line), SLICE_LITERAL("whsec_"));
     if (self->secret_count > 0 && !marked) {
-        return "a secret is one line, and a further one begins with whsec_";
+        return "each secret must be on one line, and additional secrets must start with whsec_";
     }
     struct buf *secret = &self->secrets[self->secret_count++];
     buf_init(secret, TEXT_BUF_MAX);
@@ -219,7 +219,8 @@ static const char *take_secret(void *ctx, char *line) {
         secret->size >= SECRET_SIZE_MIN) {
         return NULL;
     }
-    return "a secret is 16 bytes or more in base64; `openssl rand -base64 32` makes one";
+    return "a secret must be at least 16 bytes, in base64; generate one with `openssl rand "
+           "-base64 32`";
 }
 
 static enum status configure(struct webhook *self, struct err *err) {
@@ -229,21 +230,21 @@ static enum status configure(struct webhook *self, struct err *err) {
     curl_url_cleanup(url);
     if (strncasecmp(target, "http://", 7) != 0 && strncasecmp(target, "https://", 8) != 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "--webhook: the URL begins with https:// or http://");
+                       "--webhook: the URL must start with https:// or http://");
     }
     if (code != CURLUE_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "--webhook: %s", curl_url_strerror(code));
     }
     enum status st = secrets_read(self->options.secrets, take_secret, self, err);
     if (st == STATUS_OK && self->secret_count == 0) {
-        st = err_set(err, STATUS_INVALID_ARGUMENT, "%s holds no secret", self->options.secrets);
+        st = err_set(err, STATUS_INVALID_ARGUMENT, "%s contains no secret", self->options.secrets);
     }
     if (st != STATUS_OK) { err_wrap(err, "--secret-file"); }
     return st;
 }
 
 struct sink *sink_webhook(const struct sink_options *options, struct err *err) {
-    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("libcurl does not start"); }
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("cannot initialize libcurl"); }
     struct webhook *self = mem_alloc(sizeof(*self));
     *self = (struct webhook){{start, work, destroy}, *options, .multi = curl_multi_init()};
     (void)curl_multi_setopt(self->multi, CURLMOPT_MAXCONNECTS, (long)SINK_PARCELS_MAX);

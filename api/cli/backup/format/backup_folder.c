@@ -24,8 +24,7 @@ enum status backup_folder_lock(const struct backup_manifest *backup, struct err 
     enum status st = store->lock != NULL ? store->lock(store, backup->folder, err) : STATUS_OK;
     if (st == STATUS_OK) { st = store->list(store, backup->folder, names, err); }
     if (st == STATUS_OK && json_object_get(names, BACKUP_MANIFEST_FILE) != NULL) {
-        st = err_set(err, STATUS_FAILED_PRECONDITION, "backup %s has just been finished",
-                     backup->id);
+        st = err_set(err, STATUS_FAILED_PRECONDITION, "backup %s has just finished", backup->id);
     }
     if (st == STATUS_OK) {
         st = remove_like(store, (struct backup_path){backup->folder, PARTIAL_FILES}, names, err);

@@ -101,7 +101,7 @@ static enum status load(struct slice text, json_t **object, struct err *err) {
     *object = json_loadb((const char *)text.data, text.size, 0, NULL);
     const uint64_t crc = backup_json_number(*object, "crc32c");
     if (backup_json_number(*object, "format") > BACKUP_FORMAT_SALTED) {
-        return err_set(err, STATUS_NOT_SUPPORTED, "a newer release has written it");
+        return err_set(err, STATUS_NOT_SUPPORTED, "it was written by a newer release");
     }
     if (json_object_del(*object, "crc32c") != 0 || crc != crc_of(*object)) {
         return err_set(err, STATUS_CORRUPT, "its manifest is damaged");
@@ -117,7 +117,7 @@ static enum status decrypt(const struct backup_key *key, const char *context, js
     if (field == NULL || key->size == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        field == NULL ? "it is not encrypted, but --key-file was given"
-                                     : "it is encrypted: give --key-file");
+                                     : "it is encrypted: use --key-file");
     }
     char salt[BACKUP_SALT_TEXT_SIZE];
     struct backup_cipher cipher;

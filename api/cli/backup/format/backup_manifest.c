@@ -235,10 +235,10 @@ static enum status check_name(const struct backup_manifest *self, const json_t *
     get_text(object, "id", id, sizeof(id));
     if (backup_json_number(object, "format") == BACKUP_FORMAT_SALTED &&
         strcmp(id, self->folder) != 0) {
-        return err_set(err, STATUS_CORRUPT, "its manifest belongs in folder %s", id);
+        return err_set(err, STATUS_CORRUPT, "its manifest belongs in directory %s", id);
     }
     if (self->finished && json_is_false(json_object_get(object, "finished"))) {
-        return err_set(err, STATUS_CORRUPT, "its manifest is that of an unfinished backup");
+        return err_set(err, STATUS_CORRUPT, "its manifest describes an unfinished backup");
     }
     return STATUS_OK;
 }

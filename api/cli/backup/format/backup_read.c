@@ -69,7 +69,7 @@ static enum status end_object(struct reader *self, struct err *err) {
     self->at_end = false;
     if (!slice_equal(slice_from_string(sum),
                      slice_from_string(self->manifest->objects[self->place].sha256))) {
-        return damaged(self, "is not the one that the manifest names", err);
+        return damaged(self, "does not match the manifest", err);
     }
     self->place++;
     return STATUS_OK;
@@ -102,13 +102,13 @@ static enum status read_block(struct reader *self, struct err *err) {
     enum status st = fill(self, BACKUP_BLOCK_HEAD_SIZE, err);
     if (st != STATUS_OK) { return st; }
     if (self->unread.size == 0) { return end_object(self, err); }
-    if (self->unread.size < BACKUP_BLOCK_HEAD_SIZE) { return damaged(self, "ends too early", err); }
+    if (self->unread.size < BACKUP_BLOCK_HEAD_SIZE) { return damaged(self, "is truncated", err); }
     const size_t size = codec_load_u32(self->unread.data);
     if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
     st = fill(self, BACKUP_BLOCK_HEAD_SIZE + size, err);
     if (st != STATUS_OK) { return st; }
     const struct slice block = slice_make(self->unread.data, BACKUP_BLOCK_HEAD_SIZE + size);
-    if (self->unread.size < block.size) { return damaged(self, "ends too early", err); }
+    if (self->unread.size < block.size) { return damaged(self, "is truncated", err); }
     if (backup_block_decode(&self->codec, block, &self->block) != STATUS_OK) {
         return damaged(self, manifest->salted ? "is damaged or was replaced" : "is damaged", err);
     }
@@ -127,8 +127,9 @@ static enum status read_row(struct reader *self, struct err *err) {
         if (st != STATUS_OK) { return st; }
     }
     backup_row_decode(&self->rows, &self->row);
-    return self->rows.status == STATUS_OK ? STATUS_OK
-                                          : damaged(self, "has a row that does not decode", err);
+    return self->rows.status == STATUS_OK
+               ? STATUS_OK
+               : damaged(self, "contains a row that cannot be decoded", err);
 }
 
 // --- The chain

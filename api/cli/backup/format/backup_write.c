@@ -22,7 +22,7 @@ void backup_sum_add(struct backup_sum *self, struct slice bytes) {
     if (self->context == NULL) {
         self->context = EVP_MD_CTX_new();
         if (self->context == NULL || EVP_DigestInit(self->context, EVP_sha256()) != 1) {
-            FATAL("OpenSSL computes no SHA-256");
+            FATAL("OpenSSL cannot compute SHA-256");
         }
     }
     (void)EVP_DigestUpdate(self->context, bytes.data, bytes.size);

@@ -18,7 +18,7 @@
 enum { NONCE_SIZE = 12, TAG_SIZE = 16 };
 
 static const char key_advice[] =
-    "expected one line with 32 to 64 bytes in base64; `openssl rand -base64 32` makes one";
+    "expected one line with 32 to 64 bytes in base64; generate one with `openssl rand -base64 32`";
 
 static const char *take_key(void *ctx, char *line) {
     struct backup_key *key = ctx;
@@ -45,7 +45,7 @@ enum status backup_key_read(const char *path, struct backup_key *out, struct err
 void backup_salt_make(char out[BACKUP_SALT_TEXT_SIZE]) {
     uint8_t salt[BACKUP_SALT_TEXT_SIZE / 2] = {0};
     if (!MUTANT(NONCE_REUSED) && RAND_bytes(salt, sizeof(salt)) != 1) {
-        FATAL("OpenSSL has no random bytes");
+        FATAL("OpenSSL cannot generate random bytes");
     }
     for (size_t i = 0; i < sizeof(salt); i++) {
         (void)snprintf(out + 2 * i, 3, "%02x", salt[i]);

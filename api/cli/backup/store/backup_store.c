@@ -24,7 +24,7 @@ enum status backup_store_open(const struct args *args, const char *location, boo
         st = err_set(err, STATUS_INVALID_ARGUMENT,
                      "unsupported URL: expected a directory or s3://BUCKET/PREFIX");
     } else if (config != NULL) {
-        st = err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config needs s3://BUCKET/PREFIX");
+        st = err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config requires s3://BUCKET/PREFIX");
     } else {
         st = backup_store_directory(location, create, out, err);
     }

@@ -10,15 +10,17 @@
 #include "api/cli/backup/store/backup_cipher.h"
 #include "api/cli/base/cli.h"
 
-#define BACKUP_KEY_OPTION                                                       \
-    {                                                                           \
-        .name = "key-file", .kind = ARGS_TEXT, .placeholder = "FILE",           \
-        .help = "encryption key of the backups, from `openssl rand -base64 32`" \
+#define BACKUP_KEY_OPTION                                                                     \
+    {                                                                                         \
+        .name = "key-file", .kind = ARGS_TEXT, .placeholder = "FILE",                         \
+        .help = "file containing the backup encryption key; generate one with `openssl rand " \
+                "-base64 32`"                                                                 \
     }
-#define BACKUP_S3_OPTION                                                                         \
-    {                                                                                            \
-        .name = "s3-config", .kind = ARGS_TEXT, .placeholder = "FILE",                           \
-        .help = "for s3://BUCKET/PREFIX: NAME=VALUE lines to use instead of the AWS_* variables" \
+#define BACKUP_S3_OPTION                                                                          \
+    {                                                                                             \
+        .name = "s3-config", .kind = ARGS_TEXT, .placeholder = "FILE",                            \
+        .help = "file of NAME=VALUE lines to use instead of the AWS_* environment variables for " \
+                "s3:// locations"                                                                 \
     }
 
 struct backup_path {

@@ -31,7 +31,7 @@ struct s3_client {
 };
 
 struct s3_client *s3_client_create(const struct s3_config *config) {
-    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("libcurl does not start"); }
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("cannot initialize libcurl"); }
     struct s3_client *self = mem_alloc(sizeof(*self));
     self->config = config;
     self->easy = curl_easy_init();

@@ -62,9 +62,11 @@ static enum status get_number(const struct s3_config *self, enum s3_setting sett
 static enum status check(struct s3_config *self, struct err *err) {
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
         if (settings[i].required && self->values[i] == NULL) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "s3:// needs %s, from --s3-config or else the environment",
-                           settings[i].name);
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "s3:// requires %s, in the --s3-config file or, without that option, in the "
+                "environment",
+                settings[i].name);
         }
     }
     char *url = self->values[S3_ENDPOINT];

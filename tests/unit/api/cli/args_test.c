@@ -120,14 +120,14 @@ static void test_args_parse_refuses_bad_lines(void **state) {
     assert_refused("--nonsense", NULL, "--nonsense: no such option");
     assert_refused("-z", NULL, "-z: no such option");
     assert_refused("--lim", "3", "--lim: no such option; did you mean --limit?");
-    assert_refused("--start", NULL, "--start: wants a value");
+    assert_refused("--start", NULL, "--start: requires a value");
     assert_refused("--quiet=yes", NULL, "--quiet=yes: takes no value");
-    assert_refused("--limit", "many", "--limit: \"many\" is no number from 1 to 50000");
-    assert_refused("--limit", "0", "--limit: \"0\" is no number from 1 to 50000");
-    assert_refused("--limit=50001", NULL, "--limit: \"50001\" is no number from 1 to 50000");
-    assert_refused("--format", "xml", "--format: \"xml\" is none of auto|jsonl");
-    assert_refused("--format", "", "--format: \"\" is none of auto|jsonl");
-    assert_refused("--format", "auto|jsonl", "--format: \"auto|jsonl\" is none of auto|jsonl");
+    assert_refused("--limit", "many", "--limit: \"many\" is not a number from 1 to 50000");
+    assert_refused("--limit", "0", "--limit: \"0\" is not a number from 1 to 50000");
+    assert_refused("--limit=50001", NULL, "--limit: \"50001\" is not a number from 1 to 50000");
+    assert_refused("--format", "xml", "--format: \"xml\" is not one of auto|jsonl");
+    assert_refused("--format", "", "--format: \"\" is not one of auto|jsonl");
+    assert_refused("--format", "auto|jsonl", "--format: \"auto|jsonl\" is not one of auto|jsonl");
 }
 
 // Goal: numbers are decimal, with the three units, and never wrap.

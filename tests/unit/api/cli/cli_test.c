@@ -65,44 +65,47 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
     (void)state;
     assert_usage(RUN("nonsense"), "\"nonsense\": no such command");
     assert_usage(RUN("kv", "got"), "\"kv got\": no such command");
-    assert_usage(RUN("--nonsense", "kv", "get"), "--nonsense: no such option");
-    assert_usage(RUN("kv", "--raw", "get"), "--raw: no such option before a command");
-    assert_usage(RUN("kv", "get", "a"), "wants KEYSPACE KEY; 1 of them given");
-    assert_usage(RUN("kv", "get", "a", "b", "c"), "\"c\" is one operand too many");
+    assert_usage(RUN("--nonsense", "kv", "get"), "--nonsense: no such global option");
+    assert_usage(RUN("kv", "--raw", "get"), "--raw: no such global option");
+    assert_usage(RUN("kv", "get", "a"), "expected KEYSPACE KEY, got 1");
+    assert_usage(RUN("kv", "get", "a", "b", "c"), "unexpected operand \"c\"");
     assert_usage(RUN("kv", "get", "a", "b", "--limit", "3"), "--limit: no such option");
-    assert_usage(RUN("version", "x"), "wants none");
-    assert_usage(RUN("kv", "scan", "a", "--limit", "-3"), "\"-3\" is no number");
-    assert_usage(RUN("kv", "scan", "a", "--prefix", "x", "--end", "y"), "--prefix excludes");
-    assert_usage(RUN("kv", "scan", "a", "--start", "y", "--end", "x"), "--end must be above");
-    assert_usage(RUN("kv", "get", "a", "\\q"), "is no escape");
-    assert_usage(RUN("kv", "get", "a", "b", "--consistency", "often"), "is none of strong|");
-    assert_usage(RUN("kv", "get", "a", "b", "--at", "noon"), "\"noon\" is no timestamp");
-    assert_usage(RUN("kv", "get", "a", "b", "--consistency", "at"), "wants --at");
-    assert_usage(RUN("kv", "scan", "a", "--consistency", "bounded"), "wants --max-staleness");
-    assert_usage(RUN("kv", "get", "a", "b", "--max-staleness", "5"), "is no duration");
-    assert_usage(RUN("kv", "get", "a", "b", "--max-staleness", "0s"), "is no duration");
+    assert_usage(RUN("version", "x"), "expected none");
+    assert_usage(RUN("kv", "scan", "a", "--limit", "-3"), "\"-3\" is not a number");
+    assert_usage(RUN("kv", "scan", "a", "--prefix", "x", "--end", "y"),
+                 "--prefix cannot be used with");
+    assert_usage(RUN("kv", "scan", "a", "--start", "y", "--end", "x"), "--end must be greater");
+    assert_usage(RUN("kv", "get", "a", "\\q"), "is not a valid escape");
+    assert_usage(RUN("kv", "get", "a", "b", "--consistency", "often"), "is not one of strong|");
+    assert_usage(RUN("kv", "get", "a", "b", "--at", "noon"), "\"noon\" is not a valid timestamp");
+    assert_usage(RUN("kv", "get", "a", "b", "--consistency", "at"), "requires --at");
+    assert_usage(RUN("kv", "scan", "a", "--consistency", "bounded"), "requires --max-staleness");
+    assert_usage(RUN("kv", "get", "a", "b", "--max-staleness", "5"), "is not a valid duration");
+    assert_usage(RUN("kv", "get", "a", "b", "--max-staleness", "0s"), "is out of range");
     assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--consistency", "any"),
-                 "--at does not go with --consistency any");
+                 "--at cannot be used with --consistency any");
     assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--session", "9"),
-                 "--session does not go with --at");
-    assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"),
-                 "--read-index does not");
-    assert_usage(RUN("kv", "scan", "a", "--consistency", "strict"), "strict is for single keys");
-    assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is no number");
-    assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"), "--min: \"1.5\" is no number");
-    assert_usage(RUN("txn", "run", "a"), "wants KEYSPACE FILE|-; 1 of them given");
-    assert_usage(RUN("txn", "run", "a", "/dev/null"), "/dev/null: has no steps");
+                 "--session cannot be used with --at");
+    assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"), "--read-index cannot");
+    assert_usage(RUN("kv", "scan", "a", "--consistency", "strict"),
+                 "strict does not support scans");
+    assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is not a 64-bit integer");
+    assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"),
+                 "--min: \"1.5\" is not a 64-bit integer");
+    assert_usage(RUN("txn", "run", "a"), "expected KEYSPACE FILE|-, got 1");
+    assert_usage(RUN("txn", "run", "a", "/dev/null"), "/dev/null: contains no statements");
     assert_usage(RUN("kv", "put", "a", "b"), "either VALUE or --value-file");
-    assert_usage(RUN("kv", "put", "a", "b", "c", "--txn-id", "00"), "is no transaction id");
+    assert_usage(RUN("kv", "put", "a", "b", "c", "--txn-id", "00"),
+                 "is not a valid transaction id");
     assert_usage(RUN("kv", "put", "a", "b", "c", "--txn-id", "00000000000000000000000000000000"),
-                 "is no transaction id");
+                 "is not a valid transaction id");
     assert_usage(RUN("cluster", "init", "--replicas", "2"), "an odd number");
     assert_usage(RUN("keyspace", "create", "a", "--shards", "2", "--split-at", "b"),
-                 "--split-at excludes");
+                 "--split-at cannot be used with");
     assert_usage(RUN("keyspace", "create", "a", "--split-at", "b", "--split-at", "b"),
-                 "the same key twice");
-    assert_usage(RUN("keyspace", "create", "a", "--sample", "f"), "--sample wants --shards");
-    assert_usage(RUN("shard", "show", "0"), "SHARD: \"0\" is no number");
+                 "duplicate split key");
+    assert_usage(RUN("keyspace", "create", "a", "--sample", "f"), "--sample requires --shards");
+    assert_usage(RUN("shard", "show", "0"), "SHARD: \"0\" is not a number");
     assert_usage(RUN("--address", "nowhere", "cluster", "status"), "--address: \"nowhere\"");
 }
 
@@ -203,7 +206,7 @@ static void test_cli_run_reports_an_unreachable_node(void **state) {
     assert_int_equal(run.exit, CLI_FAILED);
     assert_string_equal(run.out, "");
     assert_non_null(strstr(run.err, "127.0.0.1:1"));
-    assert_non_null(strstr(run.err, "next: is a node running there?"));
+    assert_non_null(strstr(run.err, "next: check --address"));
     end(&run);
 }
 

@@ -5,6 +5,7 @@
 #include "api/cli/dispatch.h"
 #include "dataplane/base/mem.h"
 
+#include <regex.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,7 +28,7 @@ static void check_option(const struct args_option *option) {
     if (option->kind == ARGS_NUMBER) { assert_true(option->number_max > option->number_min); }
     if (option->kind == ARGS_NUMBER && option->fallback != NULL) {
         uint64_t number = 0;
-        assert_int_equal(args_parse_number(option->fallback, &number), STATUS_OK);
+        assert_int_equal(args_parse_value(option, option->fallback, &number, NULL), STATUS_OK);
         assert_true(number >= option->number_min && number <= option->number_max);
     }
     if (option->kind == ARGS_CHOICE) {
@@ -67,6 +68,101 @@ static void test_commands_all_are_described(void **state) {
             used = used || strcmp(commands_all[k]->noun, commands_nouns[i].name) == 0;
         }
         assert_true(used);
+    }
+}
+
+static bool matches(const char *pattern, const char *text) {
+    regex_t regex;
+    assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB), 0);
+    const bool found = regexec(&regex, text, 0, NULL, 0) == 0;
+    regfree(&regex);
+    return found;
+}
+
+static void check_units(const struct args_option *option) {
+    static const char *const counts =
+        "^(concurrency|config-epoch|conflict-exit-code|from|id|keep|keys|limit|node|nodes|"
+        "outstanding|port|refusals-max|replicas|shards|skip-lines|to|voters)$";
+    static const char *const quantities =
+        "(^|-)(age|bytes|days|delay|grace|interval|mb|ms|period|rate|retention|seconds|size|"
+        "staleness|timeout|ttl|wait)(-|$)";
+    if (option->kind == ARGS_FLAG) { return; }
+    if (option->unit == UNITS_NONE) {
+        if ((option->kind == ARGS_NUMBER && !matches(counts, option->name)) ||
+            matches(quantities, option->name) || matches("how (long|often)", option->help) ||
+            matches("^(DURATION|SIZE|BYTES|TIME|MS|S|SECONDS)([|]|$)", option->placeholder)) {
+            fail_msg("--%s: set .unit, or add a plain number to `counts`", option->name);
+        }
+        return;
+    }
+    const bool is_size = option->unit >= UNITS_BYTES;
+    char text[UNITS_TEXT_SIZE];
+    uint64_t value = 0;
+    assert_int_equal(option->kind, ARGS_NUMBER);
+    assert_true(matches(is_size ? "^SIZE" : "^DURATION", option->placeholder));
+    assert_true(option->fallback == NULL || matches("[smhdB]$", option->fallback));
+    (void)units_format(option->number_max, option->unit, text);
+    assert_int_equal(args_parse_value(option, text, &value, NULL), STATUS_OK);
+    assert_int_equal(value, option->number_max);
+    assert_int_equal(args_parse_value(option, is_size ? "1h" : "1MiB", &value, NULL),
+                     STATUS_INVALID_ARGUMENT);
+    if (!is_size && option->bare_unit != UNITS_NONE) {
+        assert_non_null(strstr(option->help, units_name(option->bare_unit)));
+    }
+}
+
+// Goal: a numeric option accepts units unless it is listed as a plain count.
+static void test_commands_durations_and_sizes_accept_units(void **state) {
+    (void)state;
+    for (size_t i = 0; commands_all[i] != NULL; i++) {
+        for (uint32_t k = 0; k < commands_all[i]->options.count; k++) {
+            check_units(option_at(commands_all[i], k));
+        }
+    }
+    for (uint32_t i = 0; i < commands_globals.count; i++) {
+        check_units(&commands_globals.options[i]);
+    }
+}
+
+static uint64_t value_of(const struct cli_command *command, const char *name, const char *text) {
+    char word[64];
+    char *words[] = {word};
+    struct args args;
+    (void)snprintf(word, sizeof(word), "--%s=%s", name, text);
+    args_init(&args, commands_globals);
+    args_add_table(&args, command->options);
+    assert_int_equal(args_parse(&args, 1, words, NULL), STATUS_OK);
+    const uint64_t value = args_number(&args, name);
+    args_deinit(&args);
+    return value;
+}
+
+// Goal: the spellings that releases 0.1 and 0.2 accepted keep their meaning.
+static void test_commands_released_spellings_keep_their_meaning(void **state) {
+    (void)state;
+    static const struct {
+        const char *noun, *verb, *option, *released, *with_unit;
+        uint64_t value;
+    } cases[] = {
+        {"kv", "get", "timeout", "1500", "1.5s", 1500},
+        {"kv", "get", "timeout", "1M", "16m40s", 1000000},
+        {"kv", "import", "retry", "60k", "1m", 60000},
+        {"kv", "put", "ttl", "1500us", "1.5ms", 1500},
+        {"bench", NULL, "seconds", "90", "1m30s", 90000},
+        {"bench", NULL, "warmup", "2", "2000ms", 2000},
+        {"bench", NULL, "value-size", "1024", "1KiB", 1024},
+        {"shard", "move", "wait-seconds", "86400", "1d", 86400000},
+        {"cert", "node", "days", "2", "48h", 2},
+        {"backup", "create", "rate", "50M", "50MB", 50000000},
+        {"backup", "create", "object-size", "1k", "1kB", 1000},
+        {"outbox", "topics alter", "bytes-max", "1G", "1GB", 1000000000},
+        {"lock", NULL, "wait", "0", "0s", 0},
+        {"lock", NULL, "grace", "0", "0s", 0},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct cli_command *command = commands_find(cases[i].noun, cases[i].verb);
+        assert_int_equal(value_of(command, cases[i].option, cases[i].released), cases[i].value);
+        assert_int_equal(value_of(command, cases[i].option, cases[i].with_unit), cases[i].value);
     }
 }
 
@@ -147,6 +243,8 @@ static void test_completion_bash_completes(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_commands_all_are_described),
+        cmocka_unit_test(test_commands_durations_and_sizes_accept_units),
+        cmocka_unit_test(test_commands_released_spellings_keep_their_meaning),
         cmocka_unit_test(test_commands_find_is_exact),
         cmocka_unit_test(test_help_of_every_command_fits_and_is_complete),
         cmocka_unit_test(test_completion_bash_completes),

@@ -97,12 +97,13 @@ static void test_rows_debian_refuses_what_it_cannot_key(void **state) {
                    "line 1: the paragraph that begins here has no Version");
     expect_refusal(SLICE_LITERAL("\nVersion: 1\n"), ROWS_DEBIAN,
                    "line 2: the paragraph that begins here has no Package");
-    expect_refusal(SLICE_LITERAL("Package: a\nnonsense\n"), ROWS_DEBIAN, "line 2: neither");
-    expect_refusal(SLICE_LITERAL(" continued\n"), ROWS_DEBIAN, "line 1: a continuation line");
+    expect_refusal(SLICE_LITERAL("Package: a\nnonsense\n"), ROWS_DEBIAN,
+                   "line 2: expected \"Field");
+    expect_refusal(SLICE_LITERAL(" continued\n"), ROWS_DEBIAN, "line 1: continuation line");
     expect_refusal(SLICE_LITERAL("Package: a\nPackage: b\n"), ROWS_DEBIAN,
-                   "line 2: a second Package");
+                   "line 2: duplicate Package");
     expect_refusal(SLICE_LITERAL("Package:\n"), ROWS_DEBIAN, "line 1: Package is empty");
-    expect_refusal(SLICE_LITERAL(": x\n"), ROWS_DEBIAN, "line 1: neither");
+    expect_refusal(SLICE_LITERAL(": x\n"), ROWS_DEBIAN, "line 1: expected \"Field");
 }
 
 // Goal: JSON lines give keys and values as bytes, in either spelling.
@@ -125,20 +126,21 @@ static void test_rows_jsonl_reads_text_and_base64(void **state) {
 static void test_rows_jsonl_refuses_bad_lines(void **state) {
     (void)state;
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"value\":\"1\"}\n{"), ROWS_JSONL,
-                   "line 2: is no JSON");
-    expect_refusal(SLICE_LITERAL("[[]]"), ROWS_JSONL, "line 1: is no JSON object");
+                   "line 2: invalid JSON");
+    expect_refusal(SLICE_LITERAL("[[]]"), ROWS_JSONL, "line 1: expected a JSON object");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\"}"), ROWS_JSONL, "\"value\" or \"value_base64\"");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"key_base64\":\"YQ==\",\"value\":\"\"}"),
                    ROWS_JSONL, "either");
     expect_refusal(SLICE_LITERAL("{\"key\":true,\"value\":\"\"}"), ROWS_JSONL,
-                   "\"key\" is no string");
+                   "\"key\" is not a string");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"vaule\":\"\"}"), ROWS_JSONL,
-                   "unknown member \"vaule\"");
+                   "unknown field \"vaule\"");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"value_base64\":\"!\"}"), ROWS_JSONL,
-                   "is no base64");
+                   "is not valid base64");
     expect_refusal(SLICE_LITERAL("{\"key\":\"a\",\"key\":\"b\",\"value\":\"\"}"), ROWS_JSONL,
-                   "line 1: is no JSON");
-    expect_refusal(SLICE_LITERAL("{\"key\":\"\",\"value\":\"\"}"), ROWS_JSONL, "a key of 0 bytes");
+                   "line 1: expected a JSON object");
+    expect_refusal(SLICE_LITERAL("{\"key\":\"\",\"value\":\"\"}"), ROWS_JSONL,
+                   "the key is 0 bytes");
 }
 
 // Goal: limits hold here already, where the line is known.
@@ -151,7 +153,7 @@ static void test_rows_next_refuses_what_is_too_large(void **state) {
         text_add_string(&text, "k");
     }
     text_add_string(&text, "\",\"value\":\"\"}\n");
-    expect_refusal(buf_slice(&text), ROWS_JSONL, "line 1: a key of 4097 bytes");
+    expect_refusal(buf_slice(&text), ROWS_JSONL, "line 1: the key is 4097 bytes");
     buf_reset(&text);
     text_add_string(&text, "Package: a\nVersion: 1\n");
     for (int i = 0; i < ROWS_VALUE_SIZE_MAX / 64 + 1; i++) {
@@ -242,7 +244,8 @@ static void test_rows_jsonl_reads_ends(void **state) {
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         (void)snprintf(line, sizeof(line), "{\"key\":\"k\",\"value\":\"v\",\"expires_at\":%s}",
                        bad[i]);
-        expect_refusal(slice_from_string(line), ROWS_AUTO, "line 1: \"expires_at\" is no time");
+        expect_refusal(slice_from_string(line), ROWS_AUTO,
+                       "line 1: \"expires_at\" is not a valid time");
     }
     expect_refusal(
         SLICE_LITERAL("{\"key\":\"k\",\"value\":1,\"type\":\"counter\",\"expires_at\":0}"),

@@ -36,7 +36,7 @@ static void test_order_wrong_lines_are_usage(void **state) {
         int count;
         const char *text;
     } lines[] = {
-        {{"lightcone", "shard", "place", "16"}, 4, "--voters is needed"},
+        {{"lightcone", "shard", "place", "16"}, 4, "--voters is required"},
         {{"lightcone", "shard", "place", "16", "--voters", "1,2,2"}, 6, "--voters"},
         {{"lightcone", "shard", "place", "16", "--voters", "1,x"}, 6, "--voters"},
         {{"lightcone", "shard", "place", "16", "--voters", "1,,2"}, 6, "--voters"},
@@ -44,13 +44,13 @@ static void test_order_wrong_lines_are_usage(void **state) {
         {{"lightcone", "shard", "place", "16", "--voters", "5000000000"}, 6, "--voters"},
         {{"lightcone", "shard", "place", "16", "--voters", "1,2,3,4,5,6,7,8,9,10"},
          6,
-         "--voters: at most 9 nodes"},
+         "--voters: expected at most 9 nodes"},
         {{"lightcone", "shard", "place", "0", "--voters", "1"}, 6, "SHARD"},
         {{"lightcone", "shard", "place", "16", "--voters", "1", "--learners", "a"},
          8,
          "--learners"},
-        {{"lightcone", "shard", "move", "16", "--from", "3"}, 6, "--from and --to are needed"},
-        {{"lightcone", "shard", "transfer", "16"}, 4, "--to is needed"},
+        {{"lightcone", "shard", "move", "16", "--from", "3"}, 6, "--from and --to are required"},
+        {{"lightcone", "shard", "transfer", "16"}, 4, "--to is required"},
         {{"lightcone", "shard", "cancel"}, 3, "SHARD"},
     };
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {

@@ -95,22 +95,22 @@ static void test_statement_refusals_say_what_is_wrong(void **state) {
         const char *line;
         const char *says;
     } rows[] = {
-        {"get", "get wants KEY...; 0 given"},
-        {"put a", "put wants KEY VALUE [ttl 30m|expires-at TIME]; 1 given"},
-        {"put a b ttl", "; 3 given"},
-        {"put a two more words", "; 4 given"},
-        {"put a b ttl 5", "ttl: \"5\" is no duration"},
-        {"put a b --ttl 0s", "--ttl: 0s is not between"},
-        {"put a b expires-at 5s", "is a ttl"},
-        {"begin now", "begin wants nothing behind it; 1 given"},
-        {"put a 'b", "a ' is not closed"},
-        {"put a \"b", "a \" is not closed"},
+        {"get", "get expects KEY...; got 0"},
+        {"put a", "put expects KEY VALUE [ttl 30m|expires-at TIME]; got 1"},
+        {"put a b ttl", "; got 3"},
+        {"put a two more words", "; got 4"},
+        {"put a b ttl 5", "ttl: \"5\" is not a valid duration"},
+        {"put a b --ttl 0s", "--ttl: \"0s\" is out of range"},
+        {"put a b expires-at 5s", "is a TTL"},
+        {"begin now", "begin expects no arguments; got 1"},
+        {"put a 'b", "missing closing '"},
+        {"put a \"b", "missing closing \""},
         {"put a \\", "the line ends with a backslash"},
         {"put a \\q", "\\q"},
-        {"incr a 1.5", "whole number of 64 bits, not \"1.5\""},
-        {"incr a 9223372036854775808", "whole number of 64 bits"},
-        {"scan limit 0", "limit wants 1 to 10000, not \"0\""},
-        {"scan a b c", "scan wants [START [END]] [limit N]"},
+        {"incr a 1.5", "64-bit integer, not \"1.5\""},
+        {"incr a 9223372036854775808", "64-bit integer"},
+        {"scan limit 0", "limit expects 1 to 10000, not \"0\""},
+        {"scan a b c", "scan expects [START [END]] [limit N]"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct statement statement;

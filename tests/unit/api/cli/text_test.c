@@ -71,7 +71,7 @@ static void test_text_unescape_refuses_unknown_escapes(void **state) {
         struct err err = {0};
         buf_init(&out, TEXT_BUF_MAX);
         assert_int_equal(text_unescape(&out, wrong[i], &err), STATUS_INVALID_ARGUMENT);
-        assert_non_null(strstr(err.message, "is no escape"));
+        assert_non_null(strstr(err.message, "is not a valid escape"));
         buf_deinit(&out);
     }
 }
@@ -147,12 +147,8 @@ static void test_text_format_chooses_readable_units(void **state) {
     assert_string_equal(text_format_count(999, out), "999");
     assert_string_equal(text_format_count(1234567, out), "1 234 567");
     assert_string_equal(text_format_count(UINT64_MAX, out), "18 446 744 073 709 551 615");
-    assert_string_equal(text_format_duration(999, out), "999 ns");
-    assert_string_equal(text_format_duration(12300, out), "12.3 us");
-    assert_string_equal(text_format_duration(4560000, out), "4.56 ms");
-    assert_string_equal(text_format_duration(UINT64_C(125000000000), out), "2 min 05 s");
-    assert_string_equal(text_format_size(512, out), "512 B");
-    assert_string_equal(text_format_size(3565158, out), "3.4 MiB");
+    assert_string_equal(text_format_offset(4560, out), "+4.56 ms");
+    assert_string_equal(text_format_offset(-125000000, out), "-2 min 05 s");
     assert_string_equal(text_format_timestamp(0, out), "-");
     assert_string_equal(text_format_timestamp(UINT64_C(1) << 12, out),
                         "1970-01-01T00:00:00.000001Z+0");
@@ -161,6 +157,7 @@ static void test_text_format_chooses_readable_units(void **state) {
 // Goal: numbers that are typed are read as they are meant, or refused.
 static void test_text_parse_reads_durations_and_numbers(void **state) {
     (void)state;
+    const struct units_range range = {.unit = UNITS_US, .max = UINT64_MAX, .needs_unit = true};
     uint64_t us = 0;
     int64_t number = 0;
     static const struct {
@@ -169,7 +166,7 @@ static void test_text_parse_reads_durations_and_numbers(void **state) {
     } durations[] = {{"0s", 0},         {"250us", 250},     {"500ms", 500000}, {"2s", 2000000},
                      {"5m", 300000000}, {"1h", 3600000000}, {"007ms", 7000}};
     for (size_t i = 0; i < sizeof(durations) / sizeof(durations[0]); i++) {
-        assert_int_equal(text_parse_duration(durations[i].text, &us), STATUS_OK);
+        assert_int_equal(units_parse(durations[i].text, range, &us, NULL), STATUS_OK);
         assert_true(us == durations[i].us);
     }
     static const char *const wrong[] = {"",
@@ -179,13 +176,13 @@ static void test_text_parse_reads_durations_and_numbers(void **state) {
                                         "+1s",
                                         " 1s",
                                         "1 s",
-                                        "1.5s",
+                                        "1.5us",
                                         "1y",
                                         "1ss",
                                         "99999999999999999999s",
                                         "18446744073709551615h"};
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        assert_int_equal(text_parse_duration(wrong[i], &us), STATUS_INVALID_ARGUMENT);
+        assert_int_equal(units_parse(wrong[i], range, &us, NULL), STATUS_INVALID_ARGUMENT);
     }
     assert_int_equal(text_parse_i64("-9223372036854775808", &number), STATUS_OK);
     assert_true(number == INT64_MIN);

@@ -57,9 +57,9 @@ static void test_units_parse_says_what_is_wrong(void **state) {
         assert_rejected(malformed[i], time, "not a valid duration");
         assert_rejected(malformed[i], size, "not a valid size");
     }
-    assert_rejected(
-        "5M", time,
-        "\"5M\" is not a valid duration; expected 1ms to 1h (units: us, ms, s, m, h, d; a bare number means milliseconds)");
+    assert_rejected("5M", time,
+                    "\"5M\" is not a valid duration; expected 1ms to 1h "
+                    "(units: us, ms, s, m, h, d; a bare number means milliseconds)");
     assert_rejected("5m", size, "not a valid size; expected 0MiB or more");
     assert_rejected("5", size, "not a valid size");
     assert_rejected("1.5", time, "not a whole number of milliseconds");
