@@ -36,7 +36,7 @@ static void test_metrics_series_of_a_name_stand_together(void **state) {
     metric_add(metric_of(METRIC_snapshots_total, "in", "failed"), 1);
     metric_add(metric_of(METRIC_snapshots_total, "in", "done"), 1);
     assert_int_equal(metric_value(metric_of(METRIC_snapshots_total, "in", "done")), 3);
-    assert_true(exports("# HELP lightcone_snapshots_total Snapshots that ended.\n"
+    assert_true(exports("# HELP lightcone_snapshots_total Finished snapshot transfers.\n"
                         "# TYPE lightcone_snapshots_total counter\n"
                         "lightcone_snapshots_total{direction=\"in\",result=\"done\"} 3\n"
                         "lightcone_snapshots_total{direction=\"in\",result=\"failed\"} 1\n"
