@@ -75,7 +75,7 @@ static bool is_section(const char *name) {
 static enum status take_scalar(const struct config_walk *walk,
                                const struct config__setting *setting, const yaml_node_t *node) {
     if (node->type != YAML_SCALAR_NODE) {
-        (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "%s: %s is wanted here", setting->name,
+        (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "%s: expected %s", setting->name,
                       config__type_text(setting->type));
         return wrap_line(walk, STATUS_INVALID_ARGUMENT, node);
     }
@@ -95,7 +95,7 @@ static enum status take_setting(const struct config_walk *walk,
                                 const struct config__setting *setting, const yaml_node_t *node) {
     if (setting->type != CONFIG__JOIN) { return take_scalar(walk, setting, node); }
     if (node->type != YAML_SEQUENCE_NODE) {
-        return complain(walk, node, setting->name, "a list of host:port is wanted");
+        return complain(walk, node, setting->name, "expected a list of host:port");
     }
     const yaml_node_item_t *item = node->data.sequence.items.start;
     for (; item < node->data.sequence.items.top; item++) {
@@ -137,7 +137,7 @@ static bool full_name(const char *section, const yaml_node_t *key, char out[KEY_
 
 static enum status unknown_key(const struct config_walk *walk, const char *section,
                                const yaml_node_t *key) {
-    char shown[KEY_SHOWN_SIZE_MAX + 1] = "not a text";
+    char shown[KEY_SHOWN_SIZE_MAX + 1] = "(not a string)";
     if (key->type == YAML_SCALAR_NODE) {
         snprintf(shown, sizeof(shown), "%s", (const char *)key->data.scalar.value);
     }
@@ -166,7 +166,7 @@ static enum status walk_mapping(const struct config_walk *walk, const char *sect
         if (setting == NULL && !is_section(name)) { return unknown_key(walk, section, key); }
         const yaml_node_t *earlier = find_earlier(walk, mapping, pair);
         if (earlier != NULL) {
-            (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "%s: given before, at line %lu", name,
+            (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "%s: already set on line %lu", name,
                           line_of(&earlier->start_mark));
             return wrap_line(walk, STATUS_INVALID_ARGUMENT, key);
         }
@@ -176,7 +176,7 @@ static enum status walk_mapping(const struct config_walk *walk, const char *sect
         } else if (value->type == YAML_MAPPING_NODE) {
             st = walk_mapping(walk, name, value, depth + 1);
         } else {
-            st = complain(walk, value, name, "a section with keys of its own is wanted");
+            st = complain(walk, value, name, "expected a section with nested keys");
         }
         if (st != STATUS_OK) { return st; }
     }
@@ -201,7 +201,7 @@ static enum status parser_problem(const yaml_parser_t *parser, struct slice text
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "%.*s: out of memory", NAME_SHOWN_SIZE_MAX,
                        name);
     }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s:%lu: not YAML: %s", NAME_SHOWN_SIZE_MAX,
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s:%lu: invalid YAML: %s", NAME_SHOWN_SIZE_MAX,
                    name, problem_line(parser, text),
                    parser->problem != NULL ? parser->problem : "unreadable");
 }
@@ -211,7 +211,7 @@ static enum status walk_document(const struct config_walk *walk) {
     if (root == NULL) { return STATUS_OK; }
     if (root->type != YAML_MAPPING_NODE) {
         (void)err_set(walk->err, STATUS_INVALID_ARGUMENT,
-                      "lines of the form `key: value` are wanted");
+                      "expected lines of the form `key: value`");
         return wrap_line(walk, STATUS_INVALID_ARGUMENT, root);
     }
     return walk_mapping(walk, "", root, 0);
@@ -225,7 +225,7 @@ static enum status look_at(const yaml_event_t *event, uint32_t *documents, uint3
     bool closes = event->type == YAML_MAPPING_END_EVENT || event->type == YAML_SEQUENCE_END_EVENT;
     const char *text = NULL;
     if (event->type == YAML_DOCUMENT_START_EVENT && ++*documents > 1) {
-        text = "a second document";
+        text = "only one YAML document is allowed";
     }
     if (opens && ++*depth > NESTING_MAX) { text = "nested too deeply"; }
     if (closes) { (*depth)--; }
@@ -324,7 +324,7 @@ static enum status parse(struct slice text, const struct node_config_source *sou
                          struct node_config *out, struct err *err) {
     const char *name = source->path != NULL ? source->path : "--set";
     if (text.size > NODE_CONFIG_FILE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s: larger than the %d bytes allowed",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s: exceeds the limit of %d bytes",
                        NAME_SHOWN_SIZE_MAX, name, NODE_CONFIG_FILE_SIZE_MAX);
     }
     struct node_config config;
@@ -361,7 +361,7 @@ static enum status read_all(int fd, const char *path, struct buf *out, struct er
                            strerrordesc_np(errno));
         }
         if (buf_append(out, slice_make(block, (size_t)size)) != STATUS_OK) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s: larger than the %d bytes allowed",
+            return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s: exceeds the limit of %d bytes",
                            NAME_SHOWN_SIZE_MAX, path, NODE_CONFIG_FILE_SIZE_MAX);
         }
     }

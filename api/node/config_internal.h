@@ -24,9 +24,12 @@ enum config__type {
 struct config__setting {
     const char *name;  // section.key, or key
     enum config__type type;
-    uint64_t offset;  // in struct node_config
-    uint64_t min;     // NUMBER: smallest value; DEGREES: unused
-    uint64_t max;     // NUMBER: largest value; DEGREES: of the absolute value; texts: array size
+    uint64_t offset;   // in struct node_config
+    uint64_t min;      // NUMBER: smallest value; DEGREES: unused
+    uint64_t max;      // NUMBER: largest value; DEGREES: of the absolute value; texts: array size
+    bool optional;     // a path or address that may be left unset
+    bool reloadable;   // api/daemon/watch.c applies it on SIGHUP
+    const char *help;  // for docs/reference/configuration.md
 };
 
 extern const struct config__setting CONFIG__SETTINGS[];
@@ -44,5 +47,5 @@ struct config__scalar {
 NODISCARD enum status config__set(const struct config__setting *setting,
                                   const struct config__scalar *value, struct node_config *out,
                                   struct err *err);
-// What the type wants, for "a number is wanted".
+// What the type wants, for "expected a number".
 const char *config__type_text(enum config__type type);

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: one table of settings; values are read and checked by type, so a new setting is one line
-// there, one field in the header and one line of defaults. Numbers are decimal digits and nothing
-// else: `010` is ten or an error in every other notation that people use, never eight, and a unit
-// that is not in the name of a setting does not exist.
+// there, one field in the header and one line of defaults. Numbers are decimal; `010` is an error,
+// never eight. A setting whose name ends in a unit also accepts a value with a unit (units.h).
+// After changing the table, run deploy/reference/generate.
 #include "api/node/config_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/units.h"
 
+#include <ctype.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,50 +22,108 @@ enum {
     SHOWN_SIZE_MAX = 48,  // of a value, in an error
 };
 
-#define FIELD(member) offsetof(struct node_config, member)
-#define TEXT(type, name, member) \
-    { name, type, FIELD(member), 0, sizeof(((struct node_config *)0)->member) }
-#define NUMBER(name, member, min, max) \
-    { name, CONFIG__NUMBER, FIELD(member), min, max }
+#define SETTING(kind, key, member, low, high)                                                    \
+    .name = (key), .type = (kind), .offset = offsetof(struct node_config, member), .min = (low), \
+    .max = (high)
+#define TEXT(kind, key, member) \
+    SETTING(kind, key, member, 0, sizeof(((struct node_config *)0)->member))
+#define NUMBER(key, member, low, high) SETTING(CONFIG__NUMBER, key, member, low, high)
 
 const struct config__setting CONFIG__SETTINGS[] = {
-    TEXT(CONFIG__PATH, "data_dir", data_dir),
-    TEXT(CONFIG__LISTEN, "listen.peer", listen_peer),
-    TEXT(CONFIG__LISTEN, "listen.rpc", listen_rpc),
-    TEXT(CONFIG__LISTEN, "listen.http", listen_http),
-    TEXT(CONFIG__ADDRESS, "advertise.peer", advertise_peer),
-    TEXT(CONFIG__ADDRESS, "advertise.rpc", advertise_rpc),
-    {"join", CONFIG__JOIN, FIELD(join), 0, NODE_CONFIG_ADDRESS_SIZE_MAX},
-    TEXT(CONFIG__NAME, "region", region),
-    TEXT(CONFIG__NAME, "zone", zone),
-    {"latitude", CONFIG__DEGREES, FIELD(latitude_microdegrees), 0, 90},
-    {"longitude", CONFIG__DEGREES, FIELD(longitude_microdegrees), 0, 180},
-    {"insecure", CONFIG__FLAG, FIELD(insecure), 0, 1},
-    TEXT(CONFIG__PATH, "tls.dir", tls_dir),
-    {"tls.plain_peers", CONFIG__FLAG, FIELD(tls_plain_peers), 0, 1},
-    TEXT(CONFIG__PATH, "audit.file", audit_file),
-    {"dev", CONFIG__FLAG, FIELD(dev), 0, 1},
-    NUMBER("dev_max_cluster_version", dev_max_cluster_version, 0, CLUSTER_VERSION_MAX),
-    NUMBER("limits.max_commit_bytes", max_commit_bytes, KIB, 16 * MIB),
-    NUMBER("limits.max_inflight_calls", max_inflight_calls, 1, 1000000),
-    NUMBER("limits.max_inflight_bytes", max_inflight_bytes, 16 * MIB, UINT64_C(16) << 30),
-    NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
-    NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),
-    NUMBER("read.threads", read_threads, 1, 256),
-    NUMBER("read.waiting_max", read_waiting_max, 1, 1000000),
-    NUMBER("support_duration_ms", support_duration_ms, 50, 60000),
-    NUMBER("election_timeout_ms", election_timeout_ms, 10, 60000),
-    NUMBER("clock.max_lead_ms", clock_max_lead_ms, 1, 60000),
-    NUMBER("clock.doubt_ms", clock_doubt_ms, 1000, 86400000),
-    NUMBER("disk.slow_ms", disk_slow_ms, 10, 600000),
-    NUMBER("disk.sick_ms", disk_sick_ms, 20, 600000),
-    NUMBER("disk.stop_ms", disk_stop_ms, 30, 600000),
-    NUMBER("disk.recover_ms", disk_recover_ms, 10, 3600000),
-    NUMBER("disk.reserve_mb", disk_reserve_mb, 0, 1 << 20),
-    NUMBER("admission.slow_percent", admission_slow_percent, 1, 99),
-    NUMBER("admission.stop_percent", admission_stop_percent, 2, 100),
-    {"log.level", CONFIG__LEVEL, FIELD(log_level), 0, LOG_LEVEL_COUNT - 1},
-    NUMBER("log.slow_ms", log_slow_ms, 0, 3600000),
+    {TEXT(CONFIG__PATH, "data_dir", data_dir),
+     .help = "Data directory; required. A relative path starts at the working directory. It is "
+             "created if its parent exists."},
+    {TEXT(CONFIG__LISTEN, "listen.peer", listen_peer),
+     .help = "Address for other nodes. Port 0 selects a free port. A non-loopback address "
+             "requires `tls.dir` or `insecure`."},
+    {TEXT(CONFIG__LISTEN, "listen.rpc", listen_rpc),
+     .help = "Address for gRPC clients, with the same rules as `listen.peer`."},
+    {TEXT(CONFIG__LISTEN, "listen.http", listen_http), .optional = true,
+     .help = "Address for metrics and probes, on any interface. If unset, the node uses "
+             "127.0.0.1:7399 when that is free."},
+    {TEXT(CONFIG__ADDRESS, "advertise.peer", advertise_peer), .optional = true,
+     .help = "Address that other nodes connect to. Defaults to `listen.peer`, and is required if"
+             " that is a wildcard. The node logs `node.address.doubtful` at startup if it looks "
+             "unreachable."},
+    {TEXT(CONFIG__ADDRESS, "advertise.rpc", advertise_rpc), .optional = true,
+     .help = "Address that clients connect to. Defaults to `listen.rpc`, and is required if that"
+             " is a wildcard."},
+    {SETTING(CONFIG__JOIN, "join", join, 0, NODE_CONFIG_ADDRESS_SIZE_MAX),
+     .help = "Up to 16 peer addresses of seed nodes, used to join the cluster and to rediscover "
+             "unreachable peers. A host name stands for all its addresses. The list may include "
+             "this node."},
+    {TEXT(CONFIG__NAME, "region", region),
+     .help = "The node's region. Replicas are spread across regions first, then zones."},
+    {TEXT(CONFIG__NAME, "zone", zone), .help = "The node's availability zone."},
+    {SETTING(CONFIG__DEGREES, "latitude", latitude_microdegrees, 0, 90),
+     .help = "The node's latitude, with at most six decimals."},
+    {SETTING(CONFIG__DEGREES, "longitude", longitude_microdegrees, 0, 180),
+     .help = "The node's longitude, with at most six decimals."},
+    {SETTING(CONFIG__FLAG, "insecure", insecure, 0, 1),
+     .help = "Allows plaintext connections on non-loopback addresses."},
+    {TEXT(CONFIG__PATH, "tls.dir", tls_dir), .optional = true,
+     .help = "Directory with `ca.crt`, `node.crt` and `node.key`. Enables TLS and access "
+             "control."},
+    {SETTING(CONFIG__FLAG, "tls.plain_peers", tls_plain_peers, 0, 1),
+     .help = "Also allows plaintext between nodes, while a running cluster migrates to TLS. "
+             "Requires `tls.dir`."},
+    {TEXT(CONFIG__PATH, "audit.file", audit_file), .optional = true,
+     .help = "File for the audit log. If unset, audit events go to the main log."},
+    {SETTING(CONFIG__FLAG, "dev", dev, 0, 1),
+     .help = "Enables fault injection for development: partitions and clock shifts."},
+    {NUMBER("dev_max_cluster_version", dev_max_cluster_version, 0, CLUSTER_VERSION_MAX),
+     .help = "For upgrade tests: the highest cluster version that the node claims to support; 0 "
+             "means no cap. Requires `dev`."},
+    {NUMBER("limits.max_commit_bytes", max_commit_bytes, KIB, 16 * MIB),
+     .help = "Maximum size of one commit."},
+    {NUMBER("limits.max_inflight_calls", max_inflight_calls, 1, 1000000),
+     .help = "Maximum concurrent client requests on this node. Further ones fail with "
+             "`OVERLOADED`."},
+    {NUMBER("limits.max_inflight_bytes", max_inflight_bytes, 16 * MIB, UINT64_C(16) << 30),
+     .help = "Maximum size of in-flight Raft proposals per shard."},
+    {NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
+     .help = "Block cache size of the data store."},
+    {NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),
+     .help = "Size of one memtable of the data store. A node holds about five when flushes fall "
+             "behind."},
+    {NUMBER("read.threads", read_threads, 1, 256),
+     .help = "Threads for reads that miss the cache. Long scans get a separate, lower-priority "
+             "pool of half this size."},
+    {NUMBER("read.waiting_max", read_waiting_max, 1, 1000000),
+     .help = "Queue capacity for short reads, and separately for long ones. Further reads fail "
+             "with `OVERLOADED`."},
+    {NUMBER("support_duration_ms", support_duration_ms, 50, 60000),
+     .help = "Minimum duration of a liveness lease, on which leader leases depend. It is "
+             "extended automatically for distant peers, up to 1500ms."},
+    {NUMBER("election_timeout_ms", election_timeout_ms, 10, 60000),
+     .help = "Minimum election timeout. The measured round trip to the farthest voter is added "
+             "to it."},
+    {NUMBER("clock.max_lead_ms", clock_max_lead_ms, 1, 60000),
+     .help = "Timestamps further ahead of the local clock than this are rejected."},
+    {NUMBER("clock.doubt_ms", clock_doubt_ms, 1000, 86400000),
+     .help = "A restarted node rejects commits if its clock may lag by more than this."},
+    {NUMBER("disk.slow_ms", disk_slow_ms, 10, 600000),
+     .help = "Raft log sync latency at which the node transfers its leaderships."},
+    {NUMBER("disk.sick_ms", disk_sick_ms, 20, 600000),
+     .help = "Sync latency at which the node stops leading and requesting liveness leases. Must "
+             "exceed `disk.slow_ms`."},
+    {NUMBER("disk.stop_ms", disk_stop_ms, 30, 600000),
+     .help = "Sync latency at which the process exits with code 70. Must exceed `disk.sick_ms`."},
+    {NUMBER("disk.recover_ms", disk_recover_ms, 10, 3600000),
+     .help = "Time without an equally slow sync after which the disk leaves the `slow` or `sick`"
+             " state."},
+    {NUMBER("disk.reserve_mb", disk_reserve_mb, 0, 1 << 20),
+     .help = "Free space on the data and log disks below which commits are rejected; 0 disables "
+             "the check."},
+    {NUMBER("admission.slow_percent", admission_slow_percent, 1, 99),
+     .help = "Compaction backlog at which write throttling begins."},
+    {NUMBER("admission.stop_percent", admission_stop_percent, 2, 100),
+     .help = "Compaction backlog at which only small writes are admitted. Must exceed "
+             "`admission.slow_percent`."},
+    {SETTING(CONFIG__LEVEL, "log.level", log_level, 0, LOG_LEVEL_COUNT - 1), .reloadable = true,
+     .help = "Minimum level of the events logged to stderr."},
+    {NUMBER("log.slow_ms", log_slow_ms, 0, 3600000), .reloadable = true,
+     .help = "Requests slower than this are logged as `rpc.slow`; 0 disables this."},
 };
 const uint32_t CONFIG__SETTING_COUNT = sizeof(CONFIG__SETTINGS) / sizeof(CONFIG__SETTINGS[0]);
 
@@ -119,12 +179,22 @@ const char *config__type_text(enum config__type type) {
 
 // --- Values by type -----------------------------------------------------------------------------
 
+static enum status config_out_of_range(const struct config__setting *setting, const char *text,
+                                       struct err *err) {
+    const enum units_unit unit = units_of_setting(setting->name);
+    char min[UNITS_TEXT_SIZE];
+    char max[UNITS_TEXT_SIZE];
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s is out of range; expected %s to %s",
+                   SHOWN_SIZE_MAX, text, units_format(setting->min, unit, min),
+                   units_format(setting->max, unit, max));
+}
+
 static enum status config_check_number(const struct config__setting *setting, uint64_t value,
                                        struct err *err) {
     if (value >= setting->min && value <= setting->max) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%llu is out of range, %llu to %llu allowed",
-                   (unsigned long long)value, (unsigned long long)setting->min,
-                   (unsigned long long)setting->max);
+    char text[UNITS_TEXT_SIZE];
+    return config_out_of_range(setting, units_format(value, units_of_setting(setting->name), text),
+                               err);
 }
 
 // Decimal digits only. False for anything else and for what 64 bits do not hold.
@@ -150,6 +220,12 @@ static enum status config_wrong_type(const struct config__setting *setting, cons
 static enum status config_set_number(const struct config__setting *setting,
                                      const struct config__scalar *value, uint64_t *out,
                                      struct err *err) {
+    const struct units_range range = {
+        .unit = units_of_setting(setting->name), .min = setting->min, .max = setting->max};
+    if (range.unit != UNITS_NONE && value->size > 0 && strlen(value->text) == value->size &&
+        isalpha((unsigned char)value->text[value->size - 1])) {
+        return units_parse(value->text, range, out, err);
+    }
     uint64_t number = 0;
     bool leading_zero = value->size > 1 && value->text[0] == '0';
     bool digits = strspn(value->text, "0123456789") == value->size && value->size > 0;
@@ -157,9 +233,7 @@ static enum status config_set_number(const struct config__setting *setting,
         return config_wrong_type(setting, value->text, err);
     }
     if (!config_read_digits(value->text, value->size, &number)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%.*s is out of range, %llu to %llu allowed",
-                       SHOWN_SIZE_MAX, value->text, (unsigned long long)setting->min,
-                       (unsigned long long)setting->max);
+        return config_out_of_range(setting, value->text, err);
     }
     enum status st = config_check_number(setting, number, err);
     if (st == STATUS_OK) { *out = number; }
@@ -195,7 +269,7 @@ static enum status config_check_degrees(const struct config__setting *setting, i
                                         struct err *err) {
     int64_t max = (int64_t)setting->max * MICRODEGREES_PER_DEGREE;
     if (micro >= -max && micro <= max) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%.6f is out of range, -%llu to %llu allowed",
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%.6f is out of range; expected -%llu to %llu",
                    (double)micro / MICRODEGREES_PER_DEGREE, (unsigned long long)setting->max,
                    (unsigned long long)setting->max);
 }
@@ -206,8 +280,8 @@ static enum status config_set_degrees(const struct config__setting *setting,
     int64_t micro = 0;
     if (!value->plain || !config_read_degrees(value->text, value->size, &micro)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "\"%.*s\" is not decimal degrees with at most %d decimals", SHOWN_SIZE_MAX,
-                       value->text, DECIMALS_MAX);
+                       "\"%.*s\" is not a number of degrees with at most %d decimals",
+                       SHOWN_SIZE_MAX, value->text, DECIMALS_MAX);
     }
     enum status st = config_check_degrees(setting, micro, err);
     if (st == STATUS_OK) { *out = (int32_t)micro; }
@@ -234,11 +308,12 @@ static enum status config_check_text(const struct config__setting *setting, cons
     case CONFIG__PATH:
         for (const char *c = text; *c != '\0'; c++) {
             if ((unsigned char)*c < 0x20 || *c == 0x7f) {
-                return err_set(err, STATUS_INVALID_ARGUMENT, "a control character in a path");
+                return err_set(err, STATUS_INVALID_ARGUMENT,
+                               "a path must not contain control characters");
             }
         }
         return text[0] != '\0' ? STATUS_OK
-                               : err_set(err, STATUS_INVALID_ARGUMENT, "is needed, and is empty");
+                               : err_set(err, STATUS_INVALID_ARGUMENT, "a value is required");
     case CONFIG__LISTEN:
     case CONFIG__ADDRESS:
     case CONFIG__JOIN:
@@ -250,7 +325,7 @@ static enum status config_check_text(const struct config__setting *setting, cons
         for (const char *c = text; *c != '\0'; c++) {
             if (*c <= 0x20 || *c > 0x7e) {
                 return err_set(err, STATUS_INVALID_ARGUMENT,
-                               "a name is printable ASCII without spaces");
+                               "a name must be printable ASCII without spaces");
             }
         }
         return STATUS_OK;
@@ -267,14 +342,14 @@ static enum status config_check_text(const struct config__setting *setting, cons
 static enum status config_set_text(const struct config__setting *setting,
                                    const struct config__scalar *value, char *out, struct err *err) {
     if (value->size >= setting->max) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%llu bytes, at most %llu allowed",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "too long (%llu bytes; the limit is %llu)",
                        (unsigned long long)value->size, (unsigned long long)setting->max - 1);
     }
     if (strlen(value->text) != value->size) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a NUL byte in a text");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the value contains a NUL byte");
     }
     if (value->size == 0 && value->plain) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "has no value, %s is wanted",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "missing value; expected %s",
                        config__type_text(setting->type));
     }
     enum status st = config_check_text(setting, value->text, err);
@@ -309,7 +384,7 @@ static enum status config_add_join(const struct config__setting *setting,
                                    const struct config__scalar *value, struct node_config *out,
                                    struct err *err) {
     if (out->join_count == NODE_CONFIG_JOIN_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "more than the %d addresses allowed",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "at most %d addresses are allowed",
                        NODE_CONFIG_JOIN_MAX);
     }
     enum status st = config_set_text(setting, value, out->join[out->join_count], err);
@@ -349,15 +424,11 @@ static enum status config_check_setting(const struct config__setting *setting,
     const void *place = (const uint8_t *)self + setting->offset;
     switch (setting->type) {
     case CONFIG__PATH:
-        if (place != self->data_dir && *(const char *)place == '\0') { return STATUS_OK; }
-        return config_check_text(setting, place, err);
     case CONFIG__NAME:
-        return config_check_text(setting, place, err);
     case CONFIG__LISTEN:
-        if (place == self->listen_http && self->listen_http[0] == '\0') { return STATUS_OK; }
-        return config_check_text(setting, place, err);
     case CONFIG__ADDRESS:
-        return *(const char *)place == '\0' ? STATUS_OK : config_check_text(setting, place, err);
+        if (setting->optional && *(const char *)place == '\0') { return STATUS_OK; }
+        return config_check_text(setting, place, err);
     case CONFIG__NUMBER:
         return config_check_number(setting, *(const uint64_t *)place, err);
     case CONFIG__DEGREES:
@@ -384,8 +455,8 @@ static enum status config_check_advertise(const char *name, const char *listen,
                     strncmp(listen, ":::", 3) == 0 || strncmp(listen, "*:", 2) == 0;
     if (!wildcard || advertise[0] != '\0') { return STATUS_OK; }
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "advertise.%s: is needed, because listen.%s is %.64s, which nobody can dial",
-                   name, name, listen);
+                   "advertise.%s: required because listen.%s is a wildcard address (%.64s)", name,
+                   name, listen);
 }
 
 // Each degree is worse than the one before.
@@ -393,10 +464,12 @@ static enum status config_check_disk(const struct node_config *self, struct err 
     if (self->disk_slow_ms < self->disk_sick_ms && self->disk_sick_ms < self->disk_stop_ms) {
         return STATUS_OK;
     }
+    char text[3][UNITS_TEXT_SIZE];
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "disk: slow_ms %llu, sick_ms %llu and stop_ms %llu must ascend",
-                   (unsigned long long)self->disk_slow_ms, (unsigned long long)self->disk_sick_ms,
-                   (unsigned long long)self->disk_stop_ms);
+                   "disk: expected slow_ms < sick_ms < stop_ms, got %s, %s and %s",
+                   units_format(self->disk_slow_ms, UNITS_MS, text[0]),
+                   units_format(self->disk_sick_ms, UNITS_MS, text[1]),
+                   units_format(self->disk_stop_ms, UNITS_MS, text[2]));
 }
 
 static enum status config_check_admission(const struct node_config *self, struct err *err) {
@@ -416,14 +489,14 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
         }
     }
     if (self->join_count > NODE_CONFIG_JOIN_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "join: more than the %d addresses allowed",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "join: at most %d addresses are allowed",
                        NODE_CONFIG_JOIN_MAX);
     }
     if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: requires tls.dir");
     }
     if (self->dev_max_cluster_version != 0 && !self->dev) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "dev_max_cluster_version: needs dev: true");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "dev_max_cluster_version: requires dev: true");
     }
     enum status st = config_check_disk(self, err);
     if (st != STATUS_OK) { return st; }

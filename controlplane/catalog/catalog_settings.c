@@ -4,6 +4,7 @@
 // stored byte and no digest.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,40 +14,42 @@
 enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2, WEEK_MS = 604800000 };
 
 static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
-    [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "shards split when they grow"},
+    [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "split large shards automatically"},
     [CATALOG_KEY_RANGES_SIZE_MAX_MB] = {"ranges.size_max_mb", false, 512, 1, 1 << 20,
-                                        "size at which a shard splits"},
+                                        "on-disk size at which a shard splits"},
     [CATALOG_KEY_RANGES_PAUSE_MAX_MS] = {"ranges.pause_max_ms", false, 100, 1, 60000,
-                                         "longest pause for a split, plus 5 round trips"},
-    [CATALOG_KEY_REPAIR] = {"repair", true, 1, 0, 1, "replicas are replaced, and follow policies"},
-    [CATALOG_KEY_BALANCE] = {"balance", true, 1, 0, 1, "replicas are spread by size and number"},
-    [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1, "leaders are spread by region and number"},
+                                         "longest pause for a split, on top of 5 round trips"},
+    [CATALOG_KEY_REPAIR] = {"repair", true, 1, 0, 1,
+                            "replace lost replicas and enforce placement policies"},
+    [CATALOG_KEY_BALANCE] = {"balance", true, 1, 0, 1, "rebalance replicas by size and count"},
+    [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1, "rebalance leaders by region and count"},
     [CATALOG_KEY_NODES_DEAD_AFTER_MS] = {"nodes.dead_after_ms", false, 300000, 2000, WEEK_MS,
-                                         "silence after which a node is replaced"},
+                                         "downtime before a node's replicas are replaced"},
     [CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS] = {"nodes.dead_after_many_ms", false, 3600000, 2000,
-                                              WEEK_MS, "the same while many nodes are silent"},
+                                              WEEK_MS,
+                                              "downtime before replacement if many nodes are down"},
     [CATALOG_KEY_CATALOG_VOTERS_MAX] = {"catalog.voters_max", false, 5, 1, 5,
-                                        "voters up to which the catalogue grows"},
+                                        "maximum number of catalog voters"},
     [CATALOG_KEY_CATALOG_GROW_AFTER_MS] = {"catalog.grow_after_ms", false, 30000, 0, WEEK_MS,
-                                           "time a node is live before it gets the catalogue"},
+                                           "time a node must be live to get a catalog replica"},
     [CATALOG_KEY_CATALOG_REPLACE_AFTER_MS] = {"catalog.replace_after_ms", false, 60000, 2000,
                                               WEEK_MS,
-                                              "silence after which a catalogue voter is replaced"},
+                                              "downtime before a catalog voter is replaced"},
     [CATALOG_KEY_DISKS_LOW_PERCENT] = {"disks.low_percent", false, 15, 0, 100,
-                                       "a node with less free gets no replicas"},
+                                       "free space below which a node gets no new replicas"},
     [CATALOG_KEY_DISKS_FULL_PERCENT] = {"disks.full_percent", false, 7, 0, 100,
-                                        "replicas leave a node with less free"},
+                                        "free space below which replicas move off a node"},
     [CATALOG_KEY_PLACEMENT_BAND_PERCENT] = {"placement.band_percent", false, 15, 1, 100,
-                                            "gap between nodes that balance leaves"},
+                                            "imbalance between nodes that rebalancing tolerates"},
     [CATALOG_KEY_PLACEMENT_REST_MS] = {"placement.rest_ms", false, 1800000, 0, WEEK_MS,
-                                       "time a replica or leader stays after a move"},
+                                       "cooldown after a replica or leader moves"},
     [CATALOG_KEY_PLACEMENT_SETTLE_MS] = {"placement.settle_ms", false, 120000, 0, WEEK_MS,
-                                         "time a node runs before it balances"},
+                                         "uptime before a node starts rebalancing"},
     [CATALOG_KEY_KEYSPACES_KEEP_MS] = {"keyspaces.keep_ms", false, 86400000, 0,
                                        UINT64_C(52) * WEEK_MS,
-                                       "time a deleted keyspace can be restored"},
+                                       "how long a deleted keyspace can be restored"},
     [CATALOG_KEY_AUTH] = {"auth", true, 1, 0, 1,
-                          "what no grant allows is refused; `log` lets it pass"},
+                          "with TLS, enforce grants; `log` only logs denials"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
@@ -98,12 +101,19 @@ static enum status parse_value(const struct catalog_key_info *info, const char *
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s: \"%.40s\" is neither on nor %s",
                        info->name, text, word_for_zero(info));
     }
+    const struct units_range range = {
+        .unit = units_of_setting(info->name), .min = info->min, .max = info->max};
+    if (range.unit != UNITS_NONE) {
+        const enum status st = units_parse(text, range, out, err);
+        if (st != STATUS_OK) { err_wrap(err, "%s", info->name); }
+        return st;
+    }
     if (size > 0 && size <= DIGITS_MAX && strspn(text, "0123456789") == size) {
         *out = strtoull(text, NULL, 10);
         if (is_within(info, *out)) { return STATUS_OK; }
     }
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "%s: \"%.40s\" is no whole number from %" PRIu64 " to %" PRIu64, info->name,
+                   "%s: \"%.40s\" is not a whole number from %" PRIu64 " to %" PRIu64, info->name,
                    text, info->min, info->max);
 }
 
@@ -113,7 +123,7 @@ enum status catalog_set_add(struct catalog_set *self, const char *name, const ch
         if (strcmp(KEYS[i].name, name) != 0) { continue; }
         struct catalog_set_item item = {.key = (enum catalog_key)i};
         if (item_of(self, item.key) != NULL) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: it is given twice", name);
+            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: specified more than once", name);
         }
         const enum status st = parse_value(&KEYS[i], value, &item.value, err);
         if (st == STATUS_OK) { self->items[self->count++] = item; }
@@ -157,8 +167,8 @@ static enum status check_bounds(const struct catalog_set *set, struct err *err) 
         const struct catalog_key_info *info = catalog_key_info(set->items[i].key);
         if (is_within(info, set->items[i].value)) { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "%s: %" PRIu64 ", between %" PRIu64 " and %" PRIu64 " allowed", info->name,
-                       set->items[i].value, info->min, info->max);
+                       "%s: %" PRIu64 " is out of range; expected %" PRIu64 " to %" PRIu64,
+                       info->name, set->items[i].value, info->min, info->max);
     }
     return STATUS_OK;
 }

@@ -4,7 +4,7 @@
 //             was never given has the default; SET takes all of its items or none.
 // Ownership:  values; the table is constant.
 // Thread:     as in catalog.h.
-// See:        docs/reference/configuration.md "Settings of the cluster";
+// See:        docs/reference/cluster-settings.md;
 //             tests/unit/controlplane/catalog
 #pragma once
 
@@ -59,7 +59,7 @@ struct catalog_set {
         uint64_t value;
     } items[CATALOG_KEY_COUNT];
 };
-// Adds a setting as an operator types it: a number, `on`, `off`, `log` or `default`.
+// Adds a setting as an operator types it: a number, `5s`, `on`, `off`, `log` or `default`.
 // INVALID_ARGUMENT says what is allowed.
 NODISCARD enum status catalog_set_add(struct catalog_set *self, const char *name, const char *value,
                                       struct err *err);

@@ -50,6 +50,14 @@ const char *units_name(enum units_unit unit) {
     return suffixes[unit].name;
 }
 
+enum units_unit units_of_setting(const char *name) {
+    const char *suffix = strrchr(name, '_');
+    if (suffix == NULL) { return UNITS_NONE; }
+    if (strcmp(suffix, "_ms") == 0) { return UNITS_MS; }
+    if (strcmp(suffix, "_mb") == 0) { return UNITS_MIB; }
+    return strcmp(suffix, "_bytes") == 0 ? UNITS_BYTES : UNITS_NONE;
+}
+
 // --- Parsing
 
 // Returns the scale of a suffix of the same kind as `unit`, or 0.
@@ -144,11 +152,10 @@ enum status units_parse(const char *text, struct units_range range, uint64_t *ou
 // --- Formatting
 
 char *units_format(uint64_t value, enum units_unit unit, char out[UNITS_TEXT_SIZE]) {
-    ASSERT(unit != UNITS_NONE);
     const struct suffix *best = &suffixes[unit];
     uint64_t total = 0;
-    if (__builtin_mul_overflow(value, best->scale, &total)) {
-        // Only a bare number can be this large.
+    if (unit == UNITS_NONE || __builtin_mul_overflow(value, best->scale, &total)) {
+        // A plain count, or too large for anything but a bare number.
         (void)snprintf(out, UNITS_TEXT_SIZE, "%" PRIu64, value);
         return out;
     }

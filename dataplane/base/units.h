@@ -15,7 +15,7 @@ enum { UNITS_TEXT_SIZE = 32 };
 
 // The unit in which the program stores a value.
 enum units_unit {
-    UNITS_NONE,  // marks a plain count in a table; no function here accepts it
+    UNITS_NONE,  // marks a plain count in a table; only units_format accepts it
     UNITS_US,
     UNITS_MS,
     UNITS_SECONDS,
@@ -49,5 +49,7 @@ char *units_format(uint64_t value, enum units_unit unit, char out[UNITS_TEXT_SIZ
 char *units_format_duration(uint64_t ns, char out[UNITS_TEXT_SIZE]);
 // Formats a measured size, rounded: "512 B", "3.4 MiB".
 char *units_format_size(uint64_t size, char out[UNITS_TEXT_SIZE]);
+// Returns the unit that a setting's name ends in (_ms, _mb or _bytes), or UNITS_NONE.
+enum units_unit units_of_setting(const char *name);
 // Returns the plural name of the unit: "milliseconds", "MiB".
 const char *units_name(enum units_unit unit);

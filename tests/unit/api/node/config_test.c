@@ -4,6 +4,7 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/base/units.h"
 
 #include <fcntl.h>
 #include <setjmp.h>
@@ -38,6 +39,14 @@ static void refuse(const char *rest, const char *message) {
     snprintf(text, sizeof(text), "data_dir: /d\n%s", rest);
     assert_int_equal(parse(text, &config, &err), STATUS_INVALID_ARGUMENT);
     assert_string_equal(err.message, message);
+}
+
+static void refuse_set(const char *pair, const char *fragment) {
+    const struct node_config_source source = {.sets = (const char *[]){"data_dir=/d", pair, NULL}};
+    struct err err;
+    struct node_config config;
+    assert_int_equal(node_config_gather(&source, &config, &err), STATUS_INVALID_ARGUMENT);
+    assert_non_null(strstr(err.message, fragment));
 }
 
 // --- What is taken ------------------------------------------------------------------------------
@@ -114,9 +123,9 @@ static void test_config_disk_thresholds_ascend(void **state) {
     struct node_config config;
     accept("data_dir: /d\ndisk: {slow_ms: 2999, sick_ms: 3000, stop_ms: 3001}\n", &config);
     refuse("disk: {slow_ms: 3000}\n",
-           "node.yaml: disk: slow_ms 3000, sick_ms 3000 and stop_ms 10000 must ascend");
+           "node.yaml: disk: expected slow_ms < sick_ms < stop_ms, got 3s, 3s and 10s");
     refuse("disk: {stop_ms: 3000}\n",
-           "node.yaml: disk: slow_ms 500, sick_ms 3000 and stop_ms 3000 must ascend");
+           "node.yaml: disk: expected slow_ms < sick_ms < stop_ms, got 500ms, 3s and 3s");
 }
 
 static void test_config_admission_slows_before_it_stops(void **state) {
@@ -157,7 +166,7 @@ static void test_config_unknown_key_names_key_and_line(void **state) {
     refuse("limits.cache_mb: 64\n", "node.yaml:2: unknown key \"limits.cache_mb\"");
     refuse("clock:\n  clock:\n    max_lead_ms: 5\n", "node.yaml:3: unknown key \"clock\" in clock");
     refuse("\"\": 1\n", "node.yaml:2: unknown key \"\"");
-    refuse("[a]: 1\n", "node.yaml:2: unknown key \"not a text\"");
+    refuse("[a]: 1\n", "node.yaml:2: unknown key \"(not a string)\"");
     refuse("\"a\\x1b[31m\": 1\n", "node.yaml:2: unknown key \"a?[31m\"");
     refuse("\"zone\\0\": 1\n", "node.yaml:2: unknown key \"zone\"");
     refuse("<<: {zone: a}\n", "node.yaml:2: unknown key \"<<\"");
@@ -166,28 +175,28 @@ static void test_config_unknown_key_names_key_and_line(void **state) {
 
 static void test_config_repeated_key_names_both_lines(void **state) {
     (void)state;
-    refuse("zone: a\nregion: r\nzone: a\n", "node.yaml:4: zone: given before, at line 2");
-    refuse("data_dir: /e\n", "node.yaml:2: data_dir: given before, at line 1");
+    refuse("zone: a\nregion: r\nzone: a\n", "node.yaml:4: zone: already set on line 2");
+    refuse("data_dir: /e\n", "node.yaml:2: data_dir: already set on line 1");
     refuse("clock: {max_lead_ms: 5}\nclock: {max_lead_ms: 5}\n",
-           "node.yaml:3: clock: given before, at line 2");
+           "node.yaml:3: clock: already set on line 2");
     refuse("limits:\n  cache_mb: 64\n  cache_mb: 65\n",
-           "node.yaml:4: limits.cache_mb: given before, at line 3");
-    refuse("'zone': a\nzone: b\n", "node.yaml:3: zone: given before, at line 2");
+           "node.yaml:4: limits.cache_mb: already set on line 3");
+    refuse("'zone': a\nzone: b\n", "node.yaml:3: zone: already set on line 2");
 }
 
 // --- Types --------------------------------------------------------------------------------------
 
 static void test_config_wrong_types_name_what_is_wanted(void **state) {
     (void)state;
-    refuse("limits: 5\n", "node.yaml:2: limits: a section with keys of its own is wanted");
-    refuse("limits:\n", "node.yaml:2: limits: a section with keys of its own is wanted");
-    refuse("zone:\n  - a\n", "node.yaml:3: zone: a name is wanted here");
-    refuse("zone:\n", "node.yaml:2: zone: has no value, a name is wanted");
+    refuse("limits: 5\n", "node.yaml:2: limits: expected a section with nested keys");
+    refuse("limits:\n", "node.yaml:2: limits: expected a section with nested keys");
+    refuse("zone:\n  - a\n", "node.yaml:3: zone: expected a name");
+    refuse("zone:\n", "node.yaml:2: zone: missing value; expected a name");
     refuse("zone: !!int 5\n", "node.yaml:2: zone: tags are not allowed");
-    refuse("listen:\n  peer: {host: a}\n", "node.yaml:3: listen.peer: host:port is wanted here");
-    refuse("join: node2:7000\n", "node.yaml:2: join: a list of host:port is wanted");
-    refuse("join:\n", "node.yaml:2: join: a list of host:port is wanted");
-    refuse("join:\n  - a:1\n  - {a: 1}\n", "node.yaml:4: join: a list of host:port is wanted here");
+    refuse("listen:\n  peer: {host: a}\n", "node.yaml:3: listen.peer: expected host:port");
+    refuse("join: node2:7000\n", "node.yaml:2: join: expected a list of host:port");
+    refuse("join:\n", "node.yaml:2: join: expected a list of host:port");
+    refuse("join:\n  - a:1\n  - {a: 1}\n", "node.yaml:4: join: expected a list of host:port");
     refuse("insecure: yes\n", "node.yaml:2: insecure: \"yes\" is not true or false");
     refuse("insecure: 'true'\n", "node.yaml:2: insecure: \"true\" is not true or false");
     refuse("log:\n  level: loud\n",
@@ -204,12 +213,42 @@ static void test_config_numbers_are_decimal_digits(void **state) {
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         char text[64];
         char message[128];
-        snprintf(text, sizeof(text), "limits:\n  cache_mb: %s\n", bad[i]);
+        snprintf(text, sizeof(text), "read:\n  threads: %s\n", bad[i]);
         snprintf(message, sizeof(message),
-                 "node.yaml:3: limits.cache_mb: \"%s\" is not a whole number", bad[i]);
+                 "node.yaml:3: read.threads: \"%s\" is not a whole number", bad[i]);
         refuse(text, message);
+        snprintf(text, sizeof(text), "limits.cache_mb=%s", bad[i]);
+        snprintf(message, sizeof(message), "--set limits.cache_mb: \"%s\" is not a ", bad[i]);
+        refuse_set(text, message);
     }
     refuse("limits: {cache_mb: }\n", "node.yaml:2: limits.cache_mb: \"\" is not a whole number");
+}
+
+static void test_config_durations_and_sizes_accept_units(void **state) {
+    (void)state;
+    struct node_config config;
+    accept("data_dir: /d\nsupport_duration_ms: 1.5s\nclock: {doubt_ms: '1h30m'}\n"
+           "limits: {cache_mb: 2GiB, max_commit_bytes: 64KiB}\n",
+           &config);
+    assert_int_equal(config.support_duration_ms, 1500);
+    assert_int_equal(config.clock_doubt_ms, 5400000);
+    assert_int_equal(config.cache_mb, 2048);
+    assert_int_equal(config.max_commit_bytes, 65536);
+    const struct node_config_source source = {
+        .sets = (const char *[]){"data_dir=/d", "log.slow_ms=5s", NULL}};
+    assert_int_equal(node_config_gather(&source, &config, NULL), STATUS_OK);
+    assert_int_equal(config.log_slow_ms, 5000);
+}
+
+static void test_config_wrong_units_are_rejected(void **state) {
+    (void)state;
+    refuse_set("support_duration_ms=61s", "expected 50ms to 1m");
+    refuse_set("support_duration_ms=49ms", "expected 50ms to 1m");
+    refuse_set("log.slow_ms=5MiB", "not a valid duration");
+    refuse_set("limits.cache_mb=64s", "not a valid size");
+    refuse_set("disk.reserve_mb=512KiB", "not a whole number of MiB");
+    refuse("log: {slow_ms: \"5s\\0s\"}\n",
+           "node.yaml:2: log.slow_ms: \"5s\" is not a whole number");
 }
 
 static void test_config_degrees_wrong(void **state) {
@@ -220,16 +259,16 @@ static void test_config_degrees_wrong(void **state) {
         char message[128];
         snprintf(text, sizeof(text), "latitude: %s\n", bad[i]);
         snprintf(message, sizeof(message),
-                 "node.yaml:2: latitude: \"%s\" is not decimal degrees with at most 6 decimals",
+                 "node.yaml:2: latitude: \"%s\" is not a number of degrees with at most 6 decimals",
                  bad[i]);
         refuse(text, message);
     }
     refuse("latitude: 90.000001\n",
-           "node.yaml:2: latitude: 90.000001 is out of range, -90 to 90 allowed");
+           "node.yaml:2: latitude: 90.000001 is out of range; expected -90 to 90");
     refuse("longitude: -180.5\n",
-           "node.yaml:2: longitude: -180.500000 is out of range, -180 to 180 allowed");
+           "node.yaml:2: longitude: -180.500000 is out of range; expected -180 to 180");
     refuse("longitude: 999\n",
-           "node.yaml:2: longitude: 999.000000 is out of range, -180 to 180 allowed");
+           "node.yaml:2: longitude: 999.000000 is out of range; expected -180 to 180");
 }
 
 // --- Ranges -------------------------------------------------------------------------------------
@@ -267,11 +306,13 @@ static void range_text(size_t i, uint64_t value, char out[128]) {
 static void refuse_range(size_t i, uint64_t value) {
     char text[128];
     char message[256];
+    char shown[3][UNITS_TEXT_SIZE];
+    const enum units_unit unit = units_of_setting(RANGES[i].key);
     range_text(i, value, text);
-    snprintf(message, sizeof(message),
-             "node.yaml:2: %s%s%s: %llu is out of range, %llu to %llu allowed", RANGES[i].section,
-             RANGES[i].section[0] == '\0' ? "" : ".", RANGES[i].key, (unsigned long long)value,
-             (unsigned long long)RANGES[i].min, (unsigned long long)RANGES[i].max);
+    snprintf(message, sizeof(message), "node.yaml:2: %s%s%s: %s is out of range; expected %s to %s",
+             RANGES[i].section, RANGES[i].section[0] == '\0' ? "" : ".", RANGES[i].key,
+             units_format(value, unit, shown[0]), units_format(RANGES[i].min, unit, shown[1]),
+             units_format(RANGES[i].max, unit, shown[2]));
     refuse(text, message);
 }
 
@@ -292,9 +333,9 @@ static void test_config_number_limits_from_both_sides(void **state) {
         refuse_range(i, UINT64_MAX);
     }
     // Beyond 64 bits: not wrapped round to something small.
-    refuse("limits: {cache_mb: 18446744073709551680}\n",
-           "node.yaml:2: limits.cache_mb: 18446744073709551680 is out of range, 8 to 1048576 "
-           "allowed");
+    refuse(
+        "limits: {cache_mb: 18446744073709551680}\n",
+        "node.yaml:2: limits.cache_mb: 18446744073709551680 is out of range; expected 8MiB to 1TiB");
 }
 
 static void test_config_addresses(void **state) {
@@ -319,17 +360,18 @@ static void test_config_addresses(void **state) {
 
 static void test_config_version_cap_needs_dev(void **state) {
     (void)state;
-    refuse("dev_max_cluster_version: 3\n", "node.yaml: dev_max_cluster_version: needs dev: true");
+    refuse("dev_max_cluster_version: 3\n",
+           "node.yaml: dev_max_cluster_version: requires dev: true");
 }
 
 static void test_config_wildcard_needs_advertise(void **state) {
     (void)state;
-    refuse("listen: {peer: \"0.0.0.0:7400\"}\n",
-           "node.yaml: advertise.peer: is needed, because listen.peer is 0.0.0.0:7400, which "
-           "nobody can dial");
-    refuse("listen: {rpc: \"[::]:7400\"}\n",
-           "node.yaml: advertise.rpc: is needed, because listen.rpc is [::]:7400, which nobody "
-           "can dial");
+    refuse(
+        "listen: {peer: \"0.0.0.0:7400\"}\n",
+        "node.yaml: advertise.peer: required because listen.peer is a wildcard address (0.0.0.0:7400)");
+    refuse(
+        "listen: {rpc: \"[::]:7400\"}\n",
+        "node.yaml: advertise.rpc: required because listen.rpc is a wildcard address ([::]:7400)");
 }
 
 static void test_config_join_limit(void **state) {
@@ -344,7 +386,7 @@ static void test_config_join_limit(void **state) {
     accept(whole, &config);
     assert_int_equal(config.join_count, NODE_CONFIG_JOIN_MAX);
     strncat(text, "  - h:1\n", sizeof(text) - strlen(text) - 1);
-    refuse(text, "node.yaml:19: join: more than the 16 addresses allowed");
+    refuse(text, "node.yaml:19: join: at most 16 addresses are allowed");
 }
 
 static void test_config_text_sizes(void **state) {
@@ -354,13 +396,13 @@ static void test_config_text_sizes(void **state) {
     memset(name, 'z', sizeof(name));
     name[NODE_CONFIG_NAME_SIZE_MAX] = '\0';
     snprintf(text, sizeof(text), "zone: %s\n", name);
-    refuse(text, "node.yaml:2: zone: 128 bytes, at most 127 allowed");
+    refuse(text, "node.yaml:2: zone: too long (128 bytes; the limit is 127)");
     struct node_config config;
     snprintf(text, sizeof(text), "data_dir: /d\nzone: %s\n", name + 1);
     accept(text, &config);
     assert_int_equal(strlen(config.zone), 127);
-    refuse("zone: a b\n", "node.yaml:2: zone: a name is printable ASCII without spaces");
-    refuse("zone: \"a\\0b\"\n", "node.yaml:2: zone: a NUL byte in a text");
+    refuse("zone: a b\n", "node.yaml:2: zone: a name must be printable ASCII without spaces");
+    refuse("zone: \"a\\0b\"\n", "node.yaml:2: zone: the value contains a NUL byte");
 }
 
 static void test_config_data_dir_is_needed(void **state) {
@@ -368,13 +410,14 @@ static void test_config_data_dir_is_needed(void **state) {
     struct err err;
     struct node_config config;
     assert_int_equal(parse("zone: a\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml: data_dir: is needed, and is empty");
+    assert_string_equal(err.message, "node.yaml: data_dir: a value is required");
     assert_int_equal(parse("", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml: data_dir: is needed, and is empty");
+    assert_string_equal(err.message, "node.yaml: data_dir: a value is required");
     assert_int_equal(parse("data_dir: ''\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml:1: data_dir: is needed, and is empty");
+    assert_string_equal(err.message, "node.yaml:1: data_dir: a value is required");
     assert_int_equal(parse("data_dir: \"/a\\n\"\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml:1: data_dir: a control character in a path");
+    assert_string_equal(err.message,
+                        "node.yaml:1: data_dir: a path must not contain control characters");
 }
 
 // Goal: settings that a program fills in are held to the same limits.
@@ -387,7 +430,8 @@ static void test_config_check_without_a_file(void **state) {
     assert_int_equal(node_config_check(&config, &err), STATUS_OK);
     config.cache_mb = 7;
     assert_int_equal(node_config_check(&config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "limits.cache_mb: 7 is out of range, 8 to 1048576 allowed");
+    assert_string_equal(err.message,
+                        "limits.cache_mb: 7MiB is out of range; expected 8MiB to 1TiB");
     config.cache_mb = 8;
     config.longitude_microdegrees = INT32_MIN;
     assert_int_equal(node_config_check(&config, NULL), STATUS_INVALID_ARGUMENT);
@@ -412,13 +456,13 @@ static void test_config_not_yaml(void **state) {
     struct err err;
     struct node_config config;
     assert_int_equal(parse("data_dir: /d\nzone: [a\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_non_null(strstr(err.message, "node.yaml:3: not YAML: "));
+    assert_non_null(strstr(err.message, "node.yaml:3: invalid YAML: "));
     assert_int_equal(parse("data_dir: /d\nzone: \xff\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_non_null(strstr(err.message, "node.yaml:2: not YAML: "));
+    assert_non_null(strstr(err.message, "node.yaml:2: invalid YAML: "));
     assert_int_equal(parse("just text\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml:1: lines of the form `key: value` are wanted");
+    assert_string_equal(err.message, "node.yaml:1: expected lines of the form `key: value`");
     assert_int_equal(parse("data_dir: /d\n---\nzone: b\n", &config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "node.yaml:2: a second document");
+    assert_string_equal(err.message, "node.yaml:2: only one YAML document is allowed");
     refused_somehow("\0", 1);
     refused_somehow("data_dir: /d\n\x01", 14);
     refused_somehow("\t", 1);
@@ -530,6 +574,8 @@ int main(void) {
         cmocka_unit_test(test_config_repeated_key_names_both_lines),
         cmocka_unit_test(test_config_wrong_types_name_what_is_wanted),
         cmocka_unit_test(test_config_numbers_are_decimal_digits),
+        cmocka_unit_test(test_config_durations_and_sizes_accept_units),
+        cmocka_unit_test(test_config_wrong_units_are_rejected),
         cmocka_unit_test(test_config_degrees_wrong),
         cmocka_unit_test(test_config_number_limits_from_both_sides),
         cmocka_unit_test(test_config_addresses),

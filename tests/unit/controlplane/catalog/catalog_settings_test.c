@@ -74,6 +74,9 @@ static void test_catalog_settings_refuse_wrong_text(void **state) {
     static const char *const wrong[][2] = {
         {"split", "on"},
         {"splits", "1"},
+        {"ranges.size_max_mb", "5s"},
+        {"ranges.size_max_mb", "2TiB"},
+        {"catalog.voters_max", "3s"},
         {"ranges.size_max_mb", ""},
         {"ranges.size_max_mb", "0"},
         {"ranges.size_max_mb", "-1"},
@@ -90,6 +93,8 @@ static void test_catalog_settings_refuse_wrong_text(void **state) {
                      STATUS_INVALID_ARGUMENT);
     assert_int_equal(command.count, 1);
     assert_int_equal(command.items[0].value, 512);
+    assert_int_equal(catalog_set_add(&command, "placement.rest_ms", "2m", NULL), STATUS_OK);
+    assert_int_equal(command.items[1].value, 120000);
 }
 
 int main(void) {
