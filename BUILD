@@ -23,4 +23,5 @@ exports_files(
 ) for name, folder in {
     "clients": "api/clients",
     "examples": "docs/examples",
+    "reference": "docs/reference",
 }.items()]

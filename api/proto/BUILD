@@ -35,5 +35,8 @@ lightcone_cc_library(
 filegroup(
     name = "schemas",
     srcs = glob(["*.proto"]),
-    visibility = ["//tests:__subpackages__"],
+    visibility = [
+        "//deploy/reference:__pkg__",
+        "//tests:__subpackages__",
+    ],
 )

@@ -201,8 +201,7 @@ class IncidentTest(unittest.TestCase):
             return {name.removesuffix("_bucket") for name in re.findall(r"\b(?:lightcone|process)_\w+", text)}
         self.assertEqual(named(" ".join(queries)), scraped)
         self.assertLessEqual(named(RULES), scraped)
-        table = re.search(r"^\| calls .*?\n\n", (ROOT / "docs/reference/metrics.md").read_text(), re.M | re.S)[0]
-        self.assertEqual(set(re.findall(r"`(\w+)", table)), {name.removeprefix("lightcone_") for name in scraped})
+        self.assertEqual(set(re.findall(r"(?m)^\| `(\w+)", (ROOT / "docs/reference/metrics.md").read_text())), scraped)
         for query in queries:
             query = query.replace("$job", "lightcone").replace("$instance", ".*").replace("$__rate_interval", "1m")
             wait(lambda: self.prometheus.query(query), 30, f"a result of {query}")

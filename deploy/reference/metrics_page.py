@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The metrics reference."""
+import re
+
+from page_kit import Pages, c_table, page, table
+
+INTRO = """
+Each node exports these Prometheus metrics at `/metrics`. [Monitoring](../how-to/monitoring.md) explains the setup.
+
+Histogram buckets double from 64 us to 67 s. Gauges are refreshed every second; with 10,000 shards, shard gauges take
+4 s. A scrape never waits for the shard loop. No label identifies a shard, keyspace, topic or key, so cardinality does
+not grow with the data.
+"""
+# The title and notes of each section, by its first metric in metrics_list.h.
+SECTIONS = {
+    "rpc_requests_total": ("Requests", """
+A request in a `Batch` is counted under its unary method, such as `Data.Commit`. A `Transact` stream is counted once,
+under the code of its last response."""),
+    "txn_commits_total": ("Transactions", """
+Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are counted at the shard leader."""),
+    "replicas": ("Shards", """
+Leaders report missing voters and replication lag, so aggregate these across nodes. Every node counts the whole cluster
+in `shards_without_leader`, so take its maximum."""),
+    "clock_offset_seconds": ("Clocks and peers", "A peer's series are removed when it is decommissioned."),
+    "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are estimated by sampling one iteration in 16."),
+    "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
+    "backup_lag_seconds": ("Backups and outbox", """
+Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting is limited to 1% of the
+shard loop's time, so a large backlog is reported with a delay."""),
+}
+
+
+def generate() -> Pages:
+    sections: dict[tuple[str, str], list[tuple[str, str, str]]] = {}
+    for name, kind, labels, text in c_table("metric"):
+        if name in SECTIONS:
+            rows = sections.setdefault(SECTIONS[name], [])
+        series = name if name.startswith("process_") else f"lightcone_{name}"
+        if names := re.findall(r'"(\w+)"', labels):
+            series += "{" + ",".join(names) + "}"
+        rows.append((f"`{series}`", kind.lower(), text))
+    blocks = [block for (title, notes), rows in sections.items() for block in (f"## {title}", table(("Metric", "Type", "Description"), rows), notes)]
+    return {"metrics.md": page("dataplane/obs/metrics_list.h", "Metrics", INTRO, *blocks)}

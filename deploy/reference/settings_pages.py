@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The references of node settings and cluster settings."""
+from page_kit import Pages, c_table, page, sentence, table
+
+NODE_INTRO = """
+This page lists the settings of a single node. [Cluster settings](cluster-settings.md) apply to all nodes.
+
+`lightconed --config FILE` reads one YAML file, in which a dotted name is written as a nested key:
+
+```yaml
+data_dir: /var/lib/lightcone
+limits:
+  cache_mb: 2GiB
+log:
+  slow_ms: 250ms
+```
+
+An unknown or duplicate key, a wrong type or an out-of-range value is an error, reported with its line number.
+
+`lightconed --set KEY=VALUE` overrides the file and can be repeated. With `--set`, the file is optional. Separate the
+addresses of `join` with commas.
+
+## Units
+
+| Type | Units | A bare number means |
+|---|---|---|
+| duration | `us`, `ms`, `s`, `m`, `h`, `d`, as in `1.5s` or `1h30m` | milliseconds |
+| size | `B`, `KiB`, `MiB`, `GiB`, `TiB`; `kB`, `MB`, `GB`, `TB` (powers of 1000) | MiB if the name ends in `_mb`, otherwise bytes |
+
+Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`. Binaries that support only cluster version
+10 or lower reject units in the file. Keep bare numbers for as long as you might roll back to one.
+
+## Settings
+"""
+NODE_NOTES = """
+For background, see [TLS](../how-to/tls.md), [access control](../how-to/access-control.md),
+[disks and write throttling](../how-to/disks.md), [clock problems](../OPERATIONS.md#clockoff) and
+[log events](log-events.md).
+
+## Reloading
+
+SIGHUP (`systemctl reload lightcone`) applies the reloadable settings. It also rereads the certificates in `tls.dir` and
+reopens `audit.file`. Any other change requires a restart.
+
+## Running without a configuration
+
+`lightconed dev` starts a single-node cluster on loopback, with clients on port 7401. `--rpc 127.0.0.1:0` selects a free
+port and prints it. The data goes in a temporary directory that is removed on exit; use `--data DIR` to keep it.
+"""
+CLUSTER_INTRO = """
+Cluster settings are stored in the catalog and apply to all nodes. Each node also has its own
+[configuration](configuration.md).
+
+```sh
+lightcone cluster settings                                      # list
+lightcone cluster settings nodes.dead_after_ms=10m balance=off  # change
+lightcone cluster settings balance=default                      # reset
+```
+
+Changes take effect immediately, without a restart. If any value is invalid, nothing changes. After upgrading from
+release 0.1, [finalize the upgrade](../how-to/upgrade.md) before changing a setting.
+
+Durations and sizes accept [units](configuration.md#units). JSON output always has bare numbers.
+"""
+CLUSTER_NOTES = """
+`catalog.grow_after_ms` does not apply when the catalog needs the node to survive the loss of a zone or region.
+
+For background, see [scaling](../how-to/scaling.md), [placement](../how-to/placement.md) and
+[access control](../how-to/access-control.md).
+"""
+
+
+def generate() -> Pages:
+    node = table(("Setting", "Type", "Default", "Range", "Reloadable", "Description"),
+                 ((f"`{name}`", kind.removeprefix("a "), f"`{default}`" if default else "unset", *rest)
+                  for name, kind, default, *rest in c_table("node")))
+    cluster = table(("Setting", "Type", "Default", "Range", "Description"),
+                    ((f"`{name}`", kind, f"`{default}`", bounds, sentence(text)) for name, kind, default, bounds, text in c_table("cluster")))
+    return {"configuration.md": page("api/node/config_schema.c", "Configuration", NODE_INTRO, node, NODE_NOTES),
+            "cluster-settings.md": page("controlplane/catalog/catalog_settings.c", "Cluster settings", CLUSTER_INTRO, cluster, CLUSTER_NOTES)}
