@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A pod in which `kubectl exec` runs the command as the user root. It needs the secret lightcone-root: see docs/how-to/kubernetes.md.
+# A pod for running the CLI as the user root with `kubectl exec`. It needs the secret lightcone-root: see docs/how-to/kubernetes.md.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -21,7 +21,7 @@ spec:
       image: lightcone:0.2
       command: [sleep, infinity]
       env:
-        # This service also names nodes that are not ready.
+        # This service also resolves to nodes that are not ready.
         - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}
         - {name: LIGHTCONE_CERTS, value: /certs}
       resources:

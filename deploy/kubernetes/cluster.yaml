@@ -10,7 +10,7 @@ spec:
   ports:
     - {name: rpc, port: 7401, targetPort: rpc}
 ---
-# Gives each pod its name. Nodes become ready only by meeting, so it publishes them before that.
+# Gives each pod a DNS name. Nodes must reach each other to become ready, so unready pods are published too.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,7 +43,7 @@ metadata:
 spec:
   serviceName: lightcone-peers
   replicas: 3
-  # Started one by one, the first pod would wait for a majority for ever. Updates still go one by one.
+  # With ordered startup, the first pod would wait forever for a quorum. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
@@ -101,7 +101,7 @@ spec:
             httpGet: {path: /readyz, port: metrics}
             timeoutSeconds: 2
             periodSeconds: 2
-          # No limit on the processor: a throttled node loses its leases.
+          # No CPU limit: a throttled node loses its leases.
           resources:
             requests: {cpu: "1", memory: 2Gi}
           securityContext:

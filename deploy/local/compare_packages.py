@@ -55,7 +55,7 @@ def main():
         if got.get(key) != wanted[key]:
             sys.exit(f"differs: {key!r}")
     if len(got) != len(wanted):
-        sys.exit("the export has keys that the index has not")
+        sys.exit("the export has keys that are not in the index")
     print("equal")
 
 

@@ -18,15 +18,15 @@ def main():
     imported, bench, verified = (json.loads((state / f"{name}.json").read_text(encoding="utf-8"))
                                  for name in ("import", "bench", "verify"))
     rows = [
-        ("package records imported, read back, equal", f"{imported['keys']:,}"),
+        ("package records imported and verified", f"{imported['keys']:,}"),
         ("  bytes of keys and values", f"{imported['bytes']:,}"),
-        ("  synced commits on three replicas", f"{imported['rows_per_second']:,.0f} /s"),
-        ("writes acknowledged while a leader died", f"{verified['writes']:,}"),
-        ("  of them lost", f"{verified['missing'] + verified['different']:,}"),
+        ("  rows synced to three replicas", f"{imported['rows_per_second']:,.0f} /s"),
+        ("writes acknowledged during the failover test", f"{verified['writes']:,}"),
+        ("  lost", f"{verified['missing'] + verified['different']:,}"),
         ("  with an unknown outcome", f"{bench['unknown']:,}"),
-        ("  median, 99th percentile", f"{milliseconds(bench['put']['p50_ns'])}, {milliseconds(bench['put']['p99_ns'])}"),
-        ("  longest pause that the writer saw", milliseconds(bench["longest_pause_ns"])),
-        ("everything after the build", f"{int(sys.argv[2]) / 1000:.1f} s"),
+        ("  latency (p50, p99)", f"{milliseconds(bench['put']['p50_ns'])}, {milliseconds(bench['put']['p99_ns'])}"),
+        ("  longest write pause", milliseconds(bench["longest_pause_ns"])),
+        ("total time, excluding the build", f"{int(sys.argv[2]) / 1000:.1f} s"),
     ]
     width = max(len(name) for name, _ in rows)
     for name, value in rows:

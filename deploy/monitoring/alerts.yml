@@ -8,56 +8,56 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The health verdict is degraded or unavailable"
+          summary: "The cluster is degraded or unavailable"
           runbook: docs/OPERATIONS.md#clusterunhealthy
       - alert: NodeDown
         expr: up{job="lightcone"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is unreachable"
           runbook: docs/OPERATIONS.md#nodedown
       - alert: NoLeader
         expr: max(lightcone_shards_without_leader) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "A node hears no leader of {{ $value }} shards"
+          summary: "{{ $value }} shards have no reachable leader"
           runbook: docs/OPERATIONS.md#noleader
       - alert: FewVoters
         expr: lightcone_shards_short_of_voters > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} shards led by {{ $labels.instance }} lack a voter"
+          summary: "{{ $value }} shards led by {{ $labels.instance }} are under-replicated"
           runbook: docs/OPERATIONS.md#fewvoters
       - alert: Errors
         expr: sum(rate(lightcone_rpc_requests_total{code=~"UNAVAILABLE|UNKNOWN|INTERNAL|DEADLINE_EXCEEDED"}[5m])) / sum(rate(lightcone_rpc_requests_total{method!="Health.Check"}[5m])) > 0.01
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "More than 1 % of requests fail"
+          summary: "More than 1% of requests are failing"
           runbook: docs/OPERATIONS.md#errors
       - alert: SlowCommits
         expr: histogram_quantile(0.99, sum by (le) (rate(lightcone_txn_commit_duration_seconds_bucket[5m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "More than 1 % of commits take over a second"
+          summary: "More than 1% of commits take over a second"
           runbook: docs/OPERATIONS.md#slowcommits
       - alert: ReplicaBehind
         expr: lightcone_replication_lag_entries > 10000 or lightcone_apply_lag_entries > 10000
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} sees a replica {{ $value }} entries behind"
+          summary: "{{ $labels.instance }} reports a replica {{ $value }} entries behind"
           runbook: docs/OPERATIONS.md#replicabehind
       - alert: StuckLock
         expr: lightcone_lock_oldest_seconds > 10
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A transaction keeps keys locked at {{ $labels.instance }}"
+          summary: "A stuck transaction is holding locks on {{ $labels.instance }}"
           runbook: docs/OPERATIONS.md#stucklock
       - alert: BackupStalled
         expr: max(lightcone_backup_lag_seconds) > 300
@@ -71,40 +71,40 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} agrees with no majority"
+          summary: "The clock of {{ $labels.instance }} is not in sync with a majority of nodes"
           runbook: docs/OPERATIONS.md#clockoff
       - alert: DiskSlow
         expr: lightcone_disk_healthy == 0 or lightcone_store_write_stopped == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} does not keep up"
+          summary: "The disk of {{ $labels.instance }} is slow or stalled"
           runbook: docs/OPERATIONS.md#diskslow
       - alert: DiskFills
         expr: lightcone_disk_free_bytes < on (instance) group_left () 4 * lightcone_disk_reserve_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk under {{ $labels.store }} of {{ $labels.instance }} is nearly full"
+          summary: "The {{ $labels.store }} disk of {{ $labels.instance }} is nearly full"
           runbook: docs/OPERATIONS.md#diskfills
       - alert: CertificateExpires
         expr: lightcone_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends within 14 days"
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days"
           runbook: docs/OPERATIONS.md#certificateexpires
       - alert: ReplicasDiffer
         expr: increase(lightcone_digest_mismatches_total[1h]) > 0
         for: 0m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has found replicas that differ"
+          summary: "{{ $labels.instance }} has detected diverged replicas"
           runbook: docs/OPERATIONS.md#replicasdiffer
       - alert: TwoVersions
         expr: count(count by (version) (lightcone_build_info)) > 1
         for: 1d
         labels: {severity: warning}
         annotations:
-          summary: "Nodes have run different releases for a day"
+          summary: "Nodes have been running different releases for a day"
           runbook: docs/OPERATIONS.md#twoversions

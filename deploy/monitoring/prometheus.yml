@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Scrapes the three nodes of `lightcone dev up`. For another cluster, name the listen.http of each node.
+# Scrapes the three nodes of `lightcone dev up`. For another cluster, list the listen.http address of each node.
 # The rule NodeDown expects the job to be called lightcone.
 global:
   scrape_interval: 15s

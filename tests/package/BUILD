@@ -73,6 +73,18 @@ cluster_test(
     ],
 )
 
+cluster_test(
+    name = "manual_test",
+    data = [
+        ":fixtures",
+        "//dataplane/base:release_header",
+    ],
+    tags = [
+        "external",
+        "full",
+    ],
+)
+
 # The two files share one installation.
 cluster_test(
     name = "root_test",
