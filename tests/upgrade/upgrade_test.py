@@ -594,6 +594,11 @@ class UpgradeTest(RollingCase):
             put(cluster.nodes[0], "some", b"key", b"value")
             self.assertEqual(get(lost, "some", b"key"), b"value")
 
+    def test_a_released_node_takes_a_setting_with_a_unit_from_the_new_cli(self):
+        with begin([FORMER[10].daemon()]) as cluster:
+            (node,) = cluster.found(replicas=1).nodes
+            self.assertRegex(cli("cluster", "settings", "nodes.dead_after_ms=1.5m", address=node.rpc).stdout, r"dead_after_ms\s+90s\s")
+
     def test_the_former_command_works_with_new_nodes(self):
         with begin([NEW]) as cluster:
             cluster.found().create("some", 2, replicas=1)
