@@ -493,7 +493,7 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
                        NODE_CONFIG_JOIN_MAX);
     }
     if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: requires tls.dir");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
     }
     if (self->dev_max_cluster_version != 0 && !self->dev) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "dev_max_cluster_version: requires dev: true");

@@ -103,18 +103,25 @@ static enum status parse_value(const struct catalog_key_info *info, const char *
     }
     const struct units_range range = {
         .unit = units_of_setting(info->name), .min = info->min, .max = info->max};
-    if (range.unit != UNITS_NONE) {
+    if (size > 0 && size <= DIGITS_MAX && strspn(text, "0123456789") == size) {
+        *out = strtoull(text, NULL, 10);
+        if (is_within(info, *out)) { return STATUS_OK; }
+    } else if (range.unit != UNITS_NONE) {
         const enum status st = units_parse(text, range, out, err);
         if (st != STATUS_OK) { err_wrap(err, "%s", info->name); }
         return st;
     }
-    if (size > 0 && size <= DIGITS_MAX && strspn(text, "0123456789") == size) {
-        *out = strtoull(text, NULL, 10);
-        if (is_within(info, *out)) { return STATUS_OK; }
+    char with_units[3 * UNITS_TEXT_SIZE] = "";
+    if (range.unit != UNITS_NONE) {
+        char min[UNITS_TEXT_SIZE];
+        char max[UNITS_TEXT_SIZE];
+        (void)snprintf(with_units, sizeof(with_units), " (%s to %s)",
+                       units_format(info->min, range.unit, min),
+                       units_format(info->max, range.unit, max));
     }
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "%s: \"%.40s\" is not a whole number from %" PRIu64 " to %" PRIu64, info->name,
-                   text, info->min, info->max);
+                   "%s: expected an integer from %" PRIu64 " to %" PRIu64 "%s, got \"%.40s\"",
+                   info->name, info->min, info->max, with_units, text);
 }
 
 enum status catalog_set_add(struct catalog_set *self, const char *name, const char *value,

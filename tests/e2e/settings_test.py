@@ -17,7 +17,7 @@ class SettingsTest(unittest.TestCase):
             founder, other = cluster.found(replicas=1).nodes
             self.assertEqual(settings(other)["splits"], "on")
             self.assertEqual(settings(other, "splits=off", "ranges.size_max_mb=64")["splits"], "off")
-            for words, code, text in ((["splits=on", "ranges.size_max_mb=0"], 1, "1MiB to 1TiB"), (["splits"], 2, "KEY=VALUE"),
+            for words, code, text in ((["splits=on", "ranges.size_max_mb=0"], 1, "from 1 to"), (["splits"], 2, "KEY=VALUE"),
                                       (["split=on"], 1, "no setting")):
                 done = cli("cluster", "settings", *words, address=other.rpc, check=False)
                 self.assertEqual(done.returncode, code)

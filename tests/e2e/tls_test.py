@@ -96,7 +96,7 @@ class FilesTest(unittest.TestCase):
     def test_plain_peers_are_not_safe_beyond_the_loopback(self):
         wide = ["listen.peer=0.0.0.0:0", "advertise.peer=127.0.0.1:1"]
         self.assertIn("needs insecure", self.refused(*wide, f"tls.dir={self.pki.node('n1')}", "tls.plain_peers=true"))
-        self.assertIn("tls.plain_peers: requires tls.dir", self.refused("tls.plain_peers=true"))
+        self.assertIn("tls.plain_peers: needs tls.dir", self.refused("tls.plain_peers=true"))
 
     def test_a_wrong_setting_on_the_command_line_is_named(self):
         for item, reason in (("tls", "is not KEY=VALUE"), ("tls.folder=x", 'unknown key "tls.folder"'), ("join=a:1,b", '--set join: "b"'),

@@ -333,9 +333,9 @@ static void test_config_number_limits_from_both_sides(void **state) {
         refuse_range(i, UINT64_MAX);
     }
     // Beyond 64 bits: not wrapped round to something small.
-    refuse(
-        "limits: {cache_mb: 18446744073709551680}\n",
-        "node.yaml:2: limits.cache_mb: 18446744073709551680 is out of range; expected 8MiB to 1TiB");
+    refuse("limits: {cache_mb: 18446744073709551680}\n",
+           "node.yaml:2: limits.cache_mb: 18446744073709551680 is out of range; "
+           "expected 8MiB to 1TiB");
 }
 
 static void test_config_addresses(void **state) {
@@ -366,9 +366,9 @@ static void test_config_version_cap_needs_dev(void **state) {
 
 static void test_config_wildcard_needs_advertise(void **state) {
     (void)state;
-    refuse(
-        "listen: {peer: \"0.0.0.0:7400\"}\n",
-        "node.yaml: advertise.peer: required because listen.peer is a wildcard address (0.0.0.0:7400)");
+    refuse("listen: {peer: \"0.0.0.0:7400\"}\n",
+           "node.yaml: advertise.peer: required because listen.peer is a wildcard address "
+           "(0.0.0.0:7400)");
     refuse(
         "listen: {rpc: \"[::]:7400\"}\n",
         "node.yaml: advertise.rpc: required because listen.rpc is a wildcard address ([::]:7400)");
