@@ -1,4 +1,4 @@
-load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
 load("//deploy/bazel:moved.bzl", "moved_headers")
 
 package(default_visibility = ["//visibility:public"])
@@ -162,6 +162,18 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/shard",
+    ],
+)
+
+lightcone_cc_binary(
+    name = "reference_tables",
+    srcs = ["reference_tables.c"],
+    visibility = ["//deploy/reference:__pkg__"],
+    deps = [
+        ":config",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
     ],
 )
 

@@ -13,8 +13,8 @@ Pages = dict[str, str]  # text by path, relative to docs/reference
 
 
 def c_table(name: str) -> list[list[str]]:
-    """Returns the rows that tables.c prints for one table."""
-    lines = subprocess.check_output([ROOT / "bazel-bin/deploy/reference/tables"], text=True).splitlines()
+    """Returns the rows that reference_tables.c prints for one table."""
+    lines = subprocess.check_output([ROOT / "bazel-bin/api/node/reference_tables"], text=True).splitlines()
     return [line.split("\t")[1:] for line in lines if line.startswith(name + "\t")]
 
 
