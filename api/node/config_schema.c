@@ -193,8 +193,7 @@ static enum status config_check_number(const struct config__setting *setting, ui
                                        struct err *err) {
     if (value >= setting->min && value <= setting->max) { return STATUS_OK; }
     char text[UNITS_TEXT_SIZE];
-    return config_out_of_range(setting, units_format(value, units_of_setting(setting->name), text),
-                               err);
+    return config_out_of_range(setting, units_format(value, UNITS_NONE, text), err);
 }
 
 // Decimal digits only. False for anything else and for what 64 bits do not hold.

@@ -311,7 +311,7 @@ static void refuse_range(size_t i, uint64_t value) {
     range_text(i, value, text);
     snprintf(message, sizeof(message), "node.yaml:2: %s%s%s: %s is out of range; expected %s to %s",
              RANGES[i].section, RANGES[i].section[0] == '\0' ? "" : ".", RANGES[i].key,
-             units_format(value, unit, shown[0]), units_format(RANGES[i].min, unit, shown[1]),
+             units_format(value, UNITS_NONE, shown[0]), units_format(RANGES[i].min, unit, shown[1]),
              units_format(RANGES[i].max, unit, shown[2]));
     refuse(text, message);
 }
@@ -430,8 +430,7 @@ static void test_config_check_without_a_file(void **state) {
     assert_int_equal(node_config_check(&config, &err), STATUS_OK);
     config.cache_mb = 7;
     assert_int_equal(node_config_check(&config, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message,
-                        "limits.cache_mb: 7MiB is out of range; expected 8MiB to 1TiB");
+    assert_string_equal(err.message, "limits.cache_mb: 7 is out of range; expected 8MiB to 1TiB");
     config.cache_mb = 8;
     config.longitude_microdegrees = INT32_MIN;
     assert_int_equal(node_config_check(&config, NULL), STATUS_INVALID_ARGUMENT);
