@@ -16,7 +16,7 @@ from lightcone import Database, absent, add, equals, put
 
 from client import open_keyspace, try_commit
 
-EVENTS_MAX = 1000  # of one commit of the projection
+EVENTS_MAX = 1000  # per commit of the projection
 
 
 def stream_of(cart: str) -> bytes:
@@ -37,7 +37,7 @@ def load(db: Database, cart: str, at: int = 0) -> tuple[dict[str, int], int]:
 
 
 def change(db: Database, cart: str, article: str, amount: int) -> int:
-    """Appends an event at the version that it was decided on. Returns its timestamp, or 0 if the cart has too few to take out."""
+    """Appends an event if the cart is unchanged since it was read. Returns its timestamp, or 0 if the cart has too few items."""
     event = json.dumps({"article": article, "amount": amount}).encode()
     while True:
         articles, version = load(db, cart)
@@ -49,7 +49,7 @@ def change(db: Database, cart: str, article: str, amount: int) -> int:
 
 
 def project(db: Database) -> None:
-    """Keeps `wanted/ARTICLE`, and in the same commits the timestamp that it has reached. Returns when another process was faster."""
+    """Updates `wanted/ARTICLE` atomically with the checkpoint. Returns if another process advances the checkpoint first."""
     try_commit(db, put("projected", "1"), when=[absent("projected")])
     reached = int(db.get("projected") or 1)
     for changes, _ in db.watch("cart/", after=reached).batches():

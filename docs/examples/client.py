@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the Python examples add to the package `lightcone-db`."""
+"""Functions shared by the Python examples."""
 import math
 
 from lightcone import Condition, ConditionFailed, Database, Mutation, connect
 
 
 def open_keyspace(addresses: str, keyspace: str) -> Database:
-    """Returns a database whose calls outwait any outage."""
+    """Returns a database whose calls retry indefinitely."""
     return connect(f"lightcone://{addresses}/{keyspace}", timeout=math.inf)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A small client on bare gRPC, as docs/how-to/write-a-client.md describes it. README.md says how the stubs are made.
+# A small client on plain gRPC, following docs/how-to/write-a-client.md. README.md shows how to generate the stubs.
 #
 # usage: ruby -I STUBS client.rb ADDRESS[,ADDRESS...] KEYSPACE add KEY AMOUNT
 #        ruby -I STUBS client.rb ADDRESS[,ADDRESS...] KEYSPACE append KEY TEXT
@@ -33,7 +33,7 @@ end
 
 class UnknownOutcome < StandardError; end
 
-# One try of a transaction.
+# One attempt at a transaction.
 class Transaction
   attr_reader :home, :commit_sent
 
@@ -134,7 +134,7 @@ class Client
     raise Failure.of(e)
   end
 
-  # Yields the deadline of one try after the other, by the retry table.
+  # Retries the block with backoff and failover, passing it each attempt's deadline.
   def repeat
     finish, patience = now + @timeout, 3
     (0..).each do |count|

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sells a seat once, with a mail. Needs LIGHTCONE_URL=lightcone://HOST:PORT/shop, and the topic `mails` in that keyspace."""
+"""Sells a seat once, and queues an email. Needs LIGHTCONE_URL=lightcone://HOST:PORT/shop, and the topic `mails` in that keyspace."""
 from lightcone import Transaction, connect
 
 db = connect()

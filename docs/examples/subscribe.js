@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// subscribe.js - prints the effects of a topic, at least once each, and goes on at the next address when a node fails.
+// subscribe.js - prints each outbox message of a topic at least once, with automatic failover.
 // usage: node subscribe.js ADDRESS[,ADDRESS...] KEYSPACE TOPIC
 'use strict';
 const { connect } = require('lightcone-db');
@@ -8,7 +8,7 @@ async function work({ key, position, payload }) {
   console.log(`${key} ${position} ${payload}`);
 }
 
-// Works on all deliveries at once: `room` bounds them, and no effect of a key comes before the last one is answered.
+// Processes up to `room` messages concurrently. A key's next message arrives only after the previous one is acknowledged.
 async function main([addresses, keyspace, topic]) {
   const db = await connect(`lightcone://${addresses}/${keyspace}`, { timeoutMs: Infinity });
   for await (const effect of db.consume(topic, { room: 64 })) work(effect).then(() => effect.done(), () => effect.later());

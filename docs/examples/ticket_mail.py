@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The ticket shop's outside: the receiver of its webhook, and a stand-in for the mail service behind that. See README.md.
+"""The ticket shop's external systems: a webhook receiver, and a mock of the mail service that it calls. See README.md.
 
 usage: ticket_mail.py receiver PORT DATABASE SECRET_FILE MAIL_URL
        ticket_mail.py service PORT DATABASE
@@ -30,12 +30,12 @@ def is_signed(secret: bytes, headers: Message, body: bytes) -> bool:
 def receive(secret: bytes, mail_url: str, store: sqlite3.Connection, headers: Message, body: bytes) -> int:
     if not is_signed(secret, headers, body):
         return 401
-    # Work at another service: pass the effect's id on.
+    # Deduplicate at another service: pass the message ID as the idempotency key.
     try:
         urllib.request.urlopen(urllib.request.Request(mail_url, body, {"idempotency-key": headers["webhook-id"]}), timeout=2).close()
     except (OSError, http.client.HTTPException):
         return 503
-    # Work in its own store: compare the position, in one transaction with the work.
+    # Deduplicate locally: advance the position in the same transaction as the write.
     effect = {"key": headers["lightcone-key"], "position": headers["lightcone-position"]}
     with store:
         store.execute("INSERT INTO seen VALUES (:key, '') ON CONFLICT DO NOTHING", effect)

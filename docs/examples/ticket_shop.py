@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A ticket shop: no seat is sold twice, no more tickets than there are, and each paid order gets one mail. See README.md.
+"""A ticket shop: no seat is sold twice, tickets are never oversold, and each paid order gets one email. See README.md.
 
 usage: ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE reserve|pay ORDER SEAT
        ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE lapse|view
@@ -26,14 +26,14 @@ def is_held(order: bytes, seat: bytes) -> list[Condition]:
 
 
 def pay(db: Database, order: bytes, seat: bytes) -> bool:
-    """Returns False when the reservation has lapsed. The id comes from the intent, so a repeat is told the first outcome."""
+    """Returns False when the reservation has lapsed. The transaction ID derives from the order, so retries are idempotent."""
     mail = emit("mail", b"order/" + order, json.dumps({"order": order.decode(), "seat": seat.decode()}))
     return bool(try_commit(db, put(b"seat/" + seat, b"sold " + order), put(b"order/" + order, seat), mail,
                            when=is_held(order, seat), txn_id=hashlib.sha256(b"pay " + order).digest()[:16]))
 
 
 def lapse(db: Database) -> None:
-    """Gives seat and ticket of each reservation back that is still unpaid at its end."""
+    """Releases the seat and ticket of each reservation that expires unpaid."""
     for hold in db.consume("lapse"):
         order, seat = hold.key.removeprefix(b"hold/"), hold.payload
         try_commit(db, consume(hold), delete(b"seat/" + seat), add("tickets", 1), when=is_held(order, seat))

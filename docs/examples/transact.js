@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// transact.js - moves an amount from one account to another, once, whatever conflicts, dead nodes or lost answers it meets.
+// transact.js - moves an amount between accounts exactly once, despite conflicts, node failures and lost responses.
 // usage: node transact.js ADDRESS[,ADDRESS...] KEYSPACE FROM TO AMOUNT
 // Accounts are keys whose values are decimal numbers.
 'use strict';

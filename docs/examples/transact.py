@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Moves an amount from one account to another, once, whatever conflicts, dead nodes or lost answers it meets.
+"""Moves an amount between accounts exactly once, despite conflicts, node failures and lost responses.
 
 usage: transact.py ADDRESS[,ADDRESS...] KEYSPACE FROM TO AMOUNT
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Works off a topic: appends each effect's payload to the value of `done/KEY` and counts it, exactly once and in order.
+"""Consumes a topic: appends each message's payload to the value of `done/KEY` and counts it, exactly once and in order.
 
 usage: work_queue.py ADDRESS[,ADDRESS...] KEYSPACE TOPIC
 
-Run several; each may die or stand still at any moment. An effect may reach two of them, but only one commit consumes it.
+Run several; each may crash or freeze at any moment. A message may reach two of them, but only one commit consumes it.
 """
 import sys
 
@@ -17,6 +17,6 @@ if __name__ == "__main__":
     db = open_keyspace(addresses, keyspace)
     for effect in db.consume(topic):
         key = b"done/" + effect.key
-        # Needs no condition: only the commit that consumes this effect can write the key next.
+        # Needs no condition: only the commit that consumes this message can write the key next.
         try_commit(db, consume(effect), put(key, (db.get(key) or b"") + effect.payload), add("total", 1), when=[])
         effect.done()
