@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes each call of the schema at one node of a cluster that is cut in two, and names what came of it in the words of docs/reference/partitions.md."""
+"""Makes each call of the schema at one node of a cluster that is cut in two, and names the result in the words of docs/reference/partitions.md."""
 import dataclasses
 import os
 import threading

@@ -16,7 +16,8 @@ DEADLINE_S = 3  # of the calls that the page says to run into it
 
 def rows():
     """Yields service, method, mode, and the words that each side may show."""
-    for service, body in re.findall(r"(?m)^\| `(\w+)` \|.*\n\|-.*\n((?:\|.*\n)+)", section("reference/partitions.md", "## Both sides of a partition")):
+    tables = section("reference/partitions.md", "## Both sides of a partition")
+    for service, body in re.findall(r"(?m)^\| `(\w+)` \|.*\n\|-.*\n((?:\|.*\n)+)", tables):
         for line in body.splitlines():
             methods, mode, *sides = (cell.strip() for cell in line.strip("|").split("|"))
             for method in re.findall(r"`(\w+)`", methods):

@@ -219,7 +219,7 @@ struct counting {
     uint64_t rest;
 };
 
-// A learner whose change of members never committed hears no frontier (controlplane/node/README.md).
+// A learner whose membership change never committed gets no frontier (controlplane/node/README.md).
 static bool is_left_behind(const struct sim_node *node, const struct replica *replica) {
     const struct shard_descriptor *at =
         catalog_shard(sim_newest_catalog(node->world), replica_shard(replica));
