@@ -10,6 +10,7 @@ sh_test(
         "$(location //:WORKSPACE)",
     ],
     data = [
+        "manual.py",
         "signposts.py",
         "tidy.py",
         "//:WORKSPACE",
@@ -27,6 +28,7 @@ sh_test(
     srcs = ["run_python.sh"],
     args = ["$(location tidy_rules.py)"],
     data = [
+        "manual.py",
         "signposts.py",
         "tidy.py",
         "tidy_rules.py",

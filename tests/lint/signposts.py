@@ -8,6 +8,7 @@ from collections.abc import Iterator
 Finding = tuple[int, str]  # line, text
 PATH = re.compile(r"(?<![\w./-])((?:api|controlplane|dataplane|deploy|docs|storage|tests|txn)/[\w./*-]*[\w*]|[\w./-]+\.(?:md|[ch]|py|pml|proto)\b)")
 SECTIONS = re.compile(r'([\w./-]+\.md)\b((?:(?:,| and)?\s+\(?"[^"]+")*)')
+LINK = re.compile(r"\]\(([\w./-]*)(?:#([\w-]+))?\)")
 UNLISTED = ("BUILD", "README.md", "*_internal.h", ".*")
 
 
@@ -41,7 +42,7 @@ def of_comments(root: pathlib.Path, source: pathlib.Path) -> Iterator[Finding]:
 
 def of_links(page: pathlib.Path) -> Iterator[Finding]:
     for line, text in enumerate(page.read_text().splitlines(), 1):
-        for name, anchor in re.findall(r"\]\(([\w./-]*)(?:#([\w-]+))?\)", text):
+        for name, anchor in LINK.findall(text):
             target = page.parent / (name or page.name)
             if not target.exists():
                 yield line, f"{name} does not exist"

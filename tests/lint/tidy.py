@@ -18,6 +18,7 @@ import shutil
 import subprocess
 import sys
 
+import manual
 import signposts
 
 # --------------------------------------------------------------------------- the tables
@@ -314,6 +315,7 @@ class Tidy:
         self.check_cycles()
         self.check_readmes()
         self.check_signposts()
+        self.check_manual()
         self.check_marks()
         if self.check_format:
             self.check_clang_format()
@@ -504,6 +506,18 @@ class Tidy:
         for path in self.files:
             for line, text in signposts.check(self.root, path):
                 self.report(path, line, "signpost", text)
+
+    def check_manual(self):
+        for path, text in manual.structure(self.root, self.files):
+            self.report(path, 1, "manual", text)
+        for path in self.files:
+            found = []
+            if path.endswith(".md"):
+                found = manual.wording_of_page(path, self.read(path))
+            elif path.endswith(".c") and in_any(path, LAYERS):
+                found = manual.wording_of_messages(self.sources[path].strings)
+            for line, text in found:
+                self.report(path, line, "wording", text)
 
     def check_marks(self):
         marks, claims = {}, []
