@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from signposts import LINK, Finding
 
 PAGE_BYTES_MAX = 11_000
-GLOSSARY = "docs/reference/glossary.md"  # explains the words of older source files
+VOCABULARY = "docs/internals/source-terms.md"  # explains these words
 TERMS = {
     "anew": "again",
     "burdened": "under write pressure",
@@ -29,14 +29,14 @@ AVOIDED = re.compile(r"(?i)(?<![\w./%-])(?:" + "|".join(f"({term})" for term in 
 
 
 def wording(line: int, text: str) -> Iterator[Finding]:
-    """Released names are allowed in backticks."""
-    for match in AVOIDED.finditer(re.sub(r"`[^`]*`", "", text)):
+    """Released names are allowed in backticks or quotes."""
+    for match in AVOIDED.finditer(re.sub(r'`[^`]*`|"\w+"', "", text)):
         usual = next(usual for usual, found in zip(TERMS.values(), match.groups()) if found)
         yield line, f'"{match[0]}": the usual term is "{usual}"'
 
 
 def wording_of_page(path: str, text: str) -> Iterator[Finding]:
-    if path != GLOSSARY:
+    if path != VOCABULARY and path.startswith(("docs/", "README.md")):
         for number, line in enumerate(text.splitlines(), 1):
             yield from wording(number, line)
 

@@ -3,7 +3,7 @@
 // Invariants: waits explain and decide nothing; causes are appended only, since they travel.
 // Ownership:  plain values.
 // Thread:     pure.
-// See:        docs/reference/log-events.md "Slow calls"; tests/unit/txn/router/router_story_test.c
+// See:        docs/reference/logs.md "Slow calls"; tests/unit/txn/router/router_story_test.c
 #pragma once
 
 #include "dataplane/codec/codec.h"

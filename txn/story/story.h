@@ -4,7 +4,7 @@
 //             a story decides nothing.
 // Ownership:  the caller's, until its call is done. Every function takes NULL, and does nothing.
 // Thread:     the shard loop.
-// See:        docs/reference/log-events.md "Slow calls"; tests/unit/txn/router/router_story_test.c
+// See:        docs/reference/logs.md "Slow calls"; tests/unit/txn/router/router_story_test.c
 #pragma once
 
 #include "txn/command/command_wait.h"
