@@ -36,6 +36,7 @@ struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_o
     proto_put_bytes(&w, 4, options->end);
     proto_put_uint(&w, 6, options->old_values);
     proto_put_uint(&w, 7, options->resolved_interval_ms);
+    proto_put_uint(&w, 8, true);  // types
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     return self;
 }

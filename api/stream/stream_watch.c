@@ -10,6 +10,7 @@ struct watcher {
     struct stream stream;  // first
     struct watch *watch;
     bool old_values;
+    bool types;
     struct hlc_ts resolved;  // as the client was told
 };
 
@@ -17,6 +18,7 @@ struct request {
     struct slice name;
     uint32_t keyspace;
     uint32_t interval_ms;
+    bool types;
     struct watch_config config;
 };
 
@@ -32,6 +34,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 5) { config->after.v = proto_get_fixed64(&r, &field); }
         if (field.number == 6) { config->old_values = proto_get_bool(&r, &field); }
         if (field.number == 7) { out->interval_ms = proto_get_uint32(&r, &field); }
+        if (field.number == 8) { out->types = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -84,11 +87,13 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     config->start = full_key(keyspace->id, config->start, bounds[0]);
     config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
     self->old_values = config->old_values;
+    self->types = request.types;
     self->watch = watch_open(node_core_watches(stream->core), config);
     return STATUS_OK;
 }
 
-static void put_change(struct proto_writer *w, const struct command_change *change, bool with_old) {
+static void put_change(const struct watcher *self, struct proto_writer *w,
+                       const struct command_change *change) {
     const size_t mark = proto_open(
         w, 1, change->key.size + change->now.value.size + change->old.value.size + CHANGE_OVERHEAD);
     proto_put_bytes(w, 1, shard_user_key(change->key));
@@ -96,8 +101,8 @@ static void put_change(struct proto_writer *w, const struct command_change *chan
     proto_put_uint(w, 3, !change->now.found);
     proto_put_bytes(w, 4, change->now.value);
     proto_put_fixed64(w, 6, change->now.expires.v);
-    proto_put_uint(w, 7, change->now.type);
-    if (with_old) {
+    if (self->types) { proto_put_uint(w, 7, change->now.type); }
+    if (self->old_values) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
         proto_put_bytes(w, 2, change->old.value);
@@ -114,7 +119,7 @@ static bool fill(struct stream *stream, struct proto_writer *w) {
     struct command_change change;
     while (before.v != 0 && w->buf->size < COMMAND_WATCH_PAGE_SIZE &&
            watch_next(self->watch, &change)) {
-        put_change(w, &change, self->old_values);
+        put_change(self, w, &change);
     }
     self->resolved = (before.v == 0 ? watch_origin : watch_resolved)(self->watch);
     const bool has_news = w->buf->size > 0 || !hlc_equal(before, self->resolved);

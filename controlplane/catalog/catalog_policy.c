@@ -145,7 +145,8 @@ static enum status check_name(const struct catalog *catalog,
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
     if (holder != NULL && holder->id != self->replaced) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", holder->name);
+        return err_set(err, STATUS_ALREADY_EXISTS, "another keyspace is called \"%s\"",
+                       holder->name);
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {

@@ -233,7 +233,7 @@ class BackupTest(unittest.TestCase):
         self.command("keyspace", "restore", self.name, "--name", self.name + "-bad")
         self.assertEqual(get(self.node, self.name + "-bad", b"last"), b"bad")
         self.assertEqual(self.ask("pin", "list", self.name + "-bad")["pins"], [])
-        self.refused("already exists", "keyspace", "alter", self.name + "-bad", "--name", self.name)
+        self.refused("is called", "keyspace", "alter", self.name + "-bad", "--name", self.name)
         self.command("keyspace", "alter", self.name + "-bad", "--name", self.name, "--replace")
         self.assertEqual([get(node, self.name, b"last") for node in self.cluster.nodes], [b"bad"] * 3)
 

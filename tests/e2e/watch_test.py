@@ -40,7 +40,7 @@ class WatchTest(TopicCase):
 
     def test_all_kinds_of_writes_come_live_and_later_alike(self):
         first = self.commit(put(b"i", b"old")).timestamp
-        live = self.watch(start=b"b", end=b"z", old_values=True)
+        live = self.watch(start=b"b", end=b"z", old_values=True, types=True)
         self.commit(put(b"c"), conditions=[pb.Condition(key=b"x", exists=True)])
         times = [self.commit(*mutations).timestamp for mutations in (
             [put(b"i", b""), put(b"a"), put(b"z"), emit(b"i")], [add(b"x", 5), put(b"a")], [add(b"x", 2), put(b"a")],
@@ -51,7 +51,9 @@ class WatchTest(TopicCase):
             pb.Change(key=b"x", timestamp=times[2], value=b"7", type=pb.MERGE_TYPE_COUNTER, old={"found": True, "value": b"5", "version": times[1]}),
             pb.Change(key=b"i", timestamp=times[3], deleted=True, old={"found": True, "version": times[0]})]
         self.assertEqual(until(live, times[3]), expected)
-        self.assertEqual(until(self.watch(start=b"b", end=b"z", old_values=True, after=1), times[3])[1:], expected)
+        self.assertEqual(until(self.watch(start=b"b", end=b"z", old_values=True, types=True, after=1), times[3])[1:], expected)
+        # Regression: a type that was not requested made changes compare unequal in released clients.
+        self.assertEqual({change.type for change in until(self.watch(after=1), times[3])}, {0})
         done = self.cli("watch", self.name, "--prefix", "i", "--old", "--scan", "--after", first, "--until", times[2])
         self.assertRegex(done.stdout, r"^\S+\trow\ti\told\n\S+\tput\ti\t\told\n$")
         rest = self.cli("watch", self.name, "--prefix", "i", "--after", done.stderr.split()[-1], "--until", times[3])

@@ -2498,7 +2498,7 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "end", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start"]
+    __slots__ = ["after", "end", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
@@ -2506,6 +2506,7 @@ class WatchRequest(_message.Message):
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    TYPES_FIELD_NUMBER: _ClassVar[int]
     after: int
     end: bytes
     keyspace: str
@@ -2513,7 +2514,8 @@ class WatchRequest(_message.Message):
     old_values: bool
     resolved_interval_ms: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ...) -> None: ...
+    types: bool
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "resolved"]
