@@ -212,7 +212,7 @@ class CommandTest(unittest.TestCase):
         self.assertEqual(done.stdout.decode().splitlines()[:-1], ["a\t50", "a\t50", "c\t10", "~z\ttwo words"])
         self.cli("kv", "get", keyspace, "b", code=FAILED)
         done = run("put a 1\nassert c 11\nput c 2\n", code=FAILED)
-        self.assertIn(b"-:2: 'c' holds '10'", done.stderr)
+        self.assertIn(b"-:2: 'c' has the value '10'", done.stderr)
         self.assertFalse(done.stdout)
         self.assertIn(b"has no value", run("put a 1\nassert b x\n", code=FAILED).stderr)
         self.assertEqual(self.cli("kv", "get", keyspace, "a").stdout, b"50")

@@ -129,6 +129,14 @@ class DevDistanceTest(unittest.TestCase):
         self.cli("dev", "up", "--port", self.port + 1, code=1, says="ports cannot be changed")
         self.cli("dev", "up", "--distance", code=1, says="was created without --distance")
 
+    def test_a_clock_offset_takes_a_sign_and_a_unit(self):
+        self.cli("dev", "up", "--nodes", 1, "--port", self.port)
+        for text, ms in ("+800", 800), ("-250", -250), ("-1.5s", -1500), ("1m5s", 65000), ("0", 0):
+            self.assertEqual(json.loads(self.cli("--format", "json", "dev", "skew", 1, text))["offset_ms"], ms)
+        for text in "1500us", "5MB", "+-1s":
+            self.cli("dev", "skew", 1, text, code=2, says="OFFSET")
+        self.cli("dev", "skew", 1, 2**64 - 1, code=1, says="offset_ms")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -91,7 +91,7 @@ class OneNodeTest(unittest.TestCase):
         self.assertEqual((int(first["expires"]) - int(first["at"])) >> 12, 90 * DAY_US)
         listed = self.command("token list").stdout
         self.assertRegex(listed, r"2 +ci +valid +never .*\n +3 +short +expired ")
-        self.assertEqual(self.command("token revoke 2").stdout, "token 2 of ci is revoked\n")
+        self.assertEqual(self.command("token revoke 2").stdout, "token 2 of ci was revoked\n")
         self.assertEqual([it["id"] for it in ask(self.node, "token list")["tokens"]], [1, 3])
         self.node.kill()  # the log's records lie uncompressed in its write-ahead file
         kept = b"".join(path.read_bytes() for path in self.node.data.rglob("*") if path.is_file())

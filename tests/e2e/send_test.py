@@ -207,7 +207,7 @@ class SendTest(TopicCase):
         said = sender.stderr.readline()
         for node in self.cluster.nodes:
             node.resume()
-        self.assertIn("unavailable, retrying", said)
+        self.assertIn(", retrying: ", said)
         wait(path.read_text)
 
     def test_kafka_has_every_effect_after_kills(self):

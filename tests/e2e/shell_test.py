@@ -63,7 +63,7 @@ class ShellTest(unittest.TestCase):
 
     def test_the_first_failure_ends_it(self):
         done = self.pipe("put f 1\nassert f 2\nput f 3\n", "t", code=FAILED)
-        self.assertIn("'f' holds '1'", done.stderr)
+        self.assertIn("'f' has the value '1'", done.stderr)
         self.assertIn("stopped at line 2", done.stderr)
         self.assertEqual(get(self.cluster.nodes[0], "t", b"f"), b"1")
         self.assertIn("no such statement", self.pipe("frob\n", "t", code=USAGE).stderr)

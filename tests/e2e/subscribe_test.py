@@ -80,7 +80,7 @@ class SubscribeTest(TopicCase):
         wait(lambda: " 1  paused, 1 ready, 1 not due, 1 parked: mailbox full" in self.cli("outbox", "topics", "list", self.name).stdout)
         self.assertEqual(self.show(ready=True), [])
         self.assertEqual(self.outbox("skip", "a", parked.position).stdout, "1 skipped\n")
-        self.assertIn("no such effect", self.outbox("skip", "a", parked.position, check=False).stderr)
+        self.assertIn("no such outbox message", self.outbox("skip", "a", parked.position, check=False).stderr)
         self.outbox("resume")
         self.assertEqual({it.effect.payload for it in consumer.take(2)}, {b"2", b"3"})
 
