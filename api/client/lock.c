@@ -231,7 +231,7 @@ enum status lc_campaign(struct lc_client *client, const struct lc_lock_options *
         return st;
     }
     destroy(taking.lock);
-    return taking.given_up ? err_set(err, STATUS_CANCELLED, "the wait for the lock was given up")
+    return taking.given_up ? err_set(err, STATUS_CANCELLED, "the wait for the lock was canceled")
                            : err_set(err, st, "%s", taking.err.message);
 }
 

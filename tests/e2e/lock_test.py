@@ -122,7 +122,7 @@ class LockTest(CommandCase):
         self.assertEqual(list(self.folder.iterdir()), [])
         leaver, waiter = self.start("lock", "--", "echo", "ran"), self.start("lock", "--", "echo", "ran")
         self.assertEqual({leaver.remark(), waiter.remark()}, {f"waiting for k, held by {owner}"})
-        self.assertEqual((leaver.end(signal.SIGTERM), leaver.remark()), (1, "lightcone lock: gave up waiting for the lock"))
+        self.assertEqual((leaver.end(signal.SIGTERM), leaver.remark()), (1, "lightcone lock: the wait for the lock was canceled"))
         self.assertEqual(holder.end(signal.SIGTERM), 0)
         self.assertEqual((waiter.line(), waiter.end()), ("ran", 0))
 

@@ -69,7 +69,7 @@ static enum cli_exit take(struct holding *self, struct lc_client *client, const 
     if (st == STATUS_OK && interrupt_came()) {
         (void)lc_lock_release(self->lock, NULL);
         self->lock = NULL;
-        (void)err_set(&err, STATUS_CANCELLED, "gave up waiting for the lock");
+        (void)err_set(&err, STATUS_CANCELLED, "the wait for the lock was canceled");
     }
     if (self->lock != NULL) { return CLI_OK; }
     if (st != STATUS_CONDITION_FAILED) { return cli_fail_err(cli, &err, NULL); }
