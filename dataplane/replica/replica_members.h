@@ -7,7 +7,7 @@
 //             less can be spared afterwards than before; one change at a time.
 // Ownership:  everything is borrowed for the call; decisions are values.
 // Thread:     replica_members_plan is pure, the rest is confined to the shard loop.
-// See:        dataplane/replica/README.md; docs/internals/protocols/replication.md "Members";
+// See:        dataplane/replica/README.md; docs/internals/protocols/replication.md, rules 5-10;
 //             Ongaro chapter 4; tests/unit/dataplane/replica/replica_members_test.c
 #pragma once
 

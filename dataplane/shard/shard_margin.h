@@ -4,7 +4,7 @@
 //             before the joint configuration, is proof.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/internals/protocols/replication.md "Members"; tests/unit/dataplane/replica
+// See:        docs/internals/protocols/replication.md, rules 5-10; tests/unit/dataplane/replica
 #pragma once
 
 #include "dataplane/base/mutant.h"

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The `lightcone` command against a development cluster of its own: what it prints, its exit codes, its processes."""
+# Regression: `keyspace create` returned when only one node knew the keyspace.
+# Regression: `keyspace create` returned before every node served from the new catalog.
+# Regression: a restarted node served from a stale catalog.
 import base64
 import concurrent.futures
 import json
@@ -111,8 +114,6 @@ class CommandTest(unittest.TestCase):
 
     # --- keys and values
 
-    # Regression: `keyspace create` returned when only one node knew the keyspace.
-    # Regression: `keyspace create` returned before every node served from the new catalog.
     def test_what_is_put_is_got(self):
         self.keyspace("values", "--shards", "4")
         for key, value in (("a", "1"), ("-dash", "x"), ("with space", "two\nlines"), ("ü", "ß"), (r"\x00\xff", "b"), ("e", "")):
@@ -409,7 +410,6 @@ class CommandTest(unittest.TestCase):
 
 
 class DevTest(unittest.TestCase):
-    # Regression: a restarted node served from a stale catalog.
     def test_a_cluster_goes_down_and_comes_up_with_its_data(self):
         with tempfile.TemporaryDirectory(prefix="lightcone-dev-") as directory:
             environment = dict(base(), LIGHTCONE_DEV_DIR=directory + "/dev", LIGHTCONED=LIGHTCONED)

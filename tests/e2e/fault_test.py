@@ -207,7 +207,6 @@ class FaultTest(unittest.TestCase):
             self.assertEqual(get(victim, "t", b"%c-stranger" % first), b"fine")
 
     # Regression: frequent RPCs kept postponing housekeeping, so a node never joined.
-    # Regression: a clock that had not been checked yet was treated as wrong, so a restarted node refused clients.
     def test_a_node_that_joins_later_becomes_a_gateway(self):
         cluster = Cluster(4)
         self.addCleanup(cluster.__exit__, None, None, None)

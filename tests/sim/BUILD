@@ -271,7 +271,7 @@ lightcone_cc_test(
     deps = [":world"],
 )
 
-# The swarms; see README.md, "Tests".
+# The swarms; see README.md, "Use".
 [
     lightcone_cc_test(
         name = name,

@@ -4,7 +4,7 @@
 //             changes no other client's choices.
 // Ownership:  the load owns its actors.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md "Recipe: a new kind of client"
+// See:        tests/sim/README.md "Entry points"
 #pragma once
 
 #include "tests/sim/clients.h"

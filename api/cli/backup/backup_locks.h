@@ -3,7 +3,7 @@
 // Invariants: a marked lock is always skipped.
 // Ownership:  the struct owns its list of keys.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/unit/api/cli/backup_replace_test.c
+// See:        docs/how-to/restore.md; tests/unit/api/cli/backup_replace_test.c
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

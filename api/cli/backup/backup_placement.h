@@ -4,7 +4,7 @@
 // Invariants: after a successful wait, no replica is outside the regions or on its way out.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/upgrade/upgrade_test.py
+// See:        docs/how-to/restore.md; tests/upgrade/upgrade_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -3,7 +3,7 @@
 // Invariants: a walk meets every key of the keyspace, also while shards split.
 // Ownership:  the caller frees an answer of retain_ask; a visit borrows it.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_test.py
+// See:        docs/how-to/keyspaces.md; tests/e2e/backup_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_digest_test.c - replicas compare their state; the odd one is rebuilt, whoever it is.
+// Regression: all digests shared one due time and were proposed every 10 ms.
 
 #include "dataplane/base/mark.h"
 #include "dataplane/replica/replica_room.h"
@@ -404,7 +405,6 @@ static void test_digest_passes_over_while_a_walk_goes_on(void **state) {
 }
 
 // Goal: what is asked for in ten seconds is what the rate allows, not what the interval would.
-// Regression: all digests shared one due time and were proposed every 10 ms.
 static void test_digest_is_paced(void **state) {
     (void)state;
     struct world *world = start_paced(3, 16 << 10);  // the least that a shard costs: one a second

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_snapshot_test.c - a replica that cannot be helped by the log gets a snapshot: through
 // losses, crashes at each step, changes of leaders, damage.
+// Regression: a resent header started a second snapshot transfer.
 
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -123,7 +124,6 @@ static void test_snapshot_waits_for_a_flush_that_began_after_it(void **state) {
 
 // The receiver crashes after n further turns of the clock, for each n, and with either outcome of
 // what was written and not told.
-// Regression: a resent header started a second snapshot transfer.
 static void test_snapshot_receiver_crashes_at_each_step(void **state) {
     (void)state;
     for (uint32_t n = 0; n < 120; n++) {

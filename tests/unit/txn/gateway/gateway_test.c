@@ -582,6 +582,7 @@ static void test_gateway_turns_away_while_its_clock_is_wrong(void **state) {
 }
 
 // Calls wait for the verdict, in order, and no longer than their deadlines.
+// Regression: an unchecked clock was treated as wrong, so a restarted node refused clients.
 static void test_gateway_waits_for_a_verdict_about_its_clock(void **state) {
     struct fixture *f = *state;
     struct client more[3];

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Calls while things go wrong: lost and repeated messages, moved leaders, wrong maps, wrong clocks,
 // too much work, callers that go away.
+// Regression: a mutation's kind was read before its decode status (needs a sanitizer).
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/unit/txn/router/router_world.h"
@@ -653,7 +654,6 @@ static void test_router_done_may_start_the_next_call(void **state) {
 
 // --- Peers ---
 
-// Regression: a mutation's kind was read before its decode status (needs a sanitizer).
 static void test_router_garbage_from_peers_is_refused(void **state) {
     (void)state;
     struct prng prng;
