@@ -76,7 +76,8 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
         return err_set(err, STATUS_INVALID_ARGUMENT, "action: unknown value");
     }
     out->goal = goals[request->action];
-    const uint32_t version = out->goal == FENCE_FLOOR ? CLUSTER_VERSION_8 : CLUSTER_VERSION_FENCE;
+    const uint32_t version =
+        out->goal == FENCE_FLOOR ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_FENCE;
     if (catalog_cluster_version(catalog) < version) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "this needs cluster version %u: run `lightcone cluster upgrade`", version);

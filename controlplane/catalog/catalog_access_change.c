@@ -71,7 +71,7 @@ enum status catalog_access_change_check(const struct catalog *catalog,
                                         const struct catalog_access_change *self, struct err *err) {
     const bool restores = self->step == CATALOG_TOKEN_RESTORE;
     const enum status st = catalog__check_version(
-        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_9, err);
+        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_GRANTS, err);
     if (st != STATUS_OK || self->step == CATALOG_TOKEN_REVOKE) { return st; }
     if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
     return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);

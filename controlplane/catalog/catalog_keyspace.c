@@ -35,7 +35,7 @@ static enum tier tier_of(const struct catalog *self, const struct catalog_create
     if (node->state == CATALOG_NODE_LIVE) {
         return is_unfit(command, node->id) ? TIER_UNFIT : TIER_FIT;
     }
-    if (self->cluster_version < CLUSTER_VERSION_6) { return TIER_EXCLUDED; }
+    if (self->cluster_version < CLUSTER_VERSION_PLACEMENT) { return TIER_EXCLUDED; }
     if (node->state == CATALOG_NODE_DRAINED) { return TIER_DRAINED; }
     if (node->state == CATALOG_NODE_SUSPECT) { return TIER_SUSPECT; }
     return node->state == CATALOG_NODE_DEAD ? TIER_DEAD : TIER_EXCLUDED;
@@ -220,10 +220,10 @@ enum status catalog__apply_create(struct catalog *self,
     if (command->policy.voters != 0) {
         keyspace.policy = command->policy;
         keyspace.policy.version = self->version;
-    } else if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_6) {
+    } else if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_PLACEMENT) {
         keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
     }
-    if (self->cluster_version >= CLUSTER_VERSION_8) {
+    if (self->cluster_version >= CLUSTER_VERSION_RETENTION) {
         keyspace.retention_ms = CATALOG_RETENTION_MS;
     }
     *out_id = keyspace.id;

@@ -121,7 +121,7 @@ static enum status check_regions(const char *field, const char *list, const char
 
 enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
                                  struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, err);
     if (st != STATUS_OK) { return st; }
     if (policy->voters > SHARD_REPLICAS_MAX || (policy->voters != 0 && policy->voters % 2 == 0)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
@@ -157,7 +157,7 @@ static enum status check_name(const struct catalog *catalog,
 }
 
 enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_10, err);
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_EXPIRY, err);
     if (st != STATUS_OK || ttl_ms <= COMMAND_TTL_MS_MAX) { return st; }
     return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: it is 10 years at most");
 }
@@ -167,9 +167,10 @@ static enum status check_sets(const struct catalog *catalog,
     if ((self->sets & CATALOG_ALTER_TTL) != 0) {
         return catalog_ttl_check(catalog, self->ttl_ms, err);
     }
-    return catalog__check_version(
-        catalog, self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_8 : CLUSTER_VERSION_6,
-        err);
+    return catalog__check_version(catalog,
+                                  self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_RETENTION
+                                                                        : CLUSTER_VERSION_PLACEMENT,
+                                  err);
 }
 
 enum status catalog_alter_keyspace_check(const struct catalog *catalog,

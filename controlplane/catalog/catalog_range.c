@@ -27,14 +27,8 @@ void catalog__report_split_decode(struct codec_reader *r, struct catalog__report
     }
 }
 
-static enum status check_version(const struct catalog *self, struct err *err) {
-    if (self->cluster_version >= CLUSTER_VERSION_6) { return STATUS_OK; }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "splits need cluster version 6: run `lightcone cluster upgrade`");
-}
-
 enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {
-    const enum status st = check_version(self, err);
+    const enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, err);
     if (st != STATUS_OK) { return st; }
     if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_SPLIT_ID_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
@@ -60,7 +54,7 @@ enum status catalog__apply_report_split(struct catalog *self,
                                         const struct catalog__report_split *command,
                                         struct err *err) {
     const struct shard_split *split = &command->split;
-    enum status st = check_version(self, err);
+    enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, err);
     if (st != STATUS_OK) { return st; }
     if (catalog_shard(self, split->right) != NULL) {
         MARK("catalog.split.repeated");

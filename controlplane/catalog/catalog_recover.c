@@ -32,7 +32,7 @@ bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *
 
 enum status catalog_gone_check(const struct catalog *catalog, const struct catalog_gone *self,
                                struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_7, err);
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_UNSAFE_RECOVERY, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_id node = self->nodes[i];

@@ -98,7 +98,7 @@ void catalog__take_removals(struct catalog *self, struct catalog__removals *remo
 // --- Nodes ---
 
 static bool may_go(const struct catalog *self, const struct catalog_node *node) {
-    return self->cluster_version >= CLUSTER_VERSION_7 &&
+    return self->cluster_version >= CLUSTER_VERSION_DELETION &&
            node->state == CATALOG_NODE_DECOMMISSIONED && !catalog__holds_replicas(self, node->id);
 }
 
@@ -172,7 +172,7 @@ static bool deletes_under_name(const struct catalog *catalog, const struct catal
 
 enum status catalog_retire_check(const struct catalog *catalog, const struct catalog_retire *self,
                                  struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_7, err);
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_DELETION, err);
     if (st != STATUS_OK || is_taken(catalog, self)) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }

@@ -195,18 +195,11 @@ void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *
 
 enum status catalog_set_check(const struct catalog *catalog, const struct catalog_set *self,
                               struct err *err) {
-    if (catalog->cluster_version < CLUSTER_VERSION_6) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "settings need version 6 of the cluster: run `lightcone cluster upgrade`");
-    }
-    if (item_of(self, CATALOG_KEY_AUTH) != NULL && catalog->cluster_version < CLUSTER_VERSION_9) {
-        return catalog__check_version(catalog, CLUSTER_VERSION_9, err);
-    }
-    if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL &&
-        catalog->cluster_version < CLUSTER_VERSION_7) {
-        return catalog__check_version(catalog, CLUSTER_VERSION_7, err);
-    }
-    return check_bounds(self, err);
+    enum cluster_version needed = CLUSTER_VERSION_SETTINGS;
+    if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL) { needed = CLUSTER_VERSION_DELETION; }
+    if (item_of(self, CATALOG_KEY_AUTH) != NULL) { needed = CLUSTER_VERSION_GRANTS; }
+    const enum status st = catalog__check_version(catalog, needed, err);
+    return st == STATUS_OK ? check_bounds(self, err) : st;
 }
 
 enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,

@@ -103,7 +103,7 @@ static const struct catalog_state_item *item_of(const struct catalog_set_state *
 
 enum status catalog_set_state_check(const struct catalog *catalog,
                                     const struct catalog_set_state *self, struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_6, err);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, err);
     for (uint32_t i = 0; i < self->count && st == STATUS_OK; i++) {
         const struct catalog_state_item *item = &self->items[i];
         st = item_of(self, item->node) == item

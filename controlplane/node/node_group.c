@@ -11,7 +11,7 @@
 #include <string.h>
 
 bool node_core__may_regroup(const struct node_core *self) {
-    return self->versions_kept.needed >= CLUSTER_VERSION_6;
+    return self->versions_kept.needed >= CLUSTER_VERSION_PLACEMENT;
 }
 
 // A member that has been away knows the newer members by its log before its catalogue does.

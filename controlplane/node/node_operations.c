@@ -42,7 +42,7 @@ struct node_operations {
 };
 
 static bool is_running(const struct node_core *core) {
-    return core->config.operates && env_has_version(core->config.env, CLUSTER_VERSION_6);
+    return core->config.operates && env_has_version(core->config.env, CLUSTER_VERSION_PLACEMENT);
 }
 
 static struct node_id leader_of(void *ctx, struct shard_id shard, uint64_t *out_term) {

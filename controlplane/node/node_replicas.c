@@ -141,7 +141,7 @@ static bool remove_if_removed(struct node_core *self, const struct shard_descrip
 // The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
 // place_ranged sees to shards with a record of their range.
 static void remove_leftover(struct node_core *self, const struct shard_descriptor *at) {
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_7) ||
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_DELETION) ||
         shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
         bounds_of(self, at->id).removed_incarnation == 0 || incarnation_here(self, at) != 0 ||
         !apply_has_state(self->apply, at->id) || must_wait(self, at)) {

@@ -89,7 +89,7 @@ void node_core__retain_on_time(struct node_core *self, uint64_t now_ns) {
     if (now_ns < self->retain.due_ns) { return; }
     self->retain.due_ns = now_ns + LOOK_NS;
     const uint64_t wall_us = node_core_wall_us(self);
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_8) || !self->time.confirmed ||
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_RETENTION) || !self->time.confirmed ||
         !node_core_may_coordinate(self, why) || !node_core_is_current(self)) {
         return;
     }

@@ -97,7 +97,7 @@ void node_core_split(struct node_core *self, struct node_split_call *call) {
     struct codec_writer w;
     call->core = self;
     buf_init(&call->payload, PAYLOAD_SIZE_MAX);
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_6)) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_SPLITS)) {
         end(call, STATUS_FAILED_PRECONDITION, NULL,
             SLICE_LITERAL(
                 "the cluster's version is too old for this: run `lightcone cluster upgrade`"));
@@ -291,7 +291,7 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
 // --- Life ---
 
 void node_core__splits_begin(struct node_core *self) {
-    if (env_has_version(self->config.env, CLUSTER_VERSION_6) &&
+    if (env_has_version(self->config.env, CLUSTER_VERSION_SPLITS) &&
         !heap_has(&self->splits->look_timer.node)) {
         look_later(self->splits);
     }

@@ -23,7 +23,38 @@ enum cluster_version {
     CLUSTER_VERSION_11 = 11,
     CLUSTER_VERSION_MAX = CLUSTER_VERSION_11,
 
-    // From version 11 on, code names the feature that it needs.
+    // A gate names the feature that it needs. A release adds one version, shared by its features.
+    CLUSTER_VERSION_SHARED_OUTCOMES =
+        CLUSTER_VERSION_2,  // every shard of a transaction keeps its outcome
+    CLUSTER_VERSION_LEADER_BOUNDED_READS =
+        CLUSTER_VERSION_2,  // a leader serves bounded reads at the present
+
+    CLUSTER_VERSION_TOPICS = CLUSTER_VERSION_3,            // outbox topics and messages
+    CLUSTER_VERSION_COUNT = CLUSTER_VERSION_3,             // counting the keys of a range
+    CLUSTER_VERSION_STAGED_SNAPSHOTS = CLUSTER_VERSION_3,  // snapshots are staged on disk
+    CLUSTER_VERSION_LONG_LEASES = CLUSTER_VERSION_3,  // longer liveness leases for distant peers
+
+    CLUSTER_VERSION_STREAMS = CLUSTER_VERSION_4,  // subscriptions, watches and topic settings
+
+    CLUSTER_VERSION_TYPED_VALUES = CLUSTER_VERSION_5,  // merge types in scans and writes
+    CLUSTER_VERSION_HIGH_KEYS = CLUSTER_VERSION_5,     // keys at the very top of a keyspace
+    CLUSTER_VERSION_TRACES = CLUSTER_VERSION_5,        // trace ids and wait times between nodes
+
+    CLUSTER_VERSION_SPLITS = CLUSTER_VERSION_6,  // shard splits
+    CLUSTER_VERSION_PLACEMENT =
+        CLUSTER_VERSION_6,  // the placement controller, policies and heartbeats
+    CLUSTER_VERSION_SETTINGS = CLUSTER_VERSION_6,  // cluster settings
+
+    CLUSTER_VERSION_DELETION = CLUSTER_VERSION_7,  // keyspaces and former nodes can be removed
+    CLUSTER_VERSION_UNSAFE_RECOVERY = CLUSTER_VERSION_7,  // recovery of a shard without a quorum
+
+    CLUSTER_VERSION_RETENTION = CLUSTER_VERSION_8,  // GC thresholds, pins and restores
+
+    CLUSTER_VERSION_GRANTS = CLUSTER_VERSION_9,  // grants, tokens and certificate names
+
+    CLUSTER_VERSION_EXPIRY = CLUSTER_VERSION_10,           // keys with a TTL
+    CLUSTER_VERSION_PEER_THROTTLING = CLUSTER_VERSION_10,  // peers report their compaction backlog
+
     CLUSTER_VERSION_FENCE = CLUSTER_VERSION_11,            // in-place restores, sealed keyspaces
     CLUSTER_VERSION_REBUILD = CLUSTER_VERSION_11,          // a rebuild itself upgrades to it
     CLUSTER_VERSION_BURY = CLUSTER_VERSION_11,             // Outbox.Amend makes dead letters

@@ -95,7 +95,7 @@ static void look(struct replica_table *table, uint64_t now_ns) {
 static void tell(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
     if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->tell_ns ||
-        !env_has_version(table->config.env, CLUSTER_VERSION_10)) {
+        !env_has_version(table->config.env, CLUSTER_VERSION_PEER_THROTTLING)) {
         return;
     }
     self->tell_ns = now_ns + TELL_NS;

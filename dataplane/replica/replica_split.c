@@ -251,7 +251,8 @@ static void announce_splits(struct replica *self) {
 
 bool replica__may_go(struct replica *self) {
     struct replica_table *table = self->table;
-    if (self->machine->split == NULL || !env_has_version(table->config.env, CLUSTER_VERSION_6) ||
+    if (self->machine->split == NULL ||
+        !env_has_version(table->config.env, CLUSTER_VERSION_SPLITS) ||
         MUTANT(MEMBERS_BEFORE_EPOCH)) {
         return true;
     }

@@ -94,6 +94,11 @@ BANNED = {
 ALLOCATION = {"malloc", "calloc", "realloc", "free"}
 ALLOCATION_HOME = "dataplane/base/mem.c"
 
+# Version 1 is the baseline and gates no feature.
+NUMBERED_VERSION = re.compile(r"\bCLUSTER_VERSION_(?!1\b)\d|(?:_version\s*(?:<=?|>=?)|_(?:has|check)_version\([^,;]+,)\s*(?![01]\b)\d")
+VERSIONS_HOME = "dataplane/base/cluster_version.h"
+OLDER = "tests/lint/older.txt"
+
 # Headers that the build makes: suffix -> suffix of the source beside it (None: any).
 GENERATED = {".pb-c.h": ".proto", ".descriptor.h": None}
 
@@ -312,6 +317,7 @@ class Tidy:
             self.check_braces(source)
             self.check_build(path)
         self.check_unfinished()
+        self.check_version_gates()
         self.check_cycles()
         self.check_readmes()
         self.check_signposts()
@@ -472,6 +478,15 @@ class Tidy:
                 if UNFINISHED.search(text):
                     self.report(path, number, "unfinished",
                                 "write `// LIMIT: what is not handled, and what happens then`")
+
+    def check_version_gates(self):
+        older = self.read(OLDER).split() if self.exists(OLDER) else []
+        for path, source in self.sources.items():
+            if not in_any(path, LAYERS) or path in older or path == VERSIONS_HOME:
+                continue
+            for match in NUMBERED_VERSION.finditer(source.code):
+                self.report(path, source.line_of(match.start()), "version-gate",
+                            "use a feature name from " + VERSIONS_HOME)
 
     def check_cycles(self):
         """Packages of one layer may use one another, but not in a circle."""

@@ -119,6 +119,9 @@ BAD = [
     ("page_in_no_index", {"docs/README.md": "[a](a.md)", "docs/a.md": "", "docs/b.md": ""}, [("docs/b.md", 1, "manual")]),
     ("link_out_of_the_manual", {"docs/README.md": "[a](../README.md)"}, [("docs/README.md", 1, "manual")]),
     ("top_level_stray", {"notes.txt": ""}, [("notes.txt", 1, "top-level")]),
+    ("numbered_gate", added("int gate = CLUSTER_VERSION_10;"), [(RAFT_C, 2, "version-gate")]),
+    ("gate_with_a_literal", added("int gate = env_has_version(env, 6);"), [(RAFT_C, 2, "version-gate")]),
+    ("version_compared_with_a_literal", added("int gate = self.cluster_version >= 10;"), [(RAFT_C, 2, "version-gate")]),
     ("c_outside_layers", {"deploy/x.c": c_file("")}, [("deploy/x.c", 1, "top-level")]),
     ("c_without_spdx", {RAFT_C: "//\n" + GOOD_C[len(SPDX):]}, [(RAFT_C, 1, "header")]),
     ("header_without_title", {RAFT_H: header("other.h")}, [(RAFT_H, 2, "header")]),
@@ -221,6 +224,8 @@ BAD = [
 
 GOOD = [
     ("clean_tree", {}),
+    ("named_gate", added("int gates[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_SPLITS};")),
+    ("numbered_gate_in_an_older_file", {**added("int gate = CLUSTER_VERSION_6;"), "tests/lint/older.txt": RAFT_C + "\n"}),
     ("function_of_70_lines", added(long_function(70))),
     ("five_parameters_and_dots", added("int f(int a, int b, int c, int d, int e, ...);")),
     ("generated_header",

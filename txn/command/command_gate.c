@@ -105,6 +105,7 @@ const char *command_too_new(enum command_kind kind, struct slice payload, uint32
     if (version < CLUSTER_VERSION_FENCE && uses_fence(kind, payload)) {
         return "fences need cluster version 11: run `lightcone cluster upgrade`";
     }
-    const char *why = version < CLUSTER_VERSION_5 ? needs_version_5(kind, payload) : NULL;
-    return why == NULL && version < CLUSTER_VERSION_10 ? needs_version_10(kind, payload) : why;
+    const char *why =
+        version < CLUSTER_VERSION_TYPED_VALUES ? needs_version_5(kind, payload) : NULL;
+    return why == NULL && version < CLUSTER_VERSION_EXPIRY ? needs_version_10(kind, payload) : why;
 }

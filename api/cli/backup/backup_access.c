@@ -7,7 +7,7 @@
 #include "dataplane/base/cluster_version.h"
 
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
-    if (!backup_has_version(session, CLUSTER_VERSION_9)) { return STATUS_OK; }
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
     const Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
     Lightcone__V1__GrantListResponse *list =
         backup_call(session, BACKUP_CALL("GrantList", grant_list, request), err);
@@ -28,7 +28,7 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
     char by[OPERATION_BY_SIZE];
     enum status st = STATUS_OK;
     operation_name_operator(by);
-    if (!backup_has_version(session, CLUSTER_VERSION_9)) { return st; }  // it has no users
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return st; }  // it has no users
     for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(grants, i);
         struct bytes *prefix = backup_json_bytes(json_object_get(it, "prefix"));

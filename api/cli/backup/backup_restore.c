@@ -88,11 +88,11 @@ static enum status check_name(struct restoring *self) {
         return err_set(&self->err, STATUS_INVALID_ARGUMENT,
                        "--into: a name must be 1 to 63 lowercase letters, digits, '_' or '-'");
     }
-    if (self->session.cluster_version < CLUSTER_VERSION_8) {
+    if (self->session.cluster_version < CLUSTER_VERSION_RETENTION) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                        "this requires cluster version 8: run `lightcone cluster upgrade`");
     }
-    if (self->session.cluster_version < CLUSTER_VERSION_10 &&
+    if (self->session.cluster_version < CLUSTER_VERSION_EXPIRY &&
         backup_manifest_has_ends(self->order->of)) {
         return err_set(
             &self->err, STATUS_FAILED_PRECONDITION,
