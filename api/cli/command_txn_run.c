@@ -8,6 +8,7 @@
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 #include "api/cli/statement.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>
@@ -180,10 +181,7 @@ static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
 
 static enum status add_step(struct txn_run *self, struct slice line, uint64_t number,
                             struct err *err) {
-    if (self->count == self->capacity) {
-        self->capacity = self->capacity == 0 ? TXN_RUN_STEPS_MIN : 2 * self->capacity;
-        self->steps = mem_realloc(self->steps, self->capacity * sizeof(*self->steps));
-    }
+    ARRAY_RESERVE(self->steps, self->count, self->capacity, TXN_RUN_STEPS_MIN);
     struct txn_run_step *step = &self->steps[self->count++];
     *step = (struct txn_run_step){.line = number};
     enum status st = statement_parse(&step->statement, line, err);

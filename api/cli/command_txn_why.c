@@ -6,6 +6,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
 #include "api/cli/txn_show.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -53,10 +54,7 @@ static struct part *part_at(struct why *self, uint64_t shard) {
     for (size_t i = 0; i < self->part_count; i++) {
         if (self->parts[i].shard == shard && shard != 0) { return &self->parts[i]; }
     }
-    if (self->part_count == self->part_capacity) {
-        self->part_capacity = self->part_capacity == 0 ? 16 : 2 * self->part_capacity;
-        self->parts = mem_realloc(self->parts, self->part_capacity * sizeof(self->parts[0]));
-    }
+    ARRAY_RESERVE(self->parts, self->part_count, self->part_capacity, 16);
     struct part *part = &self->parts[self->part_count++];
     *part = (struct part){.shard = shard};
     return part;

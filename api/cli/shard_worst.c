@@ -7,6 +7,7 @@
 #include "api/cli/gather.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,18 +22,14 @@ struct row {
     uint32_t leader;  // 0 = none
 };
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static int descending(uint64_t a, uint64_t b) {
     return (a < b) - (a > b);
 }
 
 static uint64_t delay_us(const Lightcone__V1__ShardTrouble *is) {
     const uint64_t closed_us = is->closed_age_us >= CLOSED_AGE_US_MIN ? is->closed_age_us : 0;
-    return larger(larger(is->replication_lag, is->apply_lag) * ENTRY_US,
-                  larger(larger(is->lock_age_us, is->slowest_us), closed_us));
+    return max_u64(max_u64(is->replication_lag, is->apply_lag) * ENTRY_US,
+                   max_u64(max_u64(is->lock_age_us, is->slowest_us), closed_us));
 }
 
 static int by_shard(const void *a, const void *b) {
@@ -51,12 +48,12 @@ static int by_trouble(const void *a, const void *b) {
 static void merge(struct row *self, const struct row *other) {
     Lightcone__V1__ShardTrouble *is = &self->is;
     if (other->leader != 0) { self->leader = other->leader; }
-    is->voters_short = (uint32_t)larger(is->voters_short, other->is.voters_short);
-    is->replication_lag = larger(is->replication_lag, other->is.replication_lag);
-    is->apply_lag = larger(is->apply_lag, other->is.apply_lag);
-    is->closed_age_us = larger(is->closed_age_us, other->is.closed_age_us);
-    is->lock_age_us = larger(is->lock_age_us, other->is.lock_age_us);
-    is->slowest_us = larger(is->slowest_us, other->is.slowest_us);
+    is->voters_short = (uint32_t)max_u64(is->voters_short, other->is.voters_short);
+    is->replication_lag = max_u64(is->replication_lag, other->is.replication_lag);
+    is->apply_lag = max_u64(is->apply_lag, other->is.apply_lag);
+    is->closed_age_us = max_u64(is->closed_age_us, other->is.closed_age_us);
+    is->lock_age_us = max_u64(is->lock_age_us, other->is.lock_age_us);
+    is->slowest_us = max_u64(is->slowest_us, other->is.slowest_us);
 }
 
 // Returns the shards with any trouble, the worst first.

@@ -13,6 +13,7 @@
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -25,12 +26,7 @@ static const uint64_t LC_MS = UINT64_C(1000000);
 // --- Memory ---
 
 static struct lc_request *lc_request_make(struct lc_client *self) {
-    if (self->request_count == self->request_capacity) {
-        uint32_t wanted =
-            self->request_capacity == 0 ? LC_REQUESTS_MIN : 2 * self->request_capacity;
-        self->requests = mem_realloc(self->requests, wanted * sizeof(struct lc_request *));
-        self->request_capacity = wanted;
-    }
+    ARRAY_RESERVE(self->requests, self->request_count, self->request_capacity, LC_REQUESTS_MIN);
     struct lc_request *request = mem_alloc(sizeof(*request));
     request->client = self;
     request->slot = self->request_count;

@@ -7,6 +7,7 @@
 // ABORTED rather than UNKNOWN.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -36,11 +37,7 @@ void lc__stream_send(struct lc_node *node, const struct lc_request *request) {
         node->pending_first = 0;
         end = node->pending_count;
     }
-    if (end == node->pending_capacity) {
-        uint32_t wanted = node->pending_capacity == 0 ? LC_PENDING_MIN : 2 * node->pending_capacity;
-        node->pending = mem_realloc(node->pending, wanted * sizeof(*node->pending));
-        node->pending_capacity = wanted;
-    }
+    ARRAY_RESERVE(node->pending, end, node->pending_capacity, LC_PENDING_MIN);
     node->pending[end] = (struct lc_pending){request->slot, request->generation};
     node->pending_count++;
 }

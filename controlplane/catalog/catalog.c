@@ -8,6 +8,7 @@
 #include "controlplane/catalog/catalog.h"
 
 #include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -154,33 +155,18 @@ void catalog__drop_node(struct catalog *self, struct node_id id) {
 // --- Keyspaces ----------------------------------------------------------------------------------
 
 static uint32_t catalog_keyspace_position(const struct catalog *self, uint32_t id) {
-    uint32_t low = 0;
-    uint32_t high = self->keyspace_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (self->keyspaces[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->keyspace_count, self->keyspaces[at].id < id);
+    return at;
 }
 
 // Position in by_name of the first keyspace whose name is not below name.
 static uint32_t catalog_name_position(const struct catalog *self, struct slice name) {
-    uint32_t low = 0;
-    uint32_t high = self->name_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        const char *held = self->keyspaces[self->by_name[middle]].name;
-        if (slice_compare(slice_from_string(held), name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(
+        at, self->name_count,
+        slice_compare(slice_from_string(self->keyspaces[self->by_name[at]].name), name) < 0);
+    return at;
 }
 
 const struct catalog_keyspace *catalog_keyspace_by_name(const struct catalog *self,
@@ -276,17 +262,9 @@ void catalog__drop_keyspace(struct catalog *self, uint32_t id) {
 // --- Shards -------------------------------------------------------------------------------------
 
 static uint32_t catalog_shard_position(const struct catalog *self, uint64_t id) {
-    uint32_t low = 0;
-    uint32_t high = self->shard_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (self->shards[middle].id.v < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->shard_count, self->shards[at].id.v < id);
+    return at;
 }
 
 struct shard_descriptor *catalog__shard(const struct catalog *self, struct shard_id id) {
@@ -310,11 +288,7 @@ uint32_t catalog_shard_count(const struct catalog *self) {
 
 static void catalog_insert_shard(struct catalog *self, uint32_t at,
                                  const struct shard_descriptor *descriptor) {
-    if (self->shard_count == self->shard_capacity) {
-        uint32_t capacity = self->shard_capacity == 0 ? 16 : self->shard_capacity * 2;
-        self->shards = mem_realloc(self->shards, capacity * sizeof(*self->shards));
-        self->shard_capacity = capacity;
-    }
+    ARRAY_RESERVE(self->shards, self->shard_count, self->shard_capacity, 16);
     memmove(&self->shards[at + 1], &self->shards[at],
             (self->shard_count - at) * sizeof(*self->shards));
     self->shards[at] = (struct shard_descriptor){.id = {0}};

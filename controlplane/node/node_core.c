@@ -11,6 +11,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 #include <assert.h>
@@ -293,10 +294,6 @@ void node_core_destroy(struct node_core *self) {
     mem_free(self);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 // Whatever the configuration says of a node may have changed since it registered.
 static bool is_described_by(const struct catalog_node *self, const struct catalog_node *there) {
     return there->incarnation == self->incarnation &&
@@ -318,7 +315,7 @@ static void take_catalog(struct node_core *self) {
     node_core__operations_hurry(self);
     // Others wait to hear that this node has the news; a burst of changes is told once.
     const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
-    self->gossip_due_ns = smaller(self->gossip_due_ns, soon);
+    self->gossip_due_ns = min_u64(self->gossip_due_ns, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
     self->registered = me != NULL && is_described_by(&self->config.self, me) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
@@ -380,19 +377,19 @@ void node_core_on_durable(struct node_core *self, const struct log_completion *i
 }
 
 static uint64_t requests_deadline_ns(const struct node_core *self) {
-    return smaller(participant_deadline_ns(self->participant), router_deadline_ns(self->router));
+    return min_u64(participant_deadline_ns(self->participant), router_deadline_ns(self->router));
 }
 
 uint64_t node_core_deadline_ns(const struct node_core *self) {
-    uint64_t at = smaller(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
-    at = smaller(at, gateway_deadline_ns(self->gateway));
-    at = smaller(at, timers_deadline_ns(&self->timers));
-    at = smaller(at, smaller(self->gossip_due_ns, node_core__status_deadline(self)));
-    at = smaller(at, node_core__members_deadline(self));
-    at = smaller(at, node_watchdog_deadline_ns(&self->watchdog));
-    at = smaller(at, node_core__version_deadline(self));
-    at = smaller(at, node_core__operations_deadline(self));
-    return self->registered || self->registering ? at : smaller(at, self->register_due_ns);
+    uint64_t at = min_u64(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
+    at = min_u64(at, gateway_deadline_ns(self->gateway));
+    at = min_u64(at, timers_deadline_ns(&self->timers));
+    at = min_u64(at, min_u64(self->gossip_due_ns, node_core__status_deadline(self)));
+    at = min_u64(at, node_core__members_deadline(self));
+    at = min_u64(at, node_watchdog_deadline_ns(&self->watchdog));
+    at = min_u64(at, node_core__version_deadline(self));
+    at = min_u64(at, node_core__operations_deadline(self));
+    return self->registered || self->registering ? at : min_u64(at, self->register_due_ns);
 }
 
 void node_core_on_time(struct node_core *self) {

@@ -9,8 +9,8 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_rebuild.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 
 #define WATCH_INTERVAL_NS  UINT64_C(50000000)
 #define REPORT_RETRY_NS    UINT64_C(200000000)
@@ -47,10 +47,7 @@ void node_core__watch(struct node_core *self, struct shard_id shard) {
     // The table speaks while it is being created, too.
     if (self->table == NULL || !is_watchable(self, shard)) { return; }
     if (find_watch(self, shard) != NULL) { return; }
-    if (self->watch_count == self->watch_capacity) {
-        self->watch_capacity = self->watch_capacity == 0 ? 16 : 2 * self->watch_capacity;
-        self->watches = mem_realloc(self->watches, self->watch_capacity * sizeof(*self->watches));
-    }
+    ARRAY_RESERVE(self->watches, self->watch_count, self->watch_capacity, 16);
     self->watches[self->watch_count++] = (struct node_watch){.shard = shard};
 }
 

@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_split.h"
@@ -109,22 +110,18 @@ static enum status preview_catalog(struct node_core *self, const struct replica 
     return index > f.last ? STATUS_OK : REFUSE("the catalogue's log cannot be read");
 }
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static uint64_t next_epoch(const struct node_core *self, const struct catalog *catalog) {
     uint64_t epoch = 0;
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         struct shard_recovery former;
-        epoch = larger(epoch, shard_recovery_is_pending(shard, &former) ? former.epoch
-                                                                        : shard->config_epoch);
+        epoch = max_u64(epoch, shard_recovery_is_pending(shard, &former) ? former.epoch
+                                                                         : shard->config_epoch);
     }
     for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
         const struct replica *replica = replica_table_at(self->table, i);
-        epoch = larger(
-            epoch, larger(replica_members(replica)->config_epoch, replica_incarnation(replica)));
+        epoch = max_u64(
+            epoch, max_u64(replica_members(replica)->config_epoch, replica_incarnation(replica)));
     }
     return epoch + SHARD_RECOVERY_LEAP;
 }

@@ -7,16 +7,13 @@
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 
 #define PASS_NS UINT64_C(1000000000)
 // A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
 // a percent of a core, however many shards there are.
 #define PASS_NS_A_SHARD UINT64_C(400000)
-
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
 
 static uint64_t excess(uint64_t a, uint64_t b) {
     return a > b ? a - b : 0;
@@ -40,7 +37,7 @@ static void survey_members(const struct replica *leader, uint64_t last,
         if (node_id_equal(node, hearing->self)) { continue; }
         if (node_hearing_has(hearing, node) && !is_among(node, incomplete, incomplete_count)) {
             out->replication_lag =
-                larger(out->replication_lag, excess(last, replica_match(leader, node)));
+                max_u64(out->replication_lag, excess(last, replica_match(leader, node)));
         } else if (members->members[i].role != RAFT_LEARNER) {
             out->voters_short++;
         }
@@ -110,7 +107,7 @@ static void add_voters(struct node_survey *self, const struct shard_descriptor *
         full += is_among(node, disks->full, disks->full_count);
         impaired += is_among(node, disks->impaired, disks->impaired_count);
     }
-    if (heard - impaired < larger(voters, wanted)) { note(&self->under_replicated, shard->id); }
+    if (heard - impaired < max_u64(voters, wanted)) { note(&self->under_replicated, shard->id); }
     // Full followers store entries only until their reserve is used up, which no heartbeat shows.
     if (wanted > 0 && full > 0 && heard - full <= voters / 2) {
         note(&self->unwritable, shard->id);
@@ -129,9 +126,9 @@ static void add(struct node_survey *self, const struct replica *replica,
         self->followers++;
     }
     self->short_of_voters += trouble->voters_short > 0;
-    self->worst.replication_lag = larger(self->worst.replication_lag, trouble->replication_lag);
-    self->worst.apply_lag = larger(self->worst.apply_lag, trouble->apply_lag);
-    self->worst.closed_age_us = larger(self->worst.closed_age_us, trouble->closed_age_us);
+    self->worst.replication_lag = max_u64(self->worst.replication_lag, trouble->replication_lag);
+    self->worst.apply_lag = max_u64(self->worst.apply_lag, trouble->apply_lag);
+    self->worst.closed_age_us = max_u64(self->worst.closed_age_us, trouble->closed_age_us);
 }
 
 // A staging keyspace is fenced under its own id, and has no clients.
@@ -191,7 +188,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         }
         if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             add_fence(self, core, shard);
-            self->backup_lag_us = larger(self->backup_lag_us, backup_lag_us(core, shard->id));
+            self->backup_lag_us = max_u64(self->backup_lag_us, backup_lag_us(core, shard->id));
         }
         add(self, replica, &trouble);
         add_voters(self, shard, wanted, &hearing, &disks);
@@ -202,7 +199,7 @@ bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t
     const uint32_t count = catalog_shard_count(core->catalog);
     if (self->position == 0) {
         if (now_ns < self->due_ns) { return false; }
-        *self = (struct node_survey){.due_ns = now_ns + larger(PASS_NS, count * PASS_NS_A_SHARD)};
+        *self = (struct node_survey){.due_ns = now_ns + max_u64(PASS_NS, count * PASS_NS_A_SHARD)};
     }
     const uint32_t end = self->position + NODE_SURVEY_STEP;
     advance(self, core, end < count ? end : count);

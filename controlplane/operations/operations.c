@@ -2,6 +2,7 @@
 // What a node remembers of nodes and shards. Every node keeps it, so the next leader of the
 // catalogue goes on with the silences and rests that it has seen itself, and no wall clock counts.
 #include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_recovery.h"
@@ -108,17 +109,9 @@ bool operations__may_lead(const struct operations *self, const struct catalog_no
 // --- Shards -------------------------------------------------------------------------------------
 
 static uint32_t shard_position(const struct operations *self, struct shard_id id) {
-    uint32_t low = 0;
-    uint32_t high = self->shard_count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (self->shards[middle].id.v < id.v) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->shard_count, self->shards[at].id.v < id.v);
+    return at;
 }
 
 static struct operations_shard *find_shard(const struct operations *self, struct shard_id id) {
@@ -143,10 +136,7 @@ static struct operations_shard *keep_shard(struct operations *self,
                                            const struct shard_descriptor *shard) {
     struct operations_shard *found = find_shard(self, shard->id);
     if (found != NULL) { return found; }
-    if (self->shard_count == self->shard_capacity) {
-        self->shard_capacity = self->shard_capacity == 0 ? 16 : 2 * self->shard_capacity;
-        self->shards = mem_realloc(self->shards, self->shard_capacity * sizeof(*self->shards));
-    }
+    ARRAY_RESERVE(self->shards, self->shard_count, self->shard_capacity, 16);
     const uint32_t at = shard_position(self, shard->id);
     memmove(&self->shards[at + 1], &self->shards[at],
             (self->shard_count++ - at) * sizeof(*self->shards));

@@ -24,6 +24,7 @@ lightcone_cc_library(
         "utf8.c",
     ],
     hdrs = [
+        "array.h",
         "assert.h",
         "bytes.h",
         "checksum.h",
@@ -33,6 +34,7 @@ lightcone_cc_library(
         "heap.h",
         "mark.h",
         "mem.h",
+        "minmax.h",
         "mutant.h",
         "plural.h",
         "prng.h",

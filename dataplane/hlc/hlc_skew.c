@@ -31,6 +31,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 
@@ -232,10 +233,6 @@ static uint64_t distant_error_us(const struct hlc_skew *self, const struct hlc_s
     return half_us + half_us / RATE_SLACK + 1 + drift_us;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 // What a clock claims: the present lies in [low, high], seen from this node's clock.
 struct claim {
     int64_t low_us;
@@ -259,21 +256,21 @@ static uint32_t gather(struct hlc_skew *self, uint64_t now_ns, struct claim *out
         nodes++;
         if (!hlc_skew_best(self, peer, now_ns, &best)) { continue; }
         const uint64_t distant_us = distant_error_us(self, peer);
-        if (best.error_us > larger(self->config.error_us_max, distant_us)) { continue; }
-        worst_us = larger(worst_us, best.error_us);
+        if (best.error_us > max_u64(self->config.error_us_max, distant_us)) { continue; }
+        worst_us = max_u64(worst_us, best.error_us);
         const int64_t wide_us = (int64_t)best.error_us + tolerance_us;
-        out[count++] = (struct claim){
-            .low_us = best.offset_us - wide_us,
-            .high_us = best.offset_us + wide_us,
-            .far_us = distance(best.offset_us, 0) + best.error_us,
-            .far_us_max = larger(self->config.error_us_max, self->config.tolerance_us + distant_us),
-            .peer = peer};
+        out[count++] = (struct claim){.low_us = best.offset_us - wide_us,
+                                      .high_us = best.offset_us + wide_us,
+                                      .far_us = distance(best.offset_us, 0) + best.error_us,
+                                      .far_us_max = max_u64(self->config.error_us_max,
+                                                            self->config.tolerance_us + distant_us),
+                                      .peer = peer};
     }
     self->verdict = (struct hlc_skew_verdict){
         .node_count = nodes,
         .measured_count = count,
         .outside_us_max =
-            larger(self->config.outside_us_max, self->config.tolerance_us + 3 * worst_us),
+            max_u64(self->config.outside_us_max, self->config.tolerance_us + 3 * worst_us),
     };
     return count;
 }
@@ -319,7 +316,7 @@ static void judge(struct hlc_skew *self, uint64_t now_ns) {
         if (!holds(claim, point_us)) { continue; }
         if (claim->low_us < verdict->low_us) { verdict->low_us = claim->low_us; }
         if (claim->high_us > verdict->high_us) { verdict->high_us = claim->high_us; }
-        verdict->error_us = larger(verdict->error_us, claim->far_us);
+        verdict->error_us = max_u64(verdict->error_us, claim->far_us);
         verdict->close = verdict->close && claim->far_us <= claim->far_us_max;
         if (claim->peer != NULL) { claim->peer->agrees = true; }
     }

@@ -11,6 +11,7 @@
 // begins as unknown; who goes is sent the log on, without counting for anything, until the leader
 // knows that the membership without him is committed, so that he can learn of it (best effort: he
 // may be gone).
+#include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/raft/raft_internal.h"
 
@@ -32,10 +33,7 @@ uint64_t raft__config_index(const struct raft_core *core) {
 static void raft_config_push(struct raft_core *core, uint64_t index,
                              const struct raft_membership *membership) {
     ASSERT_IF(core->config_count > 0, raft__config_index(core) < index);
-    if (core->config_count == core->config_capacity) {
-        core->config_capacity = core->config_capacity == 0 ? 1 : 2 * core->config_capacity;
-        core->configs = mem_realloc(core->configs, core->config_capacity * sizeof(*core->configs));
-    }
+    ARRAY_RESERVE(core->configs, core->config_count, core->config_capacity, 1);
     core->configs[core->config_count] =
         (struct raft_config_entry){.index = index, .membership = *membership};
     core->config_count++;

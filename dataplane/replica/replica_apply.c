@@ -6,8 +6,8 @@
 // its next call while proposers may be told
 // only when the whole turn's batch is visible to reads.
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
@@ -24,11 +24,7 @@ void replica__touch_machine(struct replica_table *table, const struct state_mach
 }
 
 static struct replica_outcome *outcome_add(struct replica_table *table) {
-    if (table->outcome_count == table->outcome_capacity) {
-        table->outcome_capacity = table->outcome_capacity == 0 ? 256 : 2 * table->outcome_capacity;
-        table->outcomes =
-            mem_realloc(table->outcomes, table->outcome_capacity * sizeof(*table->outcomes));
-    }
+    ARRAY_RESERVE(table->outcomes, table->outcome_count, table->outcome_capacity, 256);
     struct replica_outcome *outcome = &table->outcomes[table->outcome_count++];
     *outcome = (struct replica_outcome){0};
     return outcome;

@@ -18,6 +18,7 @@
 #include "dataplane/replica/replica_brake.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 #define SECOND_NS  UINT64_C(1000000000)
@@ -34,21 +35,13 @@ enum {
     PACE_MIN = 4 << 20,  // bytes a second, for a leader that has admitted little
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 // Returns the second that is running.
 static struct replica_brake_second *advance(struct replica_brake *self, uint64_t now_ns) {
     const uint64_t second = now_ns / SECOND_NS;
     for (uint64_t i = 1; i <= PLACES && self->second + i <= second; i++) {
         self->seconds[(self->second + i) % PLACES] = (struct replica_brake_second){0};
     }
-    self->second = larger(self->second, second);
+    self->second = max_u64(self->second, second);
     return &self->seconds[self->second % PLACES];
 }
 
@@ -81,8 +74,8 @@ static uint64_t pace(const struct replica_brake *self) {
         recent.all += second_before(self, age).all;
     }
     const uint64_t parts =
-        MUTANT(PACE_OWN_ALONE) ? 0 : recent.admitted * PARTS / larger(recent.all, 1);
-    return larger(larger(mean(self, false), mean(self, true) * parts / PARTS), PACE_MIN);
+        MUTANT(PACE_OWN_ALONE) ? 0 : recent.admitted * PARTS / max_u64(recent.all, 1);
+    return max_u64(max_u64(mean(self, false), mean(self, true) * parts / PARTS), PACE_MIN);
 }
 
 static uint64_t rate_at(const struct replica_brake *self, struct replica_brake_limits limits,
@@ -90,18 +83,18 @@ static uint64_t rate_at(const struct replica_brake *self, struct replica_brake_l
     if (debt >= limits.stop) { return 0; }
     const uint64_t left = (uint64_t)(limits.stop - debt) * PARTS / (limits.stop - limits.slow);
     const uint64_t gentle = 2 * left / 3 + 7 * PARTS / 12;
-    return pace(self) * smaller(gentle, 3 * left) / PARTS;
+    return pace(self) * min_u64(gentle, 3 * left) / PARTS;
 }
 
 // Returns how long the write has to wait; 0 = it is paid for.
 static uint64_t pay(struct replica_brake_lane *lane, uint64_t cost_ns, uint64_t ahead_ns,
                     uint64_t now_ns) {
     if (lane->paid_ns <= now_ns + ahead_ns) {
-        lane->paid_ns = larger(lane->paid_ns, now_ns) + cost_ns;
+        lane->paid_ns = max_u64(lane->paid_ns, now_ns) + cost_ns;
         return 0;
     }
-    const uint64_t at = larger(lane->paid_ns - ahead_ns, lane->promised_ns + cost_ns);
-    lane->promised_ns = smaller(at, now_ns + WAIT_NS);
+    const uint64_t at = max_u64(lane->paid_ns - ahead_ns, lane->promised_ns + cost_ns);
+    lane->promised_ns = min_u64(at, now_ns + WAIT_NS);
     return lane->promised_ns - now_ns;
 }
 
@@ -109,9 +102,9 @@ static uint64_t wait_ns(struct replica_brake *self, struct replica_brake_limits 
                         struct replica_brake_write write, uint64_t now_ns) {
     const bool small = write.size <= REPLICA_BRAKE_SMALL_SIZE;
     const uint64_t rate =
-        larger(rate_at(self, limits, write.debt), small ? REPLICA_BRAKE_SMALL_RATE : 0);
+        max_u64(rate_at(self, limits, write.debt), small ? REPLICA_BRAKE_SMALL_RATE : 0);
     if (rate == 0) { return STOPPED_NS; }
-    const uint64_t cost_ns = smaller((write.size + ENTRY_SIZE) * SECOND_NS / rate, WAIT_NS);
+    const uint64_t cost_ns = min_u64((write.size + ENTRY_SIZE) * SECOND_NS / rate, WAIT_NS);
     // A transaction fails with any of its parts: these may go further ahead.
     const uint64_t ahead_ns = write.is_part ? WAIT_NS : BURST_NS;
     return pay(small ? &self->small : &self->large, cost_ns, ahead_ns, now_ns);

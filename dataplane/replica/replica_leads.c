@@ -24,9 +24,9 @@
 // are numbered and assembled, which has to be right about lost parts; and one list a second for all
 // shards, searched once per replica, which cost 10 000 shards a third of a core.
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <string.h>
@@ -43,25 +43,14 @@ enum leads_kind { LEADS_DELTA, LEADS_CHUNK, LEADS_KIND_COUNT };
 // --- every replica, by id
 
 static uint32_t lower_bound(const struct replica_table *table, uint64_t shard) {
-    uint32_t low = 0;
-    uint32_t high = table->count_by_id;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (table->by_id[middle]->descriptor.id.v < shard) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, table->count_by_id, table->by_id[at]->descriptor.id.v < shard);
+    return at;
 }
 
 void replica__leads_join(struct replica *self) {
     struct replica_table *table = self->table;
-    if (table->count_by_id == table->capacity_by_id) {
-        table->capacity_by_id = table->capacity_by_id == 0 ? 64 : 2 * table->capacity_by_id;
-        table->by_id = mem_realloc(table->by_id, table->capacity_by_id * sizeof(struct replica *));
-    }
+    ARRAY_RESERVE(table->by_id, table->count_by_id, table->capacity_by_id, 64);
     // Ids are given in sequence, so the place is nearly always the last one.
     uint32_t place = lower_bound(table, self->descriptor.id.v);
     ASSERT_IF(place < table->count_by_id, table->by_id[place] != self);
@@ -90,12 +79,7 @@ void replica__leads_changed(struct replica *self, uint64_t term) {
         self->led_term = term;
         return;
     }
-    if (table->released_count == table->released_capacity) {
-        table->released_capacity =
-            table->released_capacity == 0 ? 16 : 2 * table->released_capacity;
-        table->released =
-            mem_realloc(table->released, table->released_capacity * sizeof(*table->released));
-    }
+    ARRAY_RESERVE(table->released, table->released_count, table->released_capacity, 16);
     table->released[table->released_count++] =
         (struct replica_release){self->descriptor.id, self->led_term};
 }

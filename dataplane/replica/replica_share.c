@@ -14,8 +14,8 @@
 // alternative, one "closed" for all idle shards of a node, needs a promise about later leaders'
 // clocks that only the shard's log can make (docs/internals/decisions/0007).
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_internal.h"
 
 #define SHARE_ACTIVE_NS UINT64_C(1000000000)  // after the last use
@@ -30,10 +30,7 @@ void replica__touch(struct replica *self) {
     struct replica_table *table = self->table;
     self->used_ns = replica__now(self);
     if (self->active_place != 0) { return; }
-    if (table->active_count == table->active_capacity) {
-        table->active_capacity = table->active_capacity == 0 ? 64 : 2 * table->active_capacity;
-        table->active = mem_realloc(table->active, table->active_capacity * sizeof(*table->active));
-    }
+    ARRAY_RESERVE(table->active, table->active_count, table->active_capacity, 64);
     table->active[table->active_count++] = self;
     self->active_place = table->active_count;
 }

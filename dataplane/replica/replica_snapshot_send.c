@@ -28,9 +28,9 @@
 // and gets no chunks. But an export pins the store's files and holds the log back, so a receiver
 // that says nothing for STALL_NS loses it, and so does one that takes nothing for PROGRESS_NS.
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -55,10 +55,7 @@ enum {
 // --- what raft asked for
 
 static void want_add(struct replica_table *table, const struct replica_want *want) {
-    if (table->want_count == table->want_capacity) {
-        table->want_capacity = table->want_capacity == 0 ? 16 : 2 * table->want_capacity;
-        table->wants = mem_realloc(table->wants, table->want_capacity * sizeof(*table->wants));
-    }
+    ARRAY_RESERVE(table->wants, table->want_count, table->want_capacity, 16);
     table->wants[table->want_count++] = *want;
 }
 

@@ -9,6 +9,7 @@
 
 #include "dataplane/replica/replica_table.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -123,10 +124,7 @@ void replica_table_each(struct replica_table *self,
 }
 
 static void table_add(struct replica_table *self, struct replica *replica) {
-    if (self->count == self->capacity) {
-        self->capacity = self->capacity == 0 ? 64 : 2 * self->capacity;
-        self->replicas = mem_realloc(self->replicas, self->capacity * sizeof(struct replica *));
-    }
+    ARRAY_RESERVE(self->replicas, self->count, self->capacity, 64);
     replica->position = self->count;
     self->replicas[self->count++] = replica;
     uint32_t bucket = bucket_of(self, replica->descriptor.id);

@@ -9,6 +9,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
@@ -27,15 +28,11 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index) {
     return term;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 // A receiver goes on by the log where its snapshot ends.
 static uint64_t bound_by_snapshots(const struct replica *self, uint64_t safe) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX && !MUTANT(TRIM_PAST_SNAPSHOT); i++) {
         const struct replica_outgoing *out = &self->table->outgoing[i];
-        if (out->replica == self) { safe = smaller(safe, out->header.index); }
+        if (out->replica == self) { safe = min_u64(safe, out->header.index); }
     }
     return safe;
 }
@@ -52,7 +49,7 @@ uint64_t replica__trim_safe(const struct replica *self) {
         // 0 also before a new leader has heard of it: then the floor decides
         uint64_t match = raft_match_index(self->raft, members->members[i].node);
         if (match < lag_floor) { MARK("replica.trim.past_a_peer"); }
-        safe = smaller(safe, match < lag_floor ? lag_floor : match);
+        safe = min_u64(safe, match < lag_floor ? lag_floor : match);
     }
     return bound_by_snapshots(self, safe);
 }
@@ -63,7 +60,7 @@ void replica_table_trim(struct replica_table *self, struct shard_id shard, uint6
     if (MUTANT(TRIM_UNFLUSHED)) { flushed = replica->applied; }
     bool leads = raft_is_leader(replica->raft);
     uint64_t safe = leads ? replica__trim_safe(replica) : replica->trim_safe;
-    uint64_t index = smaller(smaller(flushed, replica->applied), safe);
+    uint64_t index = min_u64(min_u64(flushed, replica->applied), safe);
     uint64_t last = raft_last_index(replica->raft);
     if (index >= last) { index = last > 0 ? last - 1 : 0; }  // the last entry carries the ceiling
     if (index <= replica->trim) { return; }

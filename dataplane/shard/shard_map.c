@@ -8,6 +8,7 @@
 // those of the ranges that they replace, so "newer" decides every overlap.
 #include "dataplane/shard/shard_map.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -79,18 +80,10 @@ static struct shard_map_entry *entry_by_id(const struct shard_map *self, struct 
 
 // How many ranges start at or below the key.
 static size_t starts_up_to(const struct shard_map *self, struct slice key) {
-    size_t low = 0;
-    size_t high = self->range_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct shard_descriptor *at = &self->ranges[middle]->descriptor;
-        if (slice_compare(bytes_slice(at->start), key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    size_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->range_count,
+                      slice_compare(bytes_slice(self->ranges[at]->descriptor.start), key) <= 0);
+    return at;
 }
 
 // Index of the first range whose end lies beyond the key; range_count when there is none.

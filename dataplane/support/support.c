@@ -26,6 +26,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 // A sequence is the boot number, then this many bits of counter.
@@ -45,10 +46,6 @@ static uint64_t support_epoch_make(uint32_t boot, uint32_t counter) {
 
 static uint64_t support_add(uint64_t a, uint64_t b) {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
-
-static uint64_t support_larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
 }
 
 static uint64_t support_machine_wall(const struct support *self, uint64_t wall_us) {
@@ -81,7 +78,7 @@ void support_init(struct support *self, const struct support_config *config) {
 
 // Returns how long the next boot would be quiet.
 static uint64_t support_covered_ns(const struct support *self) {
-    return support_larger(self->config.duration_ns, self->record_ns);
+    return max_u64(self->config.duration_ns, self->record_ns);
 }
 
 void support_record_found(struct support *self, uint64_t record_ns) {
@@ -180,12 +177,12 @@ static uint64_t support_needed_ns(const struct support *self, const struct suppo
     if (needed_ns <= self->config.duration_ns) { return self->config.duration_ns; }
     needed_ns = (needed_ns + SUPPORT_STEP_NS - 1) / SUPPORT_STEP_NS * SUPPORT_STEP_NS;
     if (needed_ns > SUPPORT_DISTANT_NS_MAX) { needed_ns = SUPPORT_DISTANT_NS_MAX; }
-    return support_larger(needed_ns, self->config.duration_ns);
+    return max_u64(needed_ns, self->config.duration_ns);
 }
 
 static uint64_t support_choose_duration(struct support *self, const struct support_peer *peer) {
     const uint64_t needed_ns = support_needed_ns(self, peer);
-    self->longest_ns = support_larger(self->longest_ns, needed_ns);
+    self->longest_ns = max_u64(self->longest_ns, needed_ns);
     const uint64_t covered_ns = support_covered_ns(self);
     return needed_ns < covered_ns || MUTANT(GRANT_BEFORE_RECORD) ? needed_ns : covered_ns;
 }

@@ -9,6 +9,7 @@
 // A peer has up to two addresses: the one that this node was told, and the one that the peer
 // announced. Neither is ever wrong for good, since the handshake proves who answers: attempts go to
 // both by turns, beginning with the latest news.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -22,17 +23,9 @@ enum { IMPATIENCE = 3 };
 
 // Index of the first peer whose id is not below.
 static uint32_t lower_bound(const struct transport *self, struct node_id node) {
-    uint32_t low = 0;
-    uint32_t high = self->peers_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (self->peers[middle]->node.v < node.v) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->peers_count, self->peers[at]->node.v < node.v);
+    return at;
 }
 
 struct transport_peer *transport__peer_find(const struct transport *self, struct node_id node) {

@@ -10,6 +10,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <stdio.h>
@@ -216,10 +217,6 @@ static uint64_t files_max(void) {
 
 enum { DEBT_STALL = 1000 };
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 // The memtable that is being filled counts only behind another: alone it waits for no flush. `data`
 // takes more: its flushes share the disk and the processor with its compactions.
 static uint64_t memtables_debt(struct rocksdb_engine *self) {
@@ -228,8 +225,8 @@ static uint64_t memtables_debt(struct rocksdb_engine *self) {
     const uint64_t most =
         self->use == ROCKSDB_ENGINE_DATA ? ROCKSDB_DATA_BUFFERS_STALL : ROCKSDB_WRITE_BUFFERS_MAX;
     const uint64_t size_max = self->write_buffer_size * (most - 1);
-    return larger(property(self, "rocksdb.cur-size-all-mem-tables") * DEBT_STALL / size_max,
-                  waiting * DEBT_STALL / most);
+    return max_u64(property(self, "rocksdb.cur-size-all-mem-tables") * DEBT_STALL / size_max,
+                   waiting * DEBT_STALL / most);
 }
 
 // The debt of `data` soon reaches the level at which a long import settles, so that the import
@@ -253,7 +250,7 @@ static uint32_t ops_debt(struct engine *base) {
     struct rocksdb_engine *self = self_of(base);
     const uint64_t pending = property(self, "rocksdb.estimate-pending-compaction-bytes") /
                              (((uint64_t)ROCKSDB_PENDING_GIB_STALL << 30) / DEBT_STALL);
-    return (uint32_t)larger(larger(memtables_debt(self), files_debt(self)), pending);
+    return (uint32_t)max_u64(max_u64(memtables_debt(self), files_debt(self)), pending);
 }
 
 static uint32_t ops_memtable_percent(struct engine *base) {

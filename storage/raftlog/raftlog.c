@@ -15,6 +15,7 @@
 // What was told durable is there; what was not may be.
 #include "storage/raftlog/raftlog.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
@@ -93,10 +94,7 @@ static void shard_shrink(struct raftlog *self, struct raftlog_shard *shard, uint
 // --- What submit does ---
 
 static void complete_later(struct raftlog_group *group, struct shard_id shard, uint64_t sequence) {
-    if (group->count == group->capacity) {
-        group->capacity = group->capacity == 0 ? 64 : group->capacity * 2;
-        group->items = mem_realloc(group->items, group->capacity * sizeof(*group->items));
-    }
+    ARRAY_RESERVE(group->items, group->count, group->capacity, 64);
     group->items[group->count++] = (struct log_completion){shard, sequence};
 }
 

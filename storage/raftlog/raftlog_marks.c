@@ -3,6 +3,7 @@
 // their entries are long trimmed. A handful per shard at most, mostly one: an array searched from
 // the end. What was in force at the start of the log is kept in the record of that start; the rest
 // is found again in the entries.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "storage/raftlog/raftlog_internal.h"
@@ -22,10 +23,7 @@ void raftlog__mark_push(struct raftlog_shard *shard, uint64_t index, struct slic
     ASSERT(index > 0);
     ASSERT_IF(shard->mark_count > 0,
               shard->marks[shard->mark_count - (shard->mark_count > 0)].index < index);
-    if (shard->mark_count == shard->mark_capacity) {
-        shard->mark_capacity = shard->mark_capacity == 0 ? 1 : shard->mark_capacity * 2;
-        shard->marks = mem_realloc(shard->marks, shard->mark_capacity * sizeof(*shard->marks));
-    }
+    ARRAY_RESERVE(shard->marks, shard->mark_count, shard->mark_capacity, 1);
     shard->marks[shard->mark_count++] = (struct raftlog_mark){index, bytes_copy(encoded)};
 }
 

@@ -3,6 +3,7 @@
 // was submitted at once. What the store still holds beyond the end (truncated in a group that is
 // not written yet) is never looked at, because the bounds in memory come first.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "storage/raftlog/raftlog_internal.h"
 
 // Entries [low, high) of one shard.
@@ -65,10 +66,6 @@ static void read_pending(const struct raftlog_shard *shard, uint64_t low, uint64
     }
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 // lint: allow parameters: the port's shape (log_store.h)
 enum status raftlog__read(void *ctx, struct shard_id id, uint64_t low, uint64_t high,
                           uint32_t count_max, uint64_t size_max, struct log_entry *out,
@@ -80,11 +77,11 @@ enum status raftlog__read(void *ctx, struct shard_id id, uint64_t low, uint64_t 
     if (shard == NULL || low <= shard->bounds.trim_index || low > shard->bounds.last_index) {
         return STATUS_NOT_FOUND;
     }
-    high = smaller(high, shard->bounds.last_index + 1);
+    high = min_u64(high, shard->bounds.last_index + 1);
     struct budget budget = {size_max, 0, count_max};
     const uint64_t pending = raftlog__pending_first(shard);
     if (low < pending) {
-        const struct span span = {id, low, smaller(high, pending)};
+        const struct span span = {id, low, min_u64(high, pending)};
         const enum status st = read_store(self, &span, &budget, out);
         // What precedes a damaged record is as good as ever; the next read begins at the damage.
         if (st != STATUS_OK && budget.count == 0) { return st; }

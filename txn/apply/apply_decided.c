@@ -9,6 +9,7 @@
 // touched, of which an ordinary entry has none twice.
 #include "txn/apply/apply_decided.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
@@ -41,10 +42,7 @@ void apply_decided_close(struct apply_decided *self) {
 }
 
 static struct apply_decided_item *append(struct apply_decided *self, struct txn_id txn) {
-    if (self->count == self->capacity) {
-        self->capacity = self->capacity == 0 ? CAPACITY_MIN : 2 * self->capacity;
-        self->items = mem_realloc(self->items, self->capacity * sizeof(self->items[0]));
-    }
+    ARRAY_RESERVE(self->items, self->count, self->capacity, CAPACITY_MIN);
     struct apply_decided_item *item = &self->items[self->count++];
     *item = (struct apply_decided_item){.txn = txn};
     return item;

@@ -5,6 +5,7 @@
 // flush covers. The table does not change, but for one thing: a shard that is being replaced
 // revokes its rows. A filter takes its view of the store before it reads a row, so a row that still
 // stands vouches for the view.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -54,10 +55,7 @@ static void rows_deinit(struct rows *rows) {
 }
 
 static struct row *add_row(struct rows *rows, struct slice low, struct slice high) {
-    if (rows->count == rows->capacity) {
-        rows->capacity = 2 * rows->capacity + 1;
-        rows->items = mem_realloc(rows->items, rows->capacity * sizeof(*rows->items));
-    }
+    ARRAY_RESERVE(rows->items, rows->count, rows->capacity, 1);
     struct row *row = &rows->items[rows->count++];
     *row = (struct row){.low = bytes_copy(low), .high = bytes_copy(high)};
     return row;
@@ -98,16 +96,9 @@ static bool are_disjoint(const struct rows *rows) {
 
 // Returns the place of the first row that ends behind the key.
 static uint32_t first_behind(const struct rows *rows, struct slice key) {
-    uint32_t low = 0;
-    for (uint32_t high = rows->count; low < high;) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(bytes_slice(rows->items[middle].high), key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, rows->count, slice_compare(bytes_slice(rows->items[at].high), key) <= 0);
+    return at;
 }
 
 static void unref(struct apply_filters *self) {

@@ -10,6 +10,7 @@
 // once, and the store is asked for what lies above only by the first of them.
 #include "txn/apply/apply_merged.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -80,26 +81,16 @@ static struct apply_merged_key *find_or_add(struct apply_merged *self, struct sl
 
 // How many versions lie at or below ts.
 static uint32_t count_up_to(const struct apply_merged_key *entry, struct hlc_ts ts) {
-    uint32_t low = 0;
-    uint32_t high = entry == NULL ? 0 : entry->count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (hlc_before(ts, entry->versions[middle].version.ts)) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, entry == NULL ? 0 : entry->count,
+                      !hlc_before(ts, entry->versions[at].version.ts));
+    return at;
 }
 
 void apply_merged_put(struct apply_merged *self, struct slice key,
                       const struct mvcc_version *version, bool dirty) {
     struct apply_merged_key *entry = find_or_add(self, key);
-    if (entry->count == entry->capacity) {
-        entry->capacity = entry->capacity == 0 ? 4 : 2 * entry->capacity;
-        entry->versions = mem_realloc(entry->versions, entry->capacity * sizeof(*entry->versions));
-    }
+    ARRAY_RESERVE(entry->versions, entry->count, entry->capacity, 4);
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
     const uint32_t at = count_up_to(entry, version->ts);

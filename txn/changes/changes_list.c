@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/changes/changes_list.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -30,10 +31,7 @@ void changes_list_clear(struct changes_list *self) {
 }
 
 void changes_list_add(struct changes_list *self, struct command_place place) {
-    if (self->count == self->capacity) {
-        self->capacity = 2 * self->capacity + 16;
-        self->items = mem_realloc(self->items, self->capacity * sizeof(*self->items));
-    }
+    ARRAY_RESERVE(self->items, self->count, self->capacity, 16);
     self->items[self->count++] = changes_place_copy(place);
     self->size += ITEM_OVERHEAD + place.key.size;
 }
@@ -74,16 +72,9 @@ struct hlc_ts changes_list_trim(struct changes_list *self) {
 }
 
 uint32_t changes_list_behind(const struct changes_list *self, struct command_place place) {
-    uint32_t low = 0;
-    for (uint32_t high = self->sorted; low < high;) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (command_place_compare(*self->items[middle], place) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->sorted, command_place_compare(*self->items[at], place) <= 0);
+    return at;
 }
 
 // --- The heap ---

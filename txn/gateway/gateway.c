@@ -15,6 +15,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
 
@@ -185,19 +186,15 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
 
 // --- Time ---
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static uint64_t first_key(const struct heap *heap) {
     const struct heap_node *first = heap_peek(heap);
     return first != NULL ? first->key : UINT64_MAX;
 }
 
 uint64_t gateway_deadline_ns(const struct gateway *self) {
-    const uint64_t timers = smaller(first_key(&self->txn_timers), first_key(&self->read_timers));
-    const uint64_t waits = smaller(self->admit.deadline_ns, first_key(&self->claim_timers));
-    return smaller(smaller(gateway__batch_deadline(self), waits), timers);
+    const uint64_t timers = min_u64(first_key(&self->txn_timers), first_key(&self->read_timers));
+    const uint64_t waits = min_u64(self->admit.deadline_ns, first_key(&self->claim_timers));
+    return min_u64(min_u64(gateway__batch_deadline(self), waits), timers);
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {

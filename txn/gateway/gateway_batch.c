@@ -5,6 +5,7 @@
 //
 // An entry that ends in silence, or meets a split, is silence for each resolution in it; each is
 // sent again by whoever wants it, to where its anchor lies then.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -163,10 +164,7 @@ static struct command_resolution make_resolution(const struct gateway_txn *txn, 
 }
 
 static void add_ref(struct gateway_batch *batch, struct gateway_ref ref) {
-    if (batch->count == batch->capacity) {
-        batch->capacity = batch->capacity == 0 ? REFS_MIN : 2 * batch->capacity;
-        batch->refs = mem_realloc(batch->refs, batch->capacity * sizeof(batch->refs[0]));
-    }
+    ARRAY_RESERVE(batch->refs, batch->count, batch->capacity, REFS_MIN);
     batch->refs[batch->count++] = ref;
 }
 

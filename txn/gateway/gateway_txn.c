@@ -16,6 +16,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
@@ -614,16 +615,12 @@ static void finish(struct gateway_txn *txn, uint64_t now_ns) {
     set_timer(txn);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static void set_timer(struct gateway_txn *txn) {
     uint64_t at = txn->call != NULL ? txn->deadline_ns : txn->linger_ns;
-    if (txn->state == GATEWAY_TXN_WAITING) { at = smaller(at, txn->retry_at_ns); }
+    if (txn->state == GATEWAY_TXN_WAITING) { at = min_u64(at, txn->retry_at_ns); }
     for (uint32_t i = 0; txn->state == GATEWAY_TXN_RUNNING && i < txn->coordinator.count; i++) {
         if (coordinator_next(&txn->coordinator, i) != COORDINATOR_SEND_NOTHING) {
-            at = smaller(at, txn->members[i].at_ns);
+            at = min_u64(at, txn->members[i].at_ns);
         }
     }
     ASSERT(at != UINT64_MAX);

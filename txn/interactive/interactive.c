@@ -11,6 +11,7 @@
 // all, which is less than the commit costs. Rejected: a tree, for that.
 #include "txn/interactive/interactive.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -116,17 +117,10 @@ static bool is_range(const struct interactive_entry *entry) {
 }
 
 uint32_t interactive__at(const struct interactive *self, struct slice key) {
-    uint32_t low = 0;
-    uint32_t high = self->entry_count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(self->entries[middle]->mutation.key, key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->entry_count,
+                      slice_compare(self->entries[at]->mutation.key, key) < 0);
+    return at;
 }
 
 // The place of the entry that decides `key`, or entry_count.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a transaction depends on, and what it did to a key itself. Reads are kept as disjoint spans,
 // the fewer the better: each is looked up when the commit is validated.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/command/command_merge.h"
@@ -57,17 +58,9 @@ enum status interactive_fold(struct slice merge, struct slice before, bool exist
 // --- What it depends on ---
 
 static uint32_t first_at(const struct interactive *self, struct slice start) {
-    uint32_t low = 0;
-    uint32_t high = self->read_count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(self->reads[middle]->span.start, start) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->read_count, slice_compare(self->reads[at]->span.start, start) < 0);
+    return at;
 }
 
 static size_t span_size(const struct command_span *span) {

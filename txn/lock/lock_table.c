@@ -10,6 +10,7 @@
 // Everything points into the holder's own copy of its prepare.
 #include "txn/lock/lock_table.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -174,17 +175,9 @@ static void items_drop(struct lock_items *self, const struct lock_entry *entry) 
 
 // The first item at or after the key.
 static uint32_t items_lower(const struct lock_items *self, struct slice key) {
-    uint32_t low = 0;
-    uint32_t high = self->count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(self->items[middle].start, key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->count, slice_compare(self->items[at].start, key) < 0);
+    return at;
 }
 
 // --- Conflicts ---

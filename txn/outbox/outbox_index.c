@@ -5,6 +5,7 @@
 // LIMIT: beyond the horizon a reader steps over consumed effects, in one turn of the loop.
 #include "txn/outbox/outbox_index.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>
@@ -41,16 +42,9 @@ void outbox_index_destroy(struct outbox_index *self) {
 
 // Returns the place of the first key that is not below this one.
 static uint32_t place_of(const struct outbox_index *self, struct slice key) {
-    uint32_t low = 0;
-    for (uint32_t high = self->count; low < high;) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(bytes_slice(self->keys[middle]), key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->count, slice_compare(bytes_slice(self->keys[at]), key) < 0);
+    return at;
 }
 
 static struct bytes *take_out(struct outbox_index *self, uint32_t at) {
@@ -67,10 +61,7 @@ static void set_horizon(struct outbox_index *self, struct bytes *horizon) {
 }
 
 static void put_in(struct outbox_index *self, uint32_t at, struct slice key) {
-    if (self->count == self->capacity) {
-        self->capacity = 2 * self->capacity + 16;
-        self->keys = mem_realloc(self->keys, self->capacity * sizeof(*self->keys));
-    }
+    ARRAY_RESERVE(self->keys, self->count, self->capacity, 16);
     memmove(self->keys + at + 1, self->keys + at, (self->count - at) * sizeof(*self->keys));
     self->keys[at] = bytes_copy(key);
     self->count++;

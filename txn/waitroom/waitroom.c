@@ -13,9 +13,11 @@
 // one from the future of our wall is looked at at once.
 #include "txn/waitroom/waitroom.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 
@@ -172,10 +174,6 @@ static void make_ready(struct waitroom *self, struct waitroom_waiter *waiter) {
     self->ready_last = waiter;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter, uint64_t now_ns) {
     ASSERT(waiter->room == NULL && waiter->wake != NULL);
     if (self->stats.waiting == self->config.waiters_max) {
@@ -193,7 +191,7 @@ enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter,
         waitroom_note(self, waiter->shard);
         if (holder->count == 0 && holder->reports == 0) {
             heap_put(&self->looks, &holder->timer,
-                     smaller(holder->timer.key, now_ns + PATIENCE_NS));
+                     min_u64(holder->timer.key, now_ns + PATIENCE_NS));
         }
     }
     waiter->since_ns = now_ns;
@@ -205,7 +203,7 @@ enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter,
     self->stats.waiting++;
     self->stats.waits++;
     if (holder != NULL) { enter(holder, waiter); }
-    heap_put(&self->waiting, &waiter->timer, smaller(waiter->again_ns, waiter->deadline_ns));
+    heap_put(&self->waiting, &waiter->timer, min_u64(waiter->again_ns, waiter->deadline_ns));
     // What it wants to wait for may have ended between its look and now.
     if (holder != NULL && waiter->line == WAITROOM_NOT_IN_LINE && held(self, holder) == NULL &&
         !is_deciding(self, holder)) {
@@ -296,26 +294,15 @@ void waitroom_hurry(struct waitroom *self, struct shard_id shard, struct txn_id 
 
 // Place of the shard in the list, or where it belongs.
 static uint32_t place_of(const struct waitroom *self, struct shard_id shard) {
-    uint32_t low = 0;
-    uint32_t high = self->shard_count;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (self->shards[middle].v < shard.v) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->shard_count, self->shards[at].v < shard.v);
+    return at;
 }
 
 void waitroom_note(struct waitroom *self, struct shard_id shard) {
     const uint32_t place = place_of(self, shard);
     if (place < self->shard_count && shard_id_equal(self->shards[place], shard)) { return; }
-    if (self->shard_count == self->shard_capacity) {
-        self->shard_capacity = self->shard_capacity == 0 ? 16 : 2 * self->shard_capacity;
-        self->shards = mem_realloc(self->shards, self->shard_capacity * sizeof(self->shards[0]));
-    }
+    ARRAY_RESERVE(self->shards, self->shard_count, self->shard_capacity, 16);
     memmove(self->shards + place + 1, self->shards + place,
             (self->shard_count - place) * sizeof(self->shards[0]));
     self->shards[place] = shard;
@@ -358,11 +345,11 @@ static uint64_t report_in_ns(const struct waitroom *self, const struct waitroom_
     if (holder->first == NULL) { return until_old; }
     uint64_t since = holder->first->since_ns;
     for (const struct waitroom_waiter *w = holder->first; w != NULL; w = w->next) {
-        since = smaller(since, w->since_ns);
+        since = min_u64(since, w->since_ns);
     }
     const uint64_t patient = since + PATIENCE_NS > now_ns ? since + PATIENCE_NS - now_ns : 0;
     const uint64_t until_ripe = age < old / 5 ? (old / 5 - age) * 1000 : 0;
-    return smaller(until_old, patient > until_ripe ? patient : until_ripe);
+    return min_u64(until_old, patient > until_ripe ? patient : until_ripe);
 }
 
 static void look(struct waitroom *self, struct waitroom_holder *holder, uint64_t now_ns,
@@ -435,9 +422,9 @@ uint64_t waitroom_deadline_ns(const struct waitroom *self) {
     if (self->ready_first != NULL) { return 0; }
     uint64_t at = self->sweep_ns;
     const struct heap_node *first = heap_peek(&self->waiting);
-    if (first != NULL) { at = smaller(at, first->key); }
+    if (first != NULL) { at = min_u64(at, first->key); }
     first = heap_peek(&self->looks);
-    return first != NULL ? smaller(at, first->key) : at;
+    return first != NULL ? min_u64(at, first->key) : at;
 }
 
 static void looks_due(struct waitroom *self, uint64_t now_ns, struct hlc_ts wall) {

@@ -4,6 +4,7 @@
 #include "api/cli/base/table.h"
 
 #include "api/cli/base/text.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -26,10 +27,7 @@ void table_deinit(struct table *self) {
 }
 
 void table_cell_bytes(struct table *self, struct slice bytes) {
-    if (self->cell_count == self->cell_capacity) {
-        self->cell_capacity = self->cell_capacity == 0 ? 64 : 2 * self->cell_capacity;
-        self->cells = mem_realloc(self->cells, self->cell_capacity * sizeof(*self->cells));
-    }
+    ARRAY_RESERVE(self->cells, self->cell_count, self->cell_capacity, 64);
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, bytes, TEXT_LINE);

@@ -3,6 +3,7 @@
 // written as often.
 #include "api/cli/formats/sample.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -24,10 +25,7 @@ void sample_deinit(struct sample *self) {
 }
 
 static void append(struct sample *self, struct slice key) {
-    if (self->count == self->capacity) {
-        self->capacity = self->capacity == 0 ? 1024 : 2 * self->capacity;
-        self->keys = mem_realloc(self->keys, self->capacity * sizeof(struct bytes *));
-    }
+    ARRAY_RESERVE(self->keys, self->count, self->capacity, 1024);
     self->keys[self->count++] = bytes_copy(key);
 }
 

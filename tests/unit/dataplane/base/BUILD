@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:pthread",
     ],
 ) for name in [
+    "array_test",
     "assert_test",
     "bytes_test",
     "checksum_test",
