@@ -47,9 +47,7 @@ static void ask(struct admin_call *call) {
     const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
     const struct command_effect *first = &self->effects[self->next];
     const struct command_effect *it = first;
-    struct codec_writer w;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
+    struct codec_writer w = codec_rewrite(&call->payload);
     do {
         command_act_encode(
             &w, &(struct command_act){self->kind, .effect = *it++, .reason = self->reason});

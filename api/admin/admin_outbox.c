@@ -81,9 +81,7 @@ static void told(struct router_call *router, const struct router_result *result)
 static void ask(struct admin_call *call) {
     const struct show *self = call->progress;
     struct err err;
-    struct codec_writer w;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
+    struct codec_writer w = codec_rewrite(&call->payload);
     command_outbox_encode(&w, &self->next);
     if (command_outbox_check(&self->next, &err) != STATUS_OK) {
         admin__fail(call, err.status, NULL, err.message);

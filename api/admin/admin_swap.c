@@ -39,13 +39,6 @@ static bool has_fences(const struct swap *self) {
            CLUSTER_VERSION_FENCE;
 }
 
-static struct codec_writer new_command(struct admin_call *call) {
-    struct codec_writer w;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
-    return w;
-}
-
 static void warn(struct swap *self, const char *text) {
     ASSERT(self->warning_count < WARNINGS_MAX);
     self->warnings[self->warning_count++] = admin__text(self->call, text);
@@ -54,7 +47,7 @@ static void warn(struct swap *self, const char *text) {
 static void propose(struct swap *self, const struct catalog_alter_keyspace *command,
                     uint64_t deadline_ns,
                     void (*done)(struct router_call *, const struct router_result *)) {
-    struct codec_writer w = new_command(self->call);
+    struct codec_writer w = codec_rewrite(&self->call->payload);
     catalog_alter_keyspace_encode(&w, command);
     ASSERT(w.status == STATUS_OK);
     self->router = (struct router_call){.kind = COMMAND_CATALOG,
@@ -205,7 +198,7 @@ static void copy_settings(struct admin_call *call) {
                                                 CATALOG_SET_PAUSED | CATALOG_SET_REFUSALS_MAX |
                                                     CATALOG_SET_VISIBILITY | CATALOG_SET_BYTES_MAX,
                                                 old->settings[self->topic]};
-    struct codec_writer w = new_command(call);
+    struct codec_writer w = codec_rewrite(&call->payload);
     catalog_alter_topic_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     admin__propose(call, on_settings_copied);
@@ -227,7 +220,7 @@ static void copy_topics(struct admin_call *call) {
         seal(self, old);
         return;
     }
-    struct codec_writer w = new_command(call);
+    struct codec_writer w = codec_rewrite(&call->payload);
     catalog_create_topic_encode(
         &w, &(struct catalog_create_topic){self->command.keyspace,
                                            slice_from_string(old->topics[self->topic])});
@@ -253,7 +246,7 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
     } else if (renames && (restored || request->replace)) {
         set_floor(self);
     } else {
-        struct codec_writer w = new_command(call);
+        struct codec_writer w = codec_rewrite(&call->payload);
         catalog_alter_keyspace_encode(&w, command);
         ASSERT(w.status == STATUS_OK);
         admin__change(call, reply);

@@ -66,9 +66,7 @@ static void told(struct router_call *router, const struct router_result *result)
 
 static void ask(struct admin_call *call) {
     const struct tally *self = call->progress;
-    struct codec_writer w;
-    buf_reset(&call->payload);
-    codec_writer_init(&w, &call->payload);
+    struct codec_writer w = codec_rewrite(&call->payload);
     command_outbox_encode(&w, &self->next);
     if (w.status == STATUS_OK) {
         admin__read(call, COMMAND_TALLY, self->next.from.key, told);

@@ -254,9 +254,7 @@ static void data_scan_page(struct data_scan *state) {
     state->asked_ns = data__now(data);
     data__timer_begin(&state->timer, state->asked_ns);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }
-    struct codec_writer w;
-    buf_reset(&state->payload);
-    codec_writer_init(&w, &state->payload);
+    struct codec_writer w = codec_rewrite(&state->payload);
     command_scan_encode(&w, &scan);
     ASSERT(w.status == STATUS_OK);
     state->call = (struct router_call){

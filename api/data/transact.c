@@ -246,10 +246,8 @@ static void data_transact_put_committed(struct data_transact *state,
 // Nothing was written and nothing is tested: what was read is one snapshot, which is its order.
 static void data_transact_commit_reads(struct data_transact *state) {
     const struct command_outcome outcome = {.status = STATUS_OK, .timestamp = state->snapshot};
-    struct codec_writer w;
     MARK("data.transact.read_only");
-    buf_reset(&state->scratch->encoded);
-    codec_writer_init(&w, &state->scratch->encoded);
+    struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_outcome_encode(&w, &outcome);
     if (w.status != STATUS_OK) {
         data__transact_fail_status(state, w.status, "no memory");
@@ -277,9 +275,7 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
         return st;
     }
     state->home = commit.mutation_count > 0 ? commit.mutations[0].key : commit.conditions[0].key;
-    struct codec_writer w;
-    buf_reset(&scratch->encoded);
-    codec_writer_init(&w, &scratch->encoded);
+    struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_trace_encode(&w, &state->trace, &commit);
     const size_t at = scratch->encoded.size;
     command_commit_encode(&w, &commit);

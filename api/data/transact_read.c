@@ -116,9 +116,7 @@ void data__transact_get(struct data_transact *state) {
     }
     const struct command_read read = {
         .snapshot = data__transact_snapshot(state), .key_count = count, .keys = asked};
-    struct codec_writer w;
-    buf_reset(&scratch->encoded);
-    codec_writer_init(&w, &scratch->encoded);
+    struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_read_encode(&w, &read);
     if (w.status != STATUS_OK) {
         data__transact_fail_status(state, w.status, "no memory to read");
@@ -168,9 +166,7 @@ static void data_transact_scan_page(struct data_transact *state) {
                                       .end = state->scan.end,
                                       .row_limit = state->scan.rows_left,
                                       .reverse = state->scan.reverse};
-    struct codec_writer w;
-    buf_reset(&state->scratch->encoded);
-    codec_writer_init(&w, &state->scratch->encoded);
+    struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_scan_encode(&w, &scan);
     if (w.status != STATUS_OK) {
         data__transact_fail_status(state, w.status, "no memory to scan");

@@ -146,9 +146,7 @@ static void registered(struct router_call *call, const struct router_result *res
 static void register_joiner(struct node *self, struct node_joiner *joiner) {
     struct catalog_register_node command = {.node = joiner->self};
     command.node.state = CATALOG_NODE_LIVE;
-    buf_reset(&joiner->payload);
-    struct codec_writer w;
-    codec_writer_init(&w, &joiner->payload);
+    struct codec_writer w = codec_rewrite(&joiner->payload);
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     joiner->asking = true;

@@ -167,8 +167,7 @@ static void catalog_put_result(struct buf *out, struct catalog_result result,
         catalog__receipt_encode(&w, receipt);
         result = (struct catalog_result){receipt->version, buf_slice(&encoded)};
     }
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    w = codec_rewrite(out);
     codec_put_varint(&w, result.id);
     codec_put_slice(&w, result.detail);
     ASSERT(w.status == STATUS_OK);

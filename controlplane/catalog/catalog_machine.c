@@ -111,13 +111,6 @@ static void machine_put(struct catalog_machine *self, const struct codec_writer 
                buf_slice(&self->sealed));
 }
 
-static struct codec_writer machine_writer(struct catalog_machine *self) {
-    struct codec_writer w;
-    buf_reset(&self->payload);
-    codec_writer_init(&w, &self->payload);
-    return w;
-}
-
 static void machine_write(struct catalog_machine *self) {
     enum status st = engine_write(self->config.engine, self->batch, false);
     if (st != STATUS_OK) { FATAL("the catalogue cannot be written: %s", status_text(st)); }
@@ -148,7 +141,7 @@ static void machine_put_removals(struct catalog_machine *self) {
     const enum status st = engine_cursor_status(cursor);
     if (st != STATUS_OK) { FATAL("the catalogue cannot be read: %s", status_text(st)); }
     engine_cursor_destroy(cursor);
-    struct codec_writer w = machine_writer(self);
+    struct codec_writer w = codec_rewrite(&self->payload);
     catalog__removals_encode(&w, &catalog->removals);
     machine_put(self, &w, KEY_SHARD, 0);
 }
@@ -157,28 +150,28 @@ static void machine_put_objects(struct catalog_machine *self) {
     const struct catalog *catalog = self->state;
     if (catalog->removals.version > self->version_stored) { machine_put_removals(self); }
     if (catalog->access.version > self->version_stored) {
-        struct codec_writer w = machine_writer(self);
+        struct codec_writer w = codec_rewrite(&self->payload);
         catalog__access_encode(&w, &catalog->access);
         machine_put(self, &w, KEY_KEYSPACE, 0);
     }
     for (uint32_t i = 0; i < catalog->node_count; i++) {
         const struct catalog_node *node = &catalog->nodes[i];
         if (node->version <= self->version_stored) { continue; }
-        struct codec_writer w = machine_writer(self);
+        struct codec_writer w = codec_rewrite(&self->payload);
         catalog__node_encode(&w, node);
         machine_put(self, &w, KEY_NODE, node->id.v);
     }
     for (uint32_t i = 0; i < catalog->keyspace_count; i++) {
         const struct catalog_keyspace *keyspace = &catalog->keyspaces[i];
         if (keyspace->version <= self->version_stored) { continue; }
-        struct codec_writer w = machine_writer(self);
+        struct codec_writer w = codec_rewrite(&self->payload);
         catalog__keyspace_encode(&w, keyspace);
         machine_put(self, &w, KEY_KEYSPACE, keyspace->id);
     }
     for (uint32_t i = 0; i < catalog->shard_count; i++) {
         const struct shard_descriptor *shard = &catalog->shards[i];
         if (shard->map_version <= self->version_stored) { continue; }
-        struct codec_writer w = machine_writer(self);
+        struct codec_writer w = codec_rewrite(&self->payload);
         shard_descriptor_encode(&w, shard);
         machine_put(self, &w, KEY_SHARD, shard->id.v);
     }
@@ -186,7 +179,7 @@ static void machine_put_objects(struct catalog_machine *self) {
 
 static void machine_put_meta(struct catalog_machine *self) {
     const struct catalog *catalog = self->state;
-    struct codec_writer w = machine_writer(self);
+    struct codec_writer w = codec_rewrite(&self->payload);
     codec_put_u64(&w, self->applied);
     codec_put_u64(&w, catalog->version);
     codec_put_u32(&w, catalog->next_node);

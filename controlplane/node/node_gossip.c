@@ -41,8 +41,7 @@ static void send_catalog(struct node_core *self, struct node_id to, bool with_de
             return;
         }
     }
-    buf_reset(&self->scratch);
-    codec_writer_init(&w, &self->scratch);
+    w = codec_rewrite(&self->scratch);
     const bool serves = serves_by_catalog(self);
     if (serves) { self->told_version = catalog_version(self->catalog); }
     codec_put_varint(&w, self->told_version);

@@ -80,9 +80,7 @@ static void send_report(struct node_core *self, struct node_watch *watch, uint64
                                           .config_epoch = members->config_epoch,
                                           .leader = self->config.self.id};
     report.replica_count = replica_members_describe(members, report.replicas);
-    buf_reset(&self->report_payload);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->report_payload);
+    struct codec_writer w = codec_rewrite(&self->report_payload);
     catalog_report_shard_encode(&w, &report);
     ASSERT(w.status == STATUS_OK);
     self->report_call = (struct router_call){

@@ -198,9 +198,7 @@ static void add_sizes(struct node_operations *self, struct operations_beat *out)
 }
 
 static void send_beat(struct node_core *core, const struct operations_beat *beat) {
-    struct codec_writer w;
-    buf_reset(&core->scratch);
-    codec_writer_init(&w, &core->scratch);
+    struct codec_writer w = codec_rewrite(&core->scratch);
     operations_beat_encode(&w, beat);
     ASSERT(w.status == STATUS_OK);
     for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
@@ -296,9 +294,7 @@ static void drive(struct node_operations *self, uint64_t now_ns) {
     const struct replica *replica = replica_table_find(self->core->table, SHARD_CATALOG);
     if (self->proposing || replica == NULL || !replica_is_ready(replica)) { return; }
     operations_drive(self->operations, &self->orders);
-    struct codec_writer w;
-    buf_reset(&self->payload);
-    codec_writer_init(&w, &self->payload);
+    struct codec_writer w = codec_rewrite(&self->payload);
     if (self->orders.states.count > 0) {
         self->orders.states.since = hlc_from_wall(node_core_wall_us(self->core));
         catalog_set_state_encode(&w, &self->orders.states);

@@ -251,9 +251,7 @@ static void end(struct node_recover_call *self, enum status st, const char *text
 }
 
 static struct codec_writer begin_message(struct node_core *self, bool answer, uint64_t id) {
-    struct codec_writer w;
-    buf_reset(&self->scratch);
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, answer);
     codec_put_varint(&w, id);
     return w;

@@ -26,9 +26,7 @@ void node_core__register_on_time(struct node_core *self, uint64_t now_ns) {
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {
         command.node.certificate[0] = '\0';
     }
-    buf_reset(&self->register_payload);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->register_payload);
+    struct codec_writer w = codec_rewrite(&self->register_payload);
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     self->register_call = (struct router_call){

@@ -78,9 +78,7 @@ static void on_id(struct router_call *call, const struct router_result *result) 
             decided ? told.detail : SLICE_LITERAL("no id: the catalogue has no majority"));
         return;
     }
-    struct codec_writer w;
-    buf_reset(&self->payload);
-    codec_writer_init(&w, &self->payload);
+    struct codec_writer w = codec_rewrite(&self->payload);
     command_split_encode(
         &w, &(struct command_split){{told.id},
                                     .key = self->halve_epoch == 0 ? self->key : SLICE_EMPTY});
@@ -243,9 +241,7 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
                                 .first_leader = right->leader};
     if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
-    struct codec_writer w;
-    buf_reset(&self->payload);
-    codec_writer_init(&w, &self->payload);
+    struct codec_writer w = codec_rewrite(&self->payload);
     catalog_report_split_encode(&w, &split, right->epoch);
     self->report =
         (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->payload),

@@ -149,9 +149,7 @@ static void decode_members(struct codec_reader *r, struct node_id from,
 // and of a leader, whose role is among these, the members.
 static void send_status(struct node_core *self, struct node_id to, bool reply, uint64_t id,
                         struct shard_id shard) {
-    buf_reset(&self->scratch);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, reply);
     codec_put_varint(&w, id);
     codec_put_varint(&w, shard.v);

@@ -69,9 +69,7 @@ uint32_t node_core_cluster_version(const struct node_core *self) {
 // Message: u8 is_reply, u32 version. Asked: what the node is to prepare for, 0 = nothing. Answered:
 // what it speaks, and u32 what it has prepared for.
 static void send_version(struct node_core *self, struct node_id to, bool reply, uint32_t version) {
-    buf_reset(&self->scratch);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, reply);
     codec_put_u32(&w, version);
     if (reply) { codec_put_u32(&w, self->versions_kept.needed); }
@@ -173,9 +171,7 @@ static void raise_version(struct node_core *self, uint64_t now_ns) {
     for (uint32_t i = 0; i < call->node_count; i++) {
         command.nodes[command.node_count++] = call->nodes[i].id;
     }
-    struct codec_writer w;
-    buf_reset(&self->upgrade_payload);
-    codec_writer_init(&w, &self->upgrade_payload);
+    struct codec_writer w = codec_rewrite(&self->upgrade_payload);
     catalog_raise_version_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     call->step = NODE_UPGRADE_RAISE;

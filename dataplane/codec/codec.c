@@ -17,6 +17,11 @@ void codec_writer_init(struct codec_writer *self, struct buf *buf) {
     *self = (struct codec_writer){.buf = buf, .status = STATUS_OK};
 }
 
+struct codec_writer codec_rewrite(struct buf *buf) {
+    buf_reset(buf);
+    return (struct codec_writer){.buf = buf, .status = STATUS_OK};
+}
+
 void codec_put_raw(struct codec_writer *self, struct slice s) {
     if (self->status == STATUS_OK) { self->status = buf_append(self->buf, s); }
 }

@@ -48,6 +48,8 @@ struct codec_writer {
 };
 
 void codec_writer_init(struct codec_writer *self, struct buf *buf);
+// Empties the buffer and returns a writer for it.
+struct codec_writer codec_rewrite(struct buf *buf);
 void codec_put_u8(struct codec_writer *self, uint8_t v);
 void codec_put_u32(struct codec_writer *self, uint32_t v);
 void codec_put_u64(struct codec_writer *self, uint64_t v);

@@ -99,9 +99,7 @@ static void tell(struct replica_table *table, uint64_t now_ns) {
         return;
     }
     self->tell_ns = now_ns + TELL_NS;
-    struct codec_writer w;
-    buf_reset(&table->scratch);
-    codec_writer_init(&w, &table->scratch);
+    struct codec_writer w = codec_rewrite(&table->scratch);
     codec_put_varint(&w, self->own);
     ASSERT(w.status == STATUS_OK);
     for (uint32_t i = 0; i < table->peer_count; i++) {

@@ -73,9 +73,7 @@ void replica__digest_free(struct replica *self) {
 
 static void post(struct replica *self, struct node_id to, const struct digest_message *message) {
     struct replica_table *table = self->table;
-    struct codec_writer w;
-    buf_reset(&table->scratch);
-    codec_writer_init(&w, &table->scratch);
+    struct codec_writer w = codec_rewrite(&table->scratch);
     codec_put_u8(&w, message->kind);
     codec_put_varint(&w, message->shard.v);
     codec_put_varint(&w, message->from_incarnation);

@@ -85,8 +85,7 @@ void replica__leads_changed(struct replica *self, uint64_t term) {
 }
 
 static void begin(struct replica_table *table, struct codec_writer *w, enum leads_kind kind) {
-    buf_reset(&table->scratch);
-    codec_writer_init(w, &table->scratch);
+    *w = codec_rewrite(&table->scratch);
     codec_put_u8(w, (uint8_t)kind);
     codec_put_varint(w, support_next_sequence(table->config.support));
 }

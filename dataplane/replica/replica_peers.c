@@ -10,8 +10,7 @@
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 static void writer_start(struct replica_table *table, struct codec_writer *w) {
-    buf_reset(&table->scratch);
-    codec_writer_init(w, &table->scratch);
+    *w = codec_rewrite(&table->scratch);
 }
 
 static void send_scratch(struct replica_table *table, struct node_id to,

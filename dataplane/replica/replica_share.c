@@ -64,9 +64,7 @@ void replica__put_frontier(struct codec_writer *w, const struct replica *replica
 }
 
 static void send_frontiers(struct replica_table *table, struct node_id peer) {
-    buf_reset(&table->scratch);
-    struct codec_writer w;
-    codec_writer_init(&w, &table->scratch);
+    struct codec_writer w = codec_rewrite(&table->scratch);
     for (uint32_t i = 0; i < table->active_count; i++) {
         if (replica__has_member(table->active[i], peer)) {
             replica__put_frontier(&w, table->active[i]);

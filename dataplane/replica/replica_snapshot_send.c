@@ -317,10 +317,8 @@ static struct replica_outgoing *free_place(struct replica_table *table) {
 static void fill_header(struct replica_outgoing *out) {
     const struct replica *self = out->replica;
     struct replica_table *table = self->table;
-    struct codec_writer w;
     uint64_t config_index = 0;
-    buf_reset(&table->chunk);
-    codec_writer_init(&w, &table->chunk);
+    struct codec_writer w = codec_rewrite(&table->chunk);
     raft_membership_encode(&w, raft_members_committed(self->raft, &config_index));
     ASSERT(w.status == STATUS_OK);
     ASSERT(config_index <= self->applied);

@@ -91,9 +91,7 @@ static bool brings_chunk(enum replica_snapshot_kind kind) {
 }
 
 void replica__snapshot_encode(struct buf *out, const struct replica_snapshot_message *self) {
-    struct codec_writer w;
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    struct codec_writer w = codec_rewrite(out);
     codec_put_u8(&w, SNAPSHOT_VERSION);
     codec_put_u8(&w, (uint8_t)self->kind);
     codec_put_varint(&w, self->shard.v);
@@ -146,9 +144,7 @@ enum status replica__snapshot_decode(struct slice body, struct replica_snapshot_
 }
 
 void replica__snapshot_reply_encode(struct buf *out, const struct replica_snapshot_reply *self) {
-    struct codec_writer w;
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    struct codec_writer w = codec_rewrite(out);
     codec_put_u8(&w, SNAPSHOT_VERSION);
     codec_put_u8(&w, (uint8_t)self->answer);
     codec_put_varint(&w, self->shard.v);
@@ -180,9 +176,7 @@ enum status replica__snapshot_reply_decode(struct slice body, struct replica_sna
 }
 
 void replica__base_encode(struct buf *out, const struct replica_snapshot_header *header) {
-    struct codec_writer w;
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    struct codec_writer w = codec_rewrite(out);
     codec_put_u8(&w, BASE_VERSION);
     put_header(&w, header);
     ASSERT(w.status == STATUS_OK);

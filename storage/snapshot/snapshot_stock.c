@@ -12,9 +12,7 @@ enum { STRAY_MAX = 256 };  // records removed one by one before a range takes th
 
 static struct slice staged_key(const struct snapshot__stock *self, enum snapshot__change change,
                                uint32_t span, struct slice key, struct buf *out) {
-    struct codec_writer w;
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    struct codec_writer w = codec_rewrite(out);
     codec_put_raw(&w, slice_make(self->stage->prefix, sizeof(self->stage->prefix)));
     codec_put_u8(&w, (uint8_t)change);
     codec_put_u8(&w, (uint8_t)span);

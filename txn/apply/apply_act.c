@@ -47,9 +47,7 @@ static bool is_locked(const struct acting *self, const struct command_act *act) 
 
 static void bury(struct acting *self, const struct command_act *act) {
     const struct command_effect dead = dead_of(act->effect);
-    struct codec_writer w;
-    buf_reset(&self->burial);
-    codec_writer_init(&w, &self->burial);
+    struct codec_writer w = codec_rewrite(&self->burial);
     codec_put_u64(&w, self->position.commit.v);
     codec_put_slice(&w, act->reason);
     if (w.status != STATUS_OK) { FATAL("no memory for a dead letter"); }
@@ -103,11 +101,9 @@ void apply__acts(struct apply *self, const struct apply_shard *shard, const stru
     if (apply__has_journal(shard) || reads_store(entry->payload)) { apply__write(self); }
     struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
     struct codec_reader r = command_acts_open(entry->payload);
-    struct codec_writer w;
     buf_init(&acting.record, COMMAND_OUTBOX_PAGE_SIZE);
     buf_init(&acting.burial, COMMAND_OUTBOX_PAGE_SIZE);
-    buf_reset(&self->result);
-    codec_writer_init(&w, &self->result);
+    struct codec_writer w = codec_rewrite(&self->result);
     for (struct command_act act; command_acts_next(&r, &act); acting.position.ordinal++) {
         codec_put_u8(&w, (uint8_t)act_on(&acting, &act));
     }

@@ -330,9 +330,7 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
 
 static void give_outcome(struct apply *self, const struct command_outcome *outcome,
                          struct apply_result *out) {
-    buf_reset(&self->result);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->result);
+    struct codec_writer w = codec_rewrite(&self->result);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);
     *out = (struct apply_result){.status = outcome->status, .payload = buf_slice(&self->result)};

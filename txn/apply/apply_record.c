@@ -141,9 +141,7 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
                        const struct apply_record *record) {
     ASSERT((record->state == COMMAND_TXN_PREPARED) == (record->prepare.size > 0));
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    buf_reset(&self->scratch);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, APPLY_LOCAL_FORMAT);
     codec_put_u8(&w, (uint8_t)record->state);
     codec_put_u64(&w, record->attempt.number);

@@ -301,9 +301,7 @@ void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id
                         const struct command_outcome *outcome) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     const uint64_t space = apply__shard(self, shard)->space;
-    buf_reset(&self->scratch);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, APPLY_LOCAL_FORMAT);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);

@@ -11,9 +11,7 @@
 enum { WALK_PAUSE_NS = 1000000, CROWDED_SIZE = 16 << 10, SHARES = 8, SHARES_WHEN_FULL = 1024 };
 
 void changes__send(struct changes *self, struct node_id to, const struct command_changes *page) {
-    struct codec_writer w;
-    buf_reset(&self->message);
-    codec_writer_init(&w, &self->message);
+    struct codec_writer w = codec_rewrite(&self->message);
     command_changes_encode(&w, page);
     if (w.status == STATUS_OK) {
         env_send(self->config.env, to, PEER_CHANGES, buf_slice(&self->message));
@@ -140,14 +138,12 @@ static enum status fill(struct changes_reader *reader, struct command_changes *p
     struct command_place to;
     const struct changes_list *list = places_for(reader, &to);
     if (list == NULL) { return STATUS_OK; }
-    struct codec_writer w;
     // A gateway behind a slow link asks again before its page has come.
     const bool crowded =
         request->page_size > CROWDED_SIZE && env_crowded(self->config.env, gateway_of(reader));
     const uint32_t page_size = crowded ? CROWDED_SIZE : request->page_size;
     uint32_t room = self->config.limits.slice;
-    buf_reset(&self->rows);
-    codec_writer_init(&w, &self->rows);
+    struct codec_writer w = codec_rewrite(&self->rows);
     for (uint32_t i = changes_list_behind(list, request->after); i < list->sorted; i++) {
         const struct command_place place = *list->items[i];
         if (slice_compare(place.key, request->start) < 0 ||

@@ -69,10 +69,8 @@ static struct dispatch_queue *next_offer(struct dispatch_topic *topic) {
 // Returns the rows for a taker. Without memory there are none, and its effects time out.
 static struct slice fill(struct dispatch_taker *taker) {
     struct buf *rows = &taker->topic->dispatch->rows;
-    struct codec_writer w;
     uint32_t room = taker->take.room;
-    buf_reset(rows);
-    codec_writer_init(&w, rows);
+    struct codec_writer w = codec_rewrite(rows);
     for (uint32_t i = 0; i < LOOKS_MAX && room > 0 && rows->size <= taker->take.room_size; i++) {
         struct dispatch_queue *queue = next_offer(taker->topic);
         if (queue == NULL) { break; }
@@ -99,10 +97,8 @@ static void await_next_take(struct dispatch_taker *taker) {
 
 static void answer(struct dispatch_taker *taker, struct slice rows, bool more) {
     struct dispatch *self = taker->topic->dispatch;
-    struct codec_writer w;
     await_next_take(taker);
-    buf_reset(&self->message);
-    codec_writer_init(&w, &self->message);
+    struct codec_writer w = codec_rewrite(&self->message);
     command_taken_encode(
         &w, &(struct command_taken){taker->take.subscription, taker->take.page, more, rows});
     if (w.status != STATUS_OK) { return; }

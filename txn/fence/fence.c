@@ -136,9 +136,7 @@ static void begin_round(struct fence_job *self, enum round round) {
     self->round = round;
     self->result.raised = false;
     if (round != ROUND_DECIDE) { self->result.open = false; }
-    struct codec_writer w;
-    buf_reset(&self->payload);
-    codec_writer_init(&w, &self->payload);
+    struct codec_writer w = codec_rewrite(&self->payload);
     encode_order(self, &w);
     ASSERT(w.status == STATUS_OK);
     const uint32_t count =

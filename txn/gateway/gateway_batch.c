@@ -244,9 +244,7 @@ static void batch_done(struct router_call *call, const struct router_result *res
 static void send_batch(struct gateway_batch *batch, uint64_t now_ns) {
     struct gateway *self = batch->gateway;
     close_batch(batch);
-    buf_reset(&batch->payload);
-    struct codec_writer w;
-    codec_writer_init(&w, &batch->payload);
+    struct codec_writer w = codec_rewrite(&batch->payload);
     command_resolve_begin(&w, batch->count);
     codec_put_raw(&w, buf_slice(&batch->items));
     batch->call = (struct router_call){

@@ -34,9 +34,7 @@ static void encode(const struct gateway_claim *self, enum command_claim_kind kin
         .holds_others = self->held > 0,
         .lease_ms = kind == COMMAND_CLAIM_RELEASE ? 0 : GATEWAY_CLAIM_LEASE_MS,
         .key = bytes_slice(key)};
-    struct codec_writer w;
-    buf_reset(out);
-    codec_writer_init(&w, out);
+    struct codec_writer w = codec_rewrite(out);
     command_claim_encode(&w, &request);
     ASSERT(w.status == STATUS_OK);
 }

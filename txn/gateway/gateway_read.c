@@ -418,9 +418,7 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
 static void ask_part(struct gateway_read_part *part) {
     struct gateway_read *read = part->read;
     const struct command_snapshot snapshot = part_snapshot(read, part);
-    struct codec_writer w;
-    buf_reset(&part->request);
-    codec_writer_init(&w, &part->request);
+    struct codec_writer w = codec_rewrite(&part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
     part->call.story = story_fork(read->call->story, &part->story);
     // Pages at a final snapshot go on at their key, in whichever shard.

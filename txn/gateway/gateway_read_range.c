@@ -5,9 +5,7 @@
 #include "txn/gateway/gateway_internal.h"
 
 static enum status set_piece(struct gateway_read_part *part, const struct command_scan *piece) {
-    struct codec_writer w;
-    buf_reset(&part->rows);
-    codec_writer_init(&w, &part->rows);
+    struct codec_writer w = codec_rewrite(&part->rows);
     command_scan_encode(&w, piece);
     return w.status;
 }

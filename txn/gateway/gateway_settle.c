@@ -67,9 +67,7 @@ static void tell(struct gateway *gateway, struct router_call *call,
                                              .has_outcome = true,
                                              .outcome = self->outcome};
     }
-    struct codec_writer w;
-    buf_reset(&gateway->told);
-    codec_writer_init(&w, &gateway->told);
+    struct codec_writer w = codec_rewrite(&gateway->told);
     command_txn_answer_encode(&w, &answer);
     ASSERT(w.status == STATUS_OK);
     const struct router_result result = {.certificate = self->certificate,

@@ -72,9 +72,7 @@ static void end_text(struct gateway_txn *txn, enum status st, bool certified, co
 static void end_outcome(struct gateway_txn *txn, const struct command_outcome *outcome) {
     struct gateway *self = txn->gateway;
     struct router_result result = {.status = outcome->status, .certificate = txn->home};
-    struct codec_writer w;
-    buf_reset(&self->told);
-    codec_writer_init(&w, &self->told);
+    struct codec_writer w = codec_rewrite(&self->told);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);  // a few bytes, and the buffer keeps its memory
     result.certificate.timestamp = outcome->timestamp;
@@ -95,9 +93,7 @@ static void end_conflict(struct gateway_txn *txn, const char *text) {
     struct command_txn_answer answer = txn->coordinator.why;
     answer.key = buf_slice(&txn->why_key);
     answer.has_outcome = false;
-    struct codec_writer w;
-    buf_reset(&self->told);
-    codec_writer_init(&w, &self->told);
+    struct codec_writer w = codec_rewrite(&self->told);
     command_txn_answer_encode(&w, &answer);
     const struct router_result result = {.status = STATUS_ABORTED_RETRY,
                                          .certificate = txn->home,

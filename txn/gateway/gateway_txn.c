@@ -216,9 +216,7 @@ static enum status take_anchors(struct gateway_txn *txn, const struct gateway_sp
 static enum status encode_prepare(struct gateway_txn *txn, const struct gateway_split *split,
                                   const struct slice *anchors, uint32_t i) {
     struct gateway *self = txn->gateway;
-    struct codec_writer w;
-    buf_reset(&self->scratch);
-    codec_writer_init(&w, &self->scratch);
+    struct codec_writer w = codec_rewrite(&self->scratch);
     gateway_split_encode(split, i, &w);
     if (w.status != STATUS_OK || self->scratch.size > SHARD_COMMIT_SIZE_MAX) {
         return STATUS_INVALID_ARGUMENT;

@@ -37,9 +37,7 @@ static void answer_stale(const struct participant_exec *exec,
         if (told[count] == NULL || !told[count]->split_off) { break; }
     }
     out->status = STATUS_STALE_SHARD_MAP;
-    buf_reset(&self->descriptors);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->descriptors);
+    struct codec_writer w = codec_rewrite(&self->descriptors);
     codec_put_varint(&w, 0);
     codec_put_varint(&w, count);
     for (uint32_t i = 0; i < count; i++) {

@@ -18,9 +18,7 @@ static void respond(struct participant *self, struct node_id to, uint64_t id,
     struct command_response response = *answer;
     response.id = id;
     response.hlc = hlc_peek(self->config.hlc, participant__wall(self));
-    buf_reset(&self->message);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->message);
+    struct codec_writer w = codec_rewrite(&self->message);
     command_response_encode(&w, &response);
     // Without memory nothing is sent: to the gateway the answer is lost.
     if (w.status != STATUS_OK) { return; }

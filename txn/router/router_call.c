@@ -416,9 +416,7 @@ static void send_request(struct router_slot *slot, struct command_request *reque
                          uint64_t now_ns) {
     struct router *self = slot->router;
     request->sequence = ++self->sequence;
-    buf_reset(&self->message);
-    struct codec_writer w;
-    codec_writer_init(&w, &self->message);
+    struct codec_writer w = codec_rewrite(&self->message);
     command_request_encode(&w, request);
     // Without memory it counts as sent and lost: the attempt times out.
     if (w.status == STATUS_OK) {

@@ -85,9 +85,7 @@ static void ask(struct router *self, const struct node_id *nodes, uint32_t count
             .budget_us = self->config.attempt_ns / 1000,
             .payload = slice_make(any, sizeof(any)),
         };
-        struct codec_writer w;
-        buf_reset(&self->message);
-        codec_writer_init(&w, &self->message);
+        struct codec_writer w = codec_rewrite(&self->message);
         command_request_encode(&w, &request);
         if (w.status != STATUS_OK) { return; }
         env_send(self->config.env, nodes[i], PEER_REQUEST, buf_slice(&self->message));

@@ -114,9 +114,7 @@ bool subscription_is_stalled(const struct subscription *self) {
 static void send_take(struct subscription *self, const struct source *source,
                       enum command_take_kind kind) {
     const uint32_t size = self->config.room_size / self->source_count;
-    struct codec_writer w;
-    buf_reset(&self->message);
-    codec_writer_init(&w, &self->message);
+    struct codec_writer w = codec_rewrite(&self->message);
     command_take_encode(&w, &(struct command_take){.subscription = self->id,
                                                    .page = source->page,
                                                    .keyspace = self->config.keyspace,

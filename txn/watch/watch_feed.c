@@ -114,10 +114,8 @@ static void choose(struct watch_feed *feed, const struct shard_descriptor *shard
 static void ask(struct watch_feed *feed, struct shard_id shard) {
     struct watch *watch = feed->watch;
     const uint32_t share = watch->table->size < NODE_SIZE ? WATCH_SIZE / watch->order.count : 0;
-    struct codec_writer w;
     feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
-    buf_reset(&watch->message);
-    codec_writer_init(&w, &watch->message);
+    struct codec_writer w = codec_rewrite(&watch->message);
     command_watch_encode(
         &w, &(struct command_watch){
                 .feed = feed->id,
