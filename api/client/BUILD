@@ -14,6 +14,7 @@ lightcone_cc_library(
     name = "client",
     srcs = [
         "blocking.c",
+        "call.h",
         "client.c",
         "client_internal.h",
         "credentials.c",

@@ -47,28 +47,17 @@ struct lc_attempt {
     grpc_call *call;
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
 };
 
 static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
                            grpc_completion_queue *cq) {
-    grpc_op ops[6];
-    memset(ops, 0, sizeof(ops));
-    ops[0].op = GRPC_OP_SEND_INITIAL_METADATA;
-    ops[1].op = GRPC_OP_SEND_MESSAGE;
-    ops[1].data.send_message.send_message = self->out;
-    ops[2].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    ops[3].op = GRPC_OP_RECV_INITIAL_METADATA;
-    ops[3].data.recv_initial_metadata.recv_initial_metadata = &self->initial_metadata;
-    ops[4].op = GRPC_OP_RECV_MESSAGE;
-    ops[4].data.recv_message.recv_message = &self->in;
-    ops[5].op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    ops[5].data.recv_status_on_client.trailing_metadata = &self->trailing_metadata;
-    ops[5].data.recv_status_on_client.status = &self->code;
-    ops[5].data.recv_status_on_client.status_details = &self->details;
+    const grpc_op ops[] = {LC_OP_OPEN,
+                           LC_OP_SEND(self->out),
+                           LC_OP_CLOSE,
+                           LC_OP_HEADERS(&self->ending),
+                           LC_OP_RECEIVE(&self->in),
+                           LC_OP_STATUS(&self->ending)};
     grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
     // The call's own deadline ends it: the receiving of its status always completes.
@@ -79,13 +68,13 @@ static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
 
 static enum status lc_attempt_result(struct lc_attempt *self, grpc_byte_buffer **out_response,
                                      struct err *err) {
-    if (self->code == GRPC_STATUS_OK && self->in != NULL) {
+    if (self->ending.code == GRPC_STATUS_OK && self->in != NULL) {
         *out_response = self->in;
         self->in = NULL;
         return STATUS_OK;
     }
     struct lc_error error;
-    lc__error_of_call(&self->trailing_metadata, self->code, &self->details, &error);
+    lc__error_of_call(&self->ending, &error);
     if (error.status == STATUS_OK) { error.status = STATUS_CORRUPT; }
     struct slice text = error.message;
     if (text.size == 0) { text = slice_from_string(status_text(error.status)); }
@@ -104,22 +93,17 @@ static void lc_cq_end(grpc_completion_queue *cq) {
 enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer **out_response,
                               struct err *err) {
     grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
-    struct lc_attempt attempt = {.out = lc__byte_buffer(call->request),
-                                 .details = grpc_empty_slice()};
-    grpc_metadata_array_init(&attempt.initial_metadata);
-    grpc_metadata_array_init(&attempt.trailing_metadata);
+    struct lc_attempt attempt = {.out = lc__byte_buffer(call->request)};
     attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
     lc_attempt_run(&attempt, call->node, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
     if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
-        !lc__was_told(&attempt.trailing_metadata)) {
+        !lc__was_told(&attempt.ending)) {
         err_wrap(err, "no answer, so the change may have been applied");
     }
     if (attempt.in != NULL) { grpc_byte_buffer_destroy(attempt.in); }
     grpc_byte_buffer_destroy(attempt.out);
-    grpc_metadata_array_destroy(&attempt.initial_metadata);
-    grpc_metadata_array_destroy(&attempt.trailing_metadata);
-    grpc_slice_unref(attempt.details);
+    lc__ending_clear(&attempt.ending);
     grpc_call_unref(attempt.call);
     lc_cq_end(cq);
     return st;

@@ -101,10 +101,7 @@ struct lc_stream {
     struct lc_tag written, read, initial, status_tag;
     grpc_byte_buffer *in;
     grpc_byte_buffer *out;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
 };
 
 // One unary call: a request's attempt, a look at the map, or a liveness probe.
@@ -117,10 +114,7 @@ struct lc_unary {
     grpc_call *call;
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
     struct lc_unary *next;
     struct lc_unary *previous;
 };
@@ -220,6 +214,8 @@ void lc__start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct l
 
 // --- client.c ---
 uint64_t lc__now_ns(void);
+// Waits; nothing beyond the deadline.
+void lc__pause(uint64_t ns);
 // As pthread_create, but the thread leaves the program's signals to the program's own threads.
 int lc__thread_start(pthread_t *out, void *(*run)(void *ctx), void *ctx);
 // Between these two a batch may be started; false: the client is closing. The mutex is held.
@@ -242,12 +238,6 @@ bool lc__nodes_refusal(const struct lc_client *self, struct err *err);
 // Gives the error of a failed connection its cause, if that is TLS; the text lies in `memory`.
 // Mutex held.
 void lc__explain(const struct lc_client *self, struct lc_error *error, struct err *memory);
-// How a call has ended.
-struct lc_ending {
-    const grpc_metadata_array *trailing;
-    grpc_status_code code;
-    const grpc_slice *details;
-};
 // Does lc__error_of_call, and lc__explain unless the node has spoken. Takes the mutex.
 void lc__error_explained(struct lc_client *self, const struct lc_ending *ending,
                          struct lc_error *out, struct err *memory);

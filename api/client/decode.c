@@ -262,25 +262,24 @@ enum status lc__status_of_code(grpc_status_code code) {
     return at < sizeof(statuses) / sizeof(statuses[0]) ? statuses[at] : STATUS_UNAVAILABLE;
 }
 
-void lc__error_of_call(const grpc_metadata_array *trailing, grpc_status_code code,
-                       const grpc_slice *details, struct lc_error *out) {
-    for (size_t i = 0; i < trailing->count; i++) {
-        const grpc_metadata *metadata = &trailing->metadata[i];
+static bool lc_find_detail(const struct lc_ending *ending, struct lc_error *out) {
+    for (size_t i = 0; i < ending->trailing.count; i++) {
+        const grpc_metadata *metadata = &ending->trailing.metadata[i];
         if (slice_equal(lc__slice(&metadata->key), SLICE_LITERAL(LC_DETAIL_KEY)) &&
             lc__decode_error(lc__slice(&metadata->value), out) == STATUS_OK) {
-            return;
+            return true;
         }
     }
-    *out = (struct lc_error){.status = lc__status_of_code(code), .message = lc__slice(details)};
+    return false;
 }
 
-bool lc__was_told(const grpc_metadata_array *trailing) {
-    bool told = false;
-    for (size_t i = 0; i < trailing->count; i++) {
-        struct lc_error ignored;
-        const grpc_metadata *metadata = &trailing->metadata[i];
-        told = told || (slice_equal(lc__slice(&metadata->key), SLICE_LITERAL(LC_DETAIL_KEY)) &&
-                        lc__decode_error(lc__slice(&metadata->value), &ignored) == STATUS_OK);
-    }
-    return told;
+void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
+    if (lc_find_detail(ending, out)) { return; }
+    *out = (struct lc_error){.status = lc__status_of_code(ending->code),
+                             .message = lc__slice(&ending->details)};
+}
+
+bool lc__was_told(const struct lc_ending *ending) {
+    struct lc_error ignored;
+    return lc_find_detail(ending, &ignored);
 }

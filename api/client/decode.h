@@ -6,6 +6,7 @@
 // See:        api/proto/lightcone.proto
 #pragma once
 
+#include "api/client/call.h"
 #include "api/client/lightcone.h"
 
 #include <grpc/grpc.h>
@@ -41,10 +42,9 @@ NODISCARD enum status lc__decode_error(struct slice detail, struct lc_error *out
 // From a gRPC status without a detail.
 enum status lc__status_of_code(grpc_status_code code);
 // The detail in trailing metadata, or the code and its text.
-void lc__error_of_call(const grpc_metadata_array *trailing, grpc_status_code code,
-                       const grpc_slice *details, struct lc_error *out);
+void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out);
 // Whether the node itself said why: without a detail the status is the transport's.
-bool lc__was_told(const grpc_metadata_array *trailing);
+bool lc__was_told(const struct lc_ending *ending);
 NODISCARD enum status lc__decode_header(struct slice message, struct lc_certificate *out,
                                         uint64_t *out_hlc, uint32_t *out_served_by);
 NODISCARD enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out);

@@ -50,7 +50,7 @@ static void await_sent(struct lc_follow *self) {
 
 static grpc_op message_op(struct lc_follow *self, struct slice message) {
     self->out = lc__byte_buffer(message);
-    return (grpc_op){.op = GRPC_OP_SEND_MESSAGE, .data.send_message = {self->out}};
+    return LC_OP_SEND(self->out);
 }
 
 // Returns whether a message has come, or the end of them.
@@ -59,8 +59,7 @@ static bool receive(struct lc_follow *self, uint64_t until_ns) {
         grpc_byte_buffer_destroy(self->in);
         self->in = NULL;
         self->silent_ns = lc__now_ns() + patience_ns(self);
-        start(self, LC_FOLLOW_RECEIVED,
-              &(grpc_op){.op = GRPC_OP_RECV_MESSAGE, .data.recv_message = {&self->in}}, 1);
+        start(self, LC_FOLLOW_RECEIVED, &LC_OP_RECEIVE(&self->in), 1);
     }
     return await(self, LC_FOLLOW_RECEIVED, until_ns < self->silent_ns ? until_ns : self->silent_ns);
 }
@@ -91,25 +90,17 @@ static struct lc_node *next_node(struct lc_follow *self) {
 static void dial(struct lc_follow *self) {
     struct lc_node *node = next_node(self);
     (void)pthread_mutex_lock(&self->mu);
-    self->details = grpc_empty_slice();
-    grpc_metadata_array_init(&self->initial_metadata);
-    grpc_metadata_array_init(&self->trailing_metadata);
     self->node = node;
     self->dialled_ns = lc__now_ns();
     self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
     const bool joined = buf_append(&self->unsent, buf_slice(&self->request)) == STATUS_OK;
-    const grpc_op sends[] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
+    const grpc_op sends[] = {LC_OP_OPEN,
                              message_op(self, buf_slice(joined ? &self->unsent : &self->request)),
-                             {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}};
-    const grpc_op initial = {.op = GRPC_OP_RECV_INITIAL_METADATA,
-                             .data.recv_initial_metadata = {&self->initial_metadata}};
-    const grpc_op ended = {.op = GRPC_OP_RECV_STATUS_ON_CLIENT,
-                           .data.recv_status_on_client = {&self->trailing_metadata, &self->code,
-                                                          &self->details, NULL}};
+                             LC_OP_CLOSE};
     buf_reset(&self->unsent);
     start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
-    start(self, LC_FOLLOW_INITIAL, &initial, 1);
-    start(self, LC_FOLLOW_ENDED, &ended, 1);
+    start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
+    start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -127,17 +118,13 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     }
     struct lc_error error;
     struct err cause = {0};
-    lc__error_explained(self->client,
-                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
-                        &error, &cause);
+    lc__error_explained(self->client, &self->ending, &error, &cause);
     enum status st = error.status;
     if (lc__may_retry(st) || st == STATUS_CANCELLED || st == STATUS_DEADLINE_EXCEEDED) {
         st = STATUS_UNAVAILABLE;
     }
     (void)err_set(err, st, "%.*s", (int)error.message.size, error.message.data);
-    grpc_metadata_array_destroy(&self->initial_metadata);
-    grpc_metadata_array_destroy(&self->trailing_metadata);
-    grpc_slice_unref(self->details);
+    lc__ending_clear(&self->ending);
     grpc_call_unref(self->call);
     self->call = NULL;
     (void)pthread_mutex_unlock(&self->mu);
@@ -217,7 +204,7 @@ bool lc__follow_deinit(struct lc_follow *self) {
     if (self->call != NULL && self->talks) {
         const uint64_t until_ns = lc__now_ns() + patience_ns(self);
         await_sent(self);
-        start(self, LC_FOLLOW_SENT, &(grpc_op){.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}, 1);
+        start(self, LC_FOLLOW_SENT, &LC_OP_CLOSE, 1);
         while (receive(self, until_ns) && self->in != NULL) {}
     }
     const bool ended_well =

@@ -32,10 +32,7 @@ struct lc_follow {
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
     grpc_slice message;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
     uint32_t place;       // of the next node to try, among the client's
     uint64_t silent_ns;   // the node counts as failed from then on
     uint64_t retry_ns;    // no call begins earlier

@@ -79,8 +79,8 @@ void lc__explain(const struct lc_client *self, struct lc_error *error, struct er
 
 void lc__error_explained(struct lc_client *self, const struct lc_ending *ending,
                          struct lc_error *out, struct err *memory) {
-    lc__error_of_call(ending->trailing, ending->code, ending->details, out);
-    if (out->status != STATUS_UNAVAILABLE || lc__was_told(ending->trailing)) { return; }
+    lc__error_of_call(ending, out);
+    if (out->status != STATUS_UNAVAILABLE || lc__was_told(ending)) { return; }
     (void)pthread_mutex_lock(&self->mu);
     lc__explain(self, out, memory);
     (void)pthread_mutex_unlock(&self->mu);

@@ -40,10 +40,7 @@ struct lc_scan {
     char tags[LC_SCAN_TAG_COUNT];
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
 
     // The page.
     bool has_page;
@@ -92,20 +89,9 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
 }
 
 static void lc_scan_start(struct lc_scan *self) {
-    grpc_op ops[4];
-    memset(ops, 0, sizeof(ops));
-    ops[0].op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    ops[0].data.recv_status_on_client.trailing_metadata = &self->trailing_metadata;
-    ops[0].data.recv_status_on_client.status = &self->code;
-    ops[0].data.recv_status_on_client.status_details = &self->details;
-    lc_scan_batch(self, ops, 1, LC_SCAN_ENDED);
-    memset(ops, 0, sizeof(ops));
-    ops[0].op = GRPC_OP_SEND_INITIAL_METADATA;
-    ops[1].op = GRPC_OP_SEND_MESSAGE;
-    ops[1].data.send_message.send_message = self->out;
-    ops[2].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    ops[3].op = GRPC_OP_RECV_INITIAL_METADATA;
-    ops[3].data.recv_initial_metadata.recv_initial_metadata = &self->initial_metadata;
+    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(self->out), LC_OP_CLOSE,
+                           LC_OP_HEADERS(&self->ending)};
+    lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
     lc_scan_batch(self, ops, 4, LC_SCAN_SENT);
 }
 
@@ -131,9 +117,6 @@ static void lc_scan_connect(struct lc_scan *self) {
     lc_scan_encode(self, hlc, ignores_fence, &request);
     self->out = lc__byte_buffer(buf_slice(&request));
     buf_deinit(&request);
-    self->details = grpc_empty_slice();
-    grpc_metadata_array_init(&self->initial_metadata);
-    grpc_metadata_array_init(&self->trailing_metadata);
     lc__link_prepare(self->node->link, self->deadline_ns);
     self->call =
         lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
@@ -152,9 +135,7 @@ static void lc_scan_settle(struct lc_scan *self) {
 }
 
 static void lc_scan_release(struct lc_scan *self) {
-    grpc_metadata_array_destroy(&self->initial_metadata);
-    grpc_metadata_array_destroy(&self->trailing_metadata);
-    grpc_slice_unref(self->details);
+    lc__ending_clear(&self->ending);
     grpc_byte_buffer_destroy(self->out);
     grpc_call_unref(self->call);
     self->call = NULL;
@@ -194,19 +175,15 @@ static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) 
     return err_set(err, STATUS_NOT_SUPPORTED, "the node's release cannot scan at one snapshot");
 }
 
-// The next page of the stream: true, or false at its end (self->code says which).
+// The next page of the stream: true, or false at its end (self->ending.code says which).
 static bool lc_scan_read(struct lc_scan *self) {
-    grpc_op op;
-    memset(&op, 0, sizeof(op));
     self->in = NULL;
-    op.op = GRPC_OP_RECV_MESSAGE;
-    op.data.recv_message.recv_message = &self->in;
     if (self->page_deadline_ns == 0) {
         self->page_deadline_ns = self->page_timeout_ms == 0
                                      ? UINT64_MAX
                                      : lc__now_ns() + self->page_timeout_ms * UINT64_C(1000000);
     }
-    lc_scan_batch(self, &op, 1, LC_SCAN_READ);
+    lc_scan_batch(self, &LC_OP_RECEIVE(&self->in), 1, LC_SCAN_READ);
     lc_scan_wait(self, LC_SCAN_READ);
     if (self->in == NULL) { return false; }
     self->page = lc__flat(self->in);
@@ -245,20 +222,12 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
     return false;
 }
 
-static void lc_scan_pause(uint64_t ns) {
-    struct timespec time = {.tv_sec = (time_t)(ns / UINT64_C(1000000000)),
-                            .tv_nsec = (long)(ns % UINT64_C(1000000000))};
-    (void)nanosleep(&time, NULL);
-}
-
 // The stream ended. OK: the scan is over, or was taken up again.
 static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     struct lc_error error;
     lc_scan_settle(self);
     struct err cause = {0};
-    lc__error_explained(self->client,
-                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
-                        &error, &cause);
+    lc__error_explained(self->client, &self->ending, &error, &cause);
     enum status st = error.status;
     if (st == STATUS_OK) {
         self->finished = true;
@@ -280,7 +249,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     (void)pthread_mutex_lock(&self->client->mu);
     self->client->map_wanted = true;
     (void)pthread_mutex_unlock(&self->client->mu);
-    lc_scan_pause(pause_ns);
+    lc__pause(pause_ns);
     lc_scan_connect(self);
     return STATUS_OK;
 }

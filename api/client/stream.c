@@ -106,35 +106,17 @@ void lc__on_connect(struct lc_node *node) {
 // --- Writing ---
 
 static void lc_start_read(struct lc_stream *stream) {
-    grpc_op op;
-    memset(&op, 0, sizeof(op));
-    op.op = GRPC_OP_RECV_MESSAGE;
-    op.data.recv_message.recv_message = &stream->in;
-    lc__start_batch(stream->call, &op, 1, &stream->read);
+    lc__start_batch(stream->call, &LC_OP_RECEIVE(&stream->in), 1, &stream->read);
 }
 
 static void lc_start_write(struct lc_stream *stream, bool first) {
-    grpc_op ops[2];
-    size_t count = 0;
-    memset(ops, 0, sizeof(ops));
-    if (first) { ops[count++].op = GRPC_OP_SEND_INITIAL_METADATA; }
-    ops[count].op = GRPC_OP_SEND_MESSAGE;
-    ops[count++].data.send_message.send_message = stream->out;
-    lc__start_batch(stream->call, ops, count, &stream->written);
+    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(stream->out)};
+    lc__start_batch(stream->call, first ? ops : &ops[1], first ? 2 : 1, &stream->written);
 }
 
 static void lc_start_receiving(struct lc_stream *stream) {
-    grpc_op op;
-    memset(&op, 0, sizeof(op));
-    op.op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    op.data.recv_status_on_client.trailing_metadata = &stream->trailing_metadata;
-    op.data.recv_status_on_client.status = &stream->code;
-    op.data.recv_status_on_client.status_details = &stream->details;
-    lc__start_batch(stream->call, &op, 1, &stream->status_tag);
-    memset(&op, 0, sizeof(op));
-    op.op = GRPC_OP_RECV_INITIAL_METADATA;
-    op.data.recv_initial_metadata.recv_initial_metadata = &stream->initial_metadata;
-    lc__start_batch(stream->call, &op, 1, &stream->initial);
+    lc__start_batch(stream->call, &LC_OP_STATUS(&stream->ending), 1, &stream->status_tag);
+    lc__start_batch(stream->call, &LC_OP_HEADERS(&stream->ending), 1, &stream->initial);
     lc_start_read(stream);
 }
 
@@ -146,9 +128,6 @@ static struct lc_stream *lc_stream_make(struct lc_node *node) {
     stream->read = (struct lc_tag){.event = LC_EVENT_STREAM_READ, .owner = stream};
     stream->initial = (struct lc_tag){.event = LC_EVENT_STREAM_INITIAL, .owner = stream};
     stream->status_tag = (struct lc_tag){.event = LC_EVENT_STREAM_ENDED, .owner = stream};
-    stream->details = grpc_empty_slice();
-    grpc_metadata_array_init(&stream->initial_metadata);
-    grpc_metadata_array_init(&stream->trailing_metadata);
     stream->call = lc__link_route(node->link, LC_ROUTE_BATCH, node->client->cq, UINT64_MAX);
     return stream;
 }
@@ -325,9 +304,7 @@ static void lc_replies(struct lc_client *self, struct slice message) {
 static void lc_stream_unhold(struct lc_stream *stream) {
     ASSERT(stream->ops > 0);
     if (--stream->ops > 0) { return; }
-    grpc_metadata_array_destroy(&stream->initial_metadata);
-    grpc_metadata_array_destroy(&stream->trailing_metadata);
-    grpc_slice_unref(stream->details);
+    lc__ending_clear(&stream->ending);
     if (stream->in != NULL) { grpc_byte_buffer_destroy(stream->in); }
     if (stream->out != NULL) { grpc_byte_buffer_destroy(stream->out); }
     grpc_call_unref(stream->call);
@@ -358,11 +335,10 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
 static void lc_stream_over(struct lc_stream *stream) {
     struct lc_node *node = stream->node;
     struct lc_error error;
-    lc__error_of_call(&stream->trailing_metadata, stream->code, &stream->details, &error);
+    lc__error_of_call(&stream->ending, &error);
     // A node that refuses the caller has answered all that it has begun. Other ends of the stream
     // say nothing about a request, which is tried elsewhere.
-    const bool unread =
-        stream->refused && !stream->lossy && lc__was_told(&stream->trailing_metadata);
+    const bool unread = stream->refused && !stream->lossy && lc__was_told(&stream->ending);
     if (!stream->refused) {
         error = (struct lc_error){.status = status_is_retryable(error.status) ? error.status
                                                                               : STATUS_UNAVAILABLE,
@@ -378,7 +354,7 @@ static void lc_stream_over(struct lc_stream *stream) {
 // After a refusal the stream is over only when its last reply has been read. Mutex held.
 static void lc_on_ended(struct lc_stream *stream) {
     struct lc_error error;
-    lc__error_of_call(&stream->trailing_metadata, stream->code, &stream->details, &error);
+    lc__error_of_call(&stream->ending, &error);
     stream->ended = true;
     stream->refused = lc__is_refusal(error.status);
     if (!stream->refused) { lc_stream_over(stream); }

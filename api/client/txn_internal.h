@@ -76,10 +76,7 @@ struct lc_txn {
     uint32_t owed;
     struct buf message;  // being encoded
     grpc_byte_buffer *in;
-    grpc_metadata_array initial_metadata;
-    grpc_metadata_array trailing_metadata;
-    grpc_status_code code;
-    grpc_slice details;
+    struct lc_ending ending;
     // The latest answer.
     bool has_answer;
     grpc_slice answer;
@@ -110,5 +107,3 @@ NODISCARD enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bo
 // --- txn_outcome.c ---
 // What became of a commit that was sent and not answered, until the deadline.
 void lc__txn_find_out(struct lc_txn *self, struct lc_result *out, struct lc_reply *memory);
-// Waits; nothing beyond the deadline.
-void lc__pause(uint64_t ns);

@@ -53,31 +53,17 @@ static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
 
 // Sends the encoded message; waits until the transport has taken it.
 static bool lc_txn_transmit(struct lc_txn *self, bool first) {
-    grpc_op ops[2];
-    size_t count = 0;
-    memset(ops, 0, sizeof(ops));
     grpc_byte_buffer *out = lc__byte_buffer(buf_slice(&self->message));
-    if (first) { ops[count++].op = GRPC_OP_SEND_INITIAL_METADATA; }
-    ops[count].op = GRPC_OP_SEND_MESSAGE;
-    ops[count++].data.send_message.send_message = out;
-    lc_txn_batch(self, ops, count, LC_TXN_TAG_SENT);
+    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(out)};
+    lc_txn_batch(self, first ? ops : &ops[1], first ? 2 : 1, LC_TXN_TAG_SENT);
     bool sent = lc_txn_wait(self, LC_TXN_TAG_SENT);
     grpc_byte_buffer_destroy(out);
     return sent;
 }
 
 static void lc_txn_listen(struct lc_txn *self) {
-    grpc_op op;
-    memset(&op, 0, sizeof(op));
-    op.op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    op.data.recv_status_on_client.trailing_metadata = &self->trailing_metadata;
-    op.data.recv_status_on_client.status = &self->code;
-    op.data.recv_status_on_client.status_details = &self->details;
-    lc_txn_batch(self, &op, 1, LC_TXN_TAG_ENDED);
-    memset(&op, 0, sizeof(op));
-    op.op = GRPC_OP_RECV_INITIAL_METADATA;
-    op.data.recv_initial_metadata.recv_initial_metadata = &self->initial_metadata;
-    lc_txn_batch(self, &op, 1, LC_TXN_TAG_INITIAL);
+    lc_txn_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_TXN_TAG_ENDED);
+    lc_txn_batch(self, &LC_OP_HEADERS(&self->ending), 1, LC_TXN_TAG_INITIAL);
 }
 
 static void lc_txn_drop_answer(struct lc_txn *self) {
@@ -92,9 +78,7 @@ static void lc_txn_drain(struct lc_txn *self) {
 }
 
 static void lc_txn_release(struct lc_txn *self) {
-    grpc_metadata_array_destroy(&self->initial_metadata);
-    grpc_metadata_array_destroy(&self->trailing_metadata);
-    grpc_slice_unref(self->details);
+    lc__ending_clear(&self->ending);
     grpc_call_unref(self->call);
     self->call = NULL;
 }
@@ -123,10 +107,8 @@ static void lc_txn_broke(struct lc_txn *self) {
     (void)grpc_call_cancel(self->call, NULL);
     lc_txn_drain(self);
     struct err cause = {0};
-    lc__error_explained(client,
-                        &(struct lc_ending){&self->trailing_metadata, self->code, &self->details},
-                        &error, &cause);
-    bool told = lc__was_told(&self->trailing_metadata);
+    lc__error_explained(client, &self->ending, &error, &cause);
+    bool told = lc__was_told(&self->ending);
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     if (!told) {
         (void)pthread_mutex_lock(&client->mu);
@@ -145,13 +127,9 @@ static void lc_txn_broke(struct lc_txn *self) {
 // --- Answers ---
 
 static bool lc_txn_next(struct lc_txn *self) {
-    grpc_op op;
-    memset(&op, 0, sizeof(op));
     lc_txn_drop_answer(self);
     self->in = NULL;
-    op.op = GRPC_OP_RECV_MESSAGE;
-    op.data.recv_message.recv_message = &self->in;
-    lc_txn_batch(self, &op, 1, LC_TXN_TAG_RECEIVED);
+    lc_txn_batch(self, &LC_OP_RECEIVE(&self->in), 1, LC_TXN_TAG_RECEIVED);
     (void)lc_txn_wait(self, LC_TXN_TAG_RECEIVED);
     if (self->in == NULL) { return false; }
     self->answer = lc__flat(self->in);
@@ -261,9 +239,6 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
     do {
         self->node = lc_txn_route(self, key);
     } while (!lc__failover_connect(self->node, until_ns));
-    self->details = grpc_empty_slice();
-    grpc_metadata_array_init(&self->initial_metadata);
-    grpc_metadata_array_init(&self->trailing_metadata);
     self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, until_ns);
     lc_txn_listen(self);
     lc_txn_encode_begin(self);

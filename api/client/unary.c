@@ -7,8 +7,6 @@
 
 #include <grpc/slice.h>
 
-#include <string.h>
-
 static const uint64_t LC_MAP_TIMEOUT_NS = UINT64_C(2000000000);
 static const uint64_t LC_HEALTH_TIMEOUT_NS = UINT64_C(30000000000);
 
@@ -19,9 +17,6 @@ static struct lc_unary *lc_unary_make(struct lc_node *node, enum lc_route route,
     unary->client = self;
     unary->node = node;
     unary->tag = (struct lc_tag){.event = event, .owner = unary};
-    unary->details = grpc_empty_slice();
-    grpc_metadata_array_init(&unary->initial_metadata);
-    grpc_metadata_array_init(&unary->trailing_metadata);
     unary->call = lc__link_route(node->link, route, self->cq, deadline_ns);
     unary->next = self->unaries;
     if (unary->next != NULL) { unary->next->previous = unary; }
@@ -41,28 +36,18 @@ static void lc_unary_free(struct lc_unary *unary) {
     (void)pthread_mutex_unlock(&self->mu);
     grpc_byte_buffer_destroy(unary->out);
     if (unary->in != NULL) { grpc_byte_buffer_destroy(unary->in); }
-    grpc_metadata_array_destroy(&unary->initial_metadata);
-    grpc_metadata_array_destroy(&unary->trailing_metadata);
-    grpc_slice_unref(unary->details);
+    lc__ending_clear(&unary->ending);
     grpc_call_unref(unary->call);
     mem_free(unary);
 }
 
 static void lc_unary_start(struct lc_unary *unary) {
-    grpc_op ops[6];
-    memset(ops, 0, sizeof(ops));
-    ops[0].op = GRPC_OP_SEND_INITIAL_METADATA;
-    ops[1].op = GRPC_OP_SEND_MESSAGE;
-    ops[1].data.send_message.send_message = unary->out;
-    ops[2].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    ops[3].op = GRPC_OP_RECV_INITIAL_METADATA;
-    ops[3].data.recv_initial_metadata.recv_initial_metadata = &unary->initial_metadata;
-    ops[4].op = GRPC_OP_RECV_MESSAGE;
-    ops[4].data.recv_message.recv_message = &unary->in;
-    ops[5].op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    ops[5].data.recv_status_on_client.trailing_metadata = &unary->trailing_metadata;
-    ops[5].data.recv_status_on_client.status = &unary->code;
-    ops[5].data.recv_status_on_client.status_details = &unary->details;
+    const grpc_op ops[] = {LC_OP_OPEN,
+                           LC_OP_SEND(unary->out),
+                           LC_OP_CLOSE,
+                           LC_OP_HEADERS(&unary->ending),
+                           LC_OP_RECEIVE(&unary->in),
+                           LC_OP_STATUS(&unary->ending)};
     lc__start_batch(unary->call, ops, 6, &unary->tag);
 }
 
@@ -90,13 +75,11 @@ static void lc_unary_failed(struct lc_unary *unary, struct lc_request *request) 
     struct lc_client *self = unary->client;
     struct lc_error error;
     struct err cause = {0};
-    lc__error_explained(
-        self, &(struct lc_ending){&unary->trailing_metadata, unary->code, &unary->details}, &error,
-        &cause);
+    lc__error_explained(self, &unary->ending, &error, &cause);
     // "OK" without a message is no answer.
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     // Without a detail the status is not the node's word: a commit may have arrived.
-    bool told = lc__was_told(&unary->trailing_metadata);
+    bool told = lc__was_told(&unary->ending);
     if (!told && request->kind == LC_KIND_COMMIT) { request->maybe_applied = true; }
     (void)pthread_mutex_lock(&self->mu);
     if (!told && request->node != NULL) { lc__node_failed(request->node, lc__now_ns()); }
@@ -129,7 +112,7 @@ static void lc_unary_answered(struct lc_unary *unary, struct lc_request *request
 
 // An error of the node's own, such as OVERLOADED, also shows that it runs.
 static bool lc_node_answered(const struct lc_unary *unary) {
-    return unary->code == GRPC_STATUS_OK || lc__was_told(&unary->trailing_metadata);
+    return unary->ending.code == GRPC_STATUS_OK || lc__was_told(&unary->ending);
 }
 
 void lc__on_unary(struct lc_unary *unary) {
@@ -139,7 +122,7 @@ void lc__on_unary(struct lc_unary *unary) {
     struct lc_request *request = lc__request_of(self, unary->slot, unary->generation);
     (void)pthread_mutex_unlock(&self->mu);
     // No request: its deadline passed before.
-    if (request != NULL && unary->code == GRPC_STATUS_OK && unary->in != NULL) {
+    if (request != NULL && unary->ending.code == GRPC_STATUS_OK && unary->in != NULL) {
         lc_unary_answered(unary, request);
     } else if (request != NULL) {
         lc_unary_failed(unary, request);
@@ -204,7 +187,7 @@ void lc__on_map(struct lc_unary *unary) {
     (void)pthread_mutex_lock(&self->mu);
     self->map_asked = false;
     bool taken = false;
-    if (unary->code == GRPC_STATUS_OK && unary->in != NULL) {
+    if (unary->ending.code == GRPC_STATUS_OK && unary->in != NULL) {
         grpc_slice flat = lc__flat(unary->in);
         taken = lc__map_take(self, lc__slice(&flat)) == STATUS_OK;
         grpc_slice_unref(flat);
