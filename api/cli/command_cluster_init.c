@@ -43,12 +43,7 @@ static enum cli_exit run_init(struct cli *cli) {
     if (request.replicas != 0 && request.replicas % 2 == 0) {
         return cli_usage(cli, "--replicas: expected an odd number");
     }
-    struct lc_admin_call call = {
-        .method = "ClusterInit",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_init_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-    };
+    struct lc_admin_call call = {"ClusterInit", &request.base, .timeout_ms = cli->timeout_ms};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = ask(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

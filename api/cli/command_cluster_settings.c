@@ -18,7 +18,8 @@ static char *convert(const char *name, char *text, bool with_unit, char out[UNIT
     return units_format(value, with_unit ? range.unit : UNITS_NONE, out);
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+static void print_table(struct cli *cli, const void *message) {
+    const Lightcone__V1__ClusterSettingsResponse *list = message;
     static const struct table_column columns[] = {
         {.title = "SETTING"},
         {.title = "VALUE", .right = true},
@@ -39,7 +40,8 @@ static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsRes
     table_deinit(&table);
 }
 
-static void print_json(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+static void print_json(struct cli *cli, const void *message) {
+    const Lightcone__V1__ClusterSettingsResponse *list = message;
     json_t *settings = json_array();
     for (size_t i = 0; i < list->n_settings; i++) {
         json_t *object = json_object();
@@ -71,19 +73,9 @@ static enum cli_exit run_settings(struct cli *cli) {
     Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
     request.set = set;
     request.n_set = cli->args.operand_count;
-    const struct lc_admin_call call = {
-        .method = "ClusterSettings",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_settings_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-        .only_reads = request.n_set == 0,
-    };
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return CLI_OK;
+    const struct lc_admin_call call = {"ClusterSettings", &request.base,
+                                       .only_reads = request.n_set == 0};
+    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
 }
 
 const struct cli_command commands_cluster_settings = {

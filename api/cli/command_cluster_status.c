@@ -63,13 +63,8 @@ static void add_failure(json_t *object, uint32_t node, struct err *err) {
 static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t *object) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
-    struct lc_admin_call call = {
-        .method = "ClusterStatus",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_status_response__descriptor,
-        .timeout_ms = NODE_TIMEOUT_MS,
-        .certs = certs,
-    };
+    struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = NODE_TIMEOUT_MS,
+                                 .certs = certs};
     ProtobufCMessage *message = NULL;
     struct err err = {0};
     if (lc_admin_direct(node->rpc_address, &call, &message, &err) != STATUS_OK) {
@@ -87,12 +82,7 @@ static bool ask_all_nodes(struct cli *cli, const Lightcone__V1__ClusterStatusRes
     (void)json_object_set_new(object, "findings", json_array());
     add_answer(object, status);
     Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "NodeList",
-        .request = &request.base,
-        .response = &lightcone__v1__node_list_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-    };
+    struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = cli->timeout_ms};
     ProtobufCMessage *message = NULL;
     struct session_addresses addresses;
     struct err err = {0};
@@ -261,12 +251,7 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
 static enum status check_node(const struct session_addresses *addresses, struct err *err) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
-    const struct lc_admin_call call = {
-        .method = "ClusterStatus",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_status_response__descriptor,
-        .timeout_ms = WAIT_CALL_MS,
-    };
+    const struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = WAIT_CALL_MS};
     ProtobufCMessage *message = NULL;
     const enum status st = session_try(addresses, &call, &message, err);
     if (st != STATUS_OK) { return st; }
@@ -283,12 +268,7 @@ static enum status check_node(const struct session_addresses *addresses, struct 
 
 static enum status check_all_nodes(const struct session_addresses *addresses, struct err *err) {
     Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {
-        .method = "NodeList",
-        .request = &request.base,
-        .response = &lightcone__v1__node_list_response__descriptor,
-        .timeout_ms = WAIT_CALL_MS,
-    };
+    const struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = WAIT_CALL_MS};
     ProtobufCMessage *message = NULL;
     enum status st = check_node(addresses, err);
     if (st == STATUS_OK) { st = session_try(addresses, &call, &message, err); }
@@ -335,12 +315,7 @@ static enum cli_exit wait_healthy(struct cli *cli) {
 static enum cli_exit run_status(struct cli *cli) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER;
-    struct lc_admin_call call = {
-        .method = "ClusterStatus",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_status_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-    };
+    struct lc_admin_call call = {"ClusterStatus", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = args_flag(&cli->args, "wait-healthy") ? wait_healthy(cli) : CLI_OK;
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }

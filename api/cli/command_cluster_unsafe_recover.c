@@ -185,10 +185,7 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = parse(cli, &request);
     if (exit != CLI_OK) { return exit; }
     const struct lc_admin_call call = {
-        .method = "ClusterUnsafeRecover",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_unsafe_recover_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
+        "ClusterUnsafeRecover", &request.base,
         .only_reads = true,  // a token is valid at one node, and takes effect once
     };
     const uint64_t end_ns =

@@ -24,12 +24,7 @@ static enum cli_exit run_upgrade(struct cli *cli) {
     Lightcone__V1__ClusterUpgradeRequest request = LIGHTCONE__V1__CLUSTER_UPGRADE_REQUEST__INIT;
     request.without = without.nodes;
     request.n_without = without.count;
-    struct lc_admin_call call = {
-        .method = "ClusterUpgrade",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_upgrade_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-    };
+    struct lc_admin_call call = {"ClusterUpgrade", .request = &request.base};
     ProtobufCMessage *message = NULL;
     exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

@@ -35,10 +35,7 @@ static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *
 }
 
 static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequest *request) {
-    const struct lc_admin_call call = {.method = "GrantAdd",
-                                       .request = &request->base,
-                                       .response = &lightcone__v1__grant_add_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"GrantAdd", .request = &request->base};
     ProtobufCMessage *message = NULL;
     const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
@@ -110,11 +107,7 @@ static enum cli_exit run_remove(struct cli *cli) {
     Lightcone__V1__GrantRemoveRequest request = LIGHTCONE__V1__GRANT_REMOVE_REQUEST__INIT;
     request.user = cli->args.operands[0];
     request.id = args_number(&cli->args, "id");
-    const struct lc_admin_call call = {.method = "GrantRemove",
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__grant_remove_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"GrantRemove", .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
@@ -164,11 +157,7 @@ const struct cli_command commands_grant_remove = {
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
     if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
-    const struct lc_admin_call call = {.method = "GrantList",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__grant_list_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {"GrantList", .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

@@ -57,11 +57,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
 }
 
 static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRequest *request) {
-    const struct lc_admin_call call = {.method = "KeyspaceAlter",
-                                       .request = &request->base,
-                                       .response =
-                                           &lightcone__v1__keyspace_alter_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"KeyspaceAlter", .request = &request->base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

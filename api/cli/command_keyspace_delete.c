@@ -52,11 +52,7 @@ static enum cli_exit run(struct cli *cli, const struct step *step) {
     request.keyspace_id = step->deletes ? 0 : (uint32_t)args_number(&cli->args, "id");
     request.new_name = step->new_name != NULL ? (char *)step->new_name : request.new_name;
     request.by = by;
-    const struct lc_admin_call call = {.method = step->method,
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__keyspace_retire_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {step->method, .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

@@ -48,10 +48,7 @@ static enum status add_problems(struct overview *self, struct lc_client *client,
     char subject[] = "keyspace";
     request.subject = subject;
     request.name = self->keyspace->name;
-    const struct lc_admin_call call = {.method = "OpList",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__op_list_response__descriptor,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {"OpList", .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum status st = lc_admin(client, &call, &message, err);
     if (st != STATUS_OK) { return st; }

@@ -36,11 +36,7 @@ static enum cli_exit run_shard_why(struct cli *cli) {
 
 static enum cli_exit cancel_shard(struct cli *cli) {
     Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
-    const struct lc_admin_call call = {.method = "ShardCancel",
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__shard_cancel_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"ShardCancel", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_number(cli, 1, "ID", UINT64_MAX - 1, &request.shard);
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }

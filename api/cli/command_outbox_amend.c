@@ -31,9 +31,7 @@ static void add(struct amending *self, ProtobufCBinaryData key, char *position) 
 
 // Amends what was added, and waits for prepared transactions that are in the way.
 static enum status amend(struct amending *self) {
-    const struct lc_admin_call call = {"Outbox/Amend", &self->request.base,
-                                       .response =
-                                           &lightcone__v1__outbox_amend_response__descriptor};
+    const struct lc_admin_call call = {"Outbox/Amend", .request = &self->request.base};
     for (uint32_t waited_ms = 0; waited_ms < self->cli->timeout_ms; waited_ms += PAUSE_MS) {
         ProtobufCMessage *message = NULL;
         const enum status st = lc_admin(self->client, &call, &message, &self->err);

@@ -152,11 +152,8 @@ static enum cli_exit run(struct cli *cli) {
     Lightcone__V1__ShardHeatRequest request = LIGHTCONE__V1__SHARD_HEAT_REQUEST__INIT;
     const char *keyspace = args_operand(&cli->args, 0);
     if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
-    return txn_show_gathered(
-        cli,
-        &(struct gather_question){"ShardHeat", &request.base,
-                                  &lightcone__v1__shard_heat_response__descriptor, 0},
-        show);
+    return txn_show_gathered(cli, &(struct gather_question){"ShardHeat", .request = &request.base},
+                             show);
 }
 
 static const struct args_option options[] = {

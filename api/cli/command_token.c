@@ -34,11 +34,7 @@ static enum cli_exit run_create(struct cli *cli) {
     operation_name_operator(by);
     request.user = cli->args.operands[0];
     request.by = by;
-    const struct lc_admin_call call = {.method = "TokenCreate",
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__token_create_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"TokenCreate", .request = &request.base};
     ProtobufCMessage *message = NULL;
     request.ttl_ms = args_number(&cli->args, "ttl") / 1000;
     request.never_expires = request.ttl_ms == 0;
@@ -88,11 +84,7 @@ static enum cli_exit run_revoke(struct cli *cli) {
     if (strncmp(cli->args.operands[0], "lc_", 3) == 0) {
         return cli_usage(cli, "ID: expected only the token's number, such as 7 for lc_7_...");
     }
-    const struct lc_admin_call call = {.method = "TokenRevoke",
-                                       .request = &request.base,
-                                       .response =
-                                           &lightcone__v1__token_revoke_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"TokenRevoke", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_number(cli, 0, "ID", UINT32_MAX, &request.id);
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
@@ -126,7 +118,8 @@ const struct cli_command commands_token_revoke = {
 
 // --- token list ---
 
-static void print_table(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
+static void print_table(struct cli *cli, const void *message) {
+    const Lightcone__V1__TokenListResponse *list = message;
     static const struct table_column columns[] = {
         {.title = "ID", .right = true},
         {.title = "USER"},
@@ -151,7 +144,8 @@ static void print_table(struct cli *cli, const Lightcone__V1__TokenListResponse 
     table_deinit(&table);
 }
 
-static void print_json(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
+static void print_json(struct cli *cli, const void *message) {
+    const Lightcone__V1__TokenListResponse *list = message;
     json_t *tokens = json_array();
     for (size_t i = 0; i < list->n_tokens; i++) {
         (void)json_array_append_new(tokens, access_show_token_json(list->tokens[i]));
@@ -164,17 +158,8 @@ static void print_json(struct cli *cli, const Lightcone__V1__TokenListResponse *
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
-    const struct lc_admin_call call = {.method = "TokenList",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__token_list_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms,
-                                       .only_reads = true};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return CLI_OK;
+    const struct lc_admin_call call = {"TokenList", .request = &request.base};
+    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
 }
 
 const struct cli_command commands_token_list = {

@@ -386,11 +386,7 @@ static enum cli_exit ask(struct cli *cli, struct tracing *self) {
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TxnTraceRequest request = LIGHTCONE__V1__TXN_TRACE_REQUEST__INIT;
     request.txn_id = (ProtobufCBinaryData){sizeof(self->txn), self->txn};
-    const struct gather_question question = {
-        .method = "TxnTrace",
-        .request = &request.base,
-        .response = &lightcone__v1__txn_trace_response__descriptor,
-    };
+    const struct gather_question question = {"TxnTrace", .request = &request.base};
     exit = gather_ask(cli, &session, &question, &self->gather);
     if (exit == CLI_OK) {
         exit = show(self);

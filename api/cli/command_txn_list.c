@@ -219,12 +219,8 @@ static enum cli_exit run(struct cli *cli) {
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TxnListRequest request = LIGHTCONE__V1__TXN_LIST_REQUEST__INIT;
     request.limit = (uint32_t)args_number(&cli->args, "limit");
-    const struct gather_question question = {
-        .method = "TxnList",
-        .request = &request.base,
-        .response = &lightcone__v1__txn_list_response__descriptor,
-        .node = (uint32_t)args_number(&cli->args, "node"),
-    };
+    const struct gather_question question = {"TxnList", &request.base,
+                                             .node = (uint32_t)args_number(&cli->args, "node")};
     exit = gather_ask(cli, &session, &question, &listing.gather);
     if (exit == CLI_OK) {
         txn_show_names_init(&listing.names, &session);

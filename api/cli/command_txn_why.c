@@ -474,11 +474,7 @@ static enum cli_exit ask(struct cli *cli, struct why *self) {
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TxnWhyRequest request = LIGHTCONE__V1__TXN_WHY_REQUEST__INIT;
     request.txn_id = (ProtobufCBinaryData){sizeof(self->txn), self->txn};
-    const struct gather_question question = {
-        .method = "TxnWhy",
-        .request = &request.base,
-        .response = &lightcone__v1__txn_why_response__descriptor,
-    };
+    const struct gather_question question = {"TxnWhy", .request = &request.base};
     exit = gather_ask(cli, &session, &question, &self->gather);
     if (exit == CLI_OK) {
         txn_show_names_init(&self->names, &session);

@@ -8,7 +8,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-static void print_json(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
+static void print_json(struct cli *cli, const void *message) {
+    const Lightcone__V1__WhoAmIResponse *me = message;
     json_t *object = json_object();
     cli_json_string(object, "user", me->user[0] != '\0' ? me->user : NULL);
     cli_json_string(object, "proof", me->proof);
@@ -21,7 +22,8 @@ static void print_json(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me)
     cli_print_json(cli, object);
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
+static void print_table(struct cli *cli, const void *message) {
+    const Lightcone__V1__WhoAmIResponse *me = message;
     static const struct table_column columns[] = {{.title = ""}, {.title = ""}};
     const char *role = access_show_role(me->role);
     const bool plain = strcmp(me->proof, "plain") == 0;
@@ -53,17 +55,8 @@ static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me
 
 static enum cli_exit run(struct cli *cli) {
     Lightcone__V1__WhoAmIRequest request = LIGHTCONE__V1__WHO_AM_IREQUEST__INIT;
-    const struct lc_admin_call call = {.method = "WhoAmI",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__who_am_iresponse__descriptor,
-                                       .timeout_ms = cli->timeout_ms,
-                                       .only_reads = true};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    (cli->format == CLI_JSON ? print_json : print_table)(cli, (const void *)message);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return CLI_OK;
+    const struct lc_admin_call call = {"WhoAmI", .request = &request.base};
+    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
 }
 
 const struct cli_command commands_whoami = {

@@ -28,12 +28,7 @@ static enum status ask(const struct dev_cluster *cluster, const struct dev_node 
 enum status dev_ask_status(const struct dev_cluster *cluster, const struct dev_node *node,
                            uint32_t timeout_ms, struct dev_answer *out, struct err *err) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "ClusterStatus",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_status_response__descriptor,
-        .timeout_ms = timeout_ms,
-    };
+    struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = timeout_ms};
     ProtobufCMessage *message = NULL;
     enum status st = ask(cluster, node, &call, &message, err);
     if (st != STATUS_OK) { return st; }
@@ -50,12 +45,7 @@ enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_nod
                          uint32_t timeout_ms, Lightcone__V1__NodeShowResponse **out,
                          struct err *err) {
     Lightcone__V1__NodeShowRequest request = LIGHTCONE__V1__NODE_SHOW_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "NodeShow",
-        .request = &request.base,
-        .response = &lightcone__v1__node_show_response__descriptor,
-        .timeout_ms = timeout_ms,
-    };
+    struct lc_admin_call call = {"NodeShow", &request.base, .timeout_ms = timeout_ms};
     ProtobufCMessage *message = NULL;
     enum status st = ask(cluster, node, &call, &message, err);
     if (st == STATUS_OK) { *out = (void *)message; }
@@ -65,12 +55,7 @@ enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_nod
 enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
                           const uint32_t *ids, uint32_t count, struct err *err) {
     Lightcone__V1__DevBlockRequest request = LIGHTCONE__V1__DEV_BLOCK_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "DevBlock",
-        .request = &request.base,
-        .response = &lightcone__v1__dev_block_response__descriptor,
-        .timeout_ms = DEV_ASK_MS,
-    };
+    struct lc_admin_call call = {"DevBlock", &request.base, .timeout_ms = DEV_ASK_MS};
     request.nodes = (uint32_t *)ids;
     request.n_nodes = count;
     ProtobufCMessage *message = NULL;
@@ -82,12 +67,7 @@ enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_no
 enum status dev_ask_clock(const struct dev_cluster *cluster, const struct dev_node *node,
                           int64_t offset_ms, struct err *err) {
     Lightcone__V1__DevClockRequest request = LIGHTCONE__V1__DEV_CLOCK_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "DevClock",
-        .request = &request.base,
-        .response = &lightcone__v1__dev_clock_response__descriptor,
-        .timeout_ms = DEV_ASK_MS,
-    };
+    struct lc_admin_call call = {"DevClock", &request.base, .timeout_ms = DEV_ASK_MS};
     request.offset_ms = offset_ms;
     ProtobufCMessage *message = NULL;
     enum status st = ask(cluster, node, &call, &message, err);
@@ -108,12 +88,7 @@ enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_nod
     enum status st = STATUS_OK;
     do {
         Lightcone__V1__ClusterInitRequest request = LIGHTCONE__V1__CLUSTER_INIT_REQUEST__INIT;
-        struct lc_admin_call call = {
-            .method = "ClusterInit",
-            .request = &request.base,
-            .response = &lightcone__v1__cluster_init_response__descriptor,
-            .timeout_ms = DEV_INIT_MS,
-        };
+        struct lc_admin_call call = {"ClusterInit", &request.base, .timeout_ms = DEV_INIT_MS};
         ProtobufCMessage *message = NULL;
         request.replicas = replicas;
         *err = (struct err){0};

@@ -180,8 +180,5 @@ enum cli_exit shard_worst_run(struct cli *cli) {
     const char *keyspace = args_operand(&cli->args, 0);
     if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
     return txn_show_gathered(
-        cli,
-        &(struct gather_question){"ShardTroubles", &request.base,
-                                  &lightcone__v1__shard_troubles_response__descriptor, 0},
-        show);
+        cli, &(struct gather_question){"ShardTroubles", .request = &request.base}, show);
 }

@@ -15,8 +15,8 @@
 struct lc_admin_call {
     const char *method;
     const ProtobufCMessage *request;
-    const ProtobufCMessageDescriptor *response;
-    uint32_t node;  // ask this node; 0 = any
+    const ProtobufCMessageDescriptor *response;  // optional for Admin and Outbox
+    uint32_t node;                               // ask this node; 0 = any
     uint32_t timeout_ms;
     bool only_reads;    // may be sent again to another node; known by name for methods of Admin
     const char *certs;  // of calls without a client, as in lc_connect_tls

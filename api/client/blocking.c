@@ -195,6 +195,16 @@ static uint32_t lc_first_serving(struct lc_link *const *links, uint32_t count, u
     return best;
 }
 
+static const ProtobufCMessageDescriptor *lc_response_type(const struct lc_admin_call *call) {
+    if (call->response != NULL) { return call->response; }
+    const char *slash = strchr(call->method, '/');
+    const ProtobufCMethodDescriptor *method = protobuf_c_service_descriptor_get_method_by_name(
+        slash != NULL ? &lightcone__v1__outbox__descriptor : &lightcone__v1__admin__descriptor,
+        slash != NULL ? slash + 1 : call->method);
+    ASSERT(method != NULL);
+    return method->output;
+}
+
 // The call's path is filled in here.
 static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err) {
@@ -207,7 +217,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     enum status st = lc__blocking_call(blocking, &response, err);
     if (st != STATUS_OK) { return st; }
     grpc_slice flat = lc__flat(response);
-    *out_response = protobuf_c_message_unpack(call->response, NULL, GRPC_SLICE_LENGTH(flat),
+    *out_response = protobuf_c_message_unpack(lc_response_type(call), NULL, GRPC_SLICE_LENGTH(flat),
                                               GRPC_SLICE_START_PTR(flat));
     grpc_slice_unref(flat);
     grpc_byte_buffer_destroy(response);
@@ -304,10 +314,7 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
 
 enum status lc_outbox_show(struct lc_client *self, const Lightcone__V1__OutboxShowRequest *request,
                            Lightcone__V1__OutboxShowResponse **out_response, struct err *err) {
-    const struct lc_admin_call call = {.method = "Outbox/Show",
-                                       .request = &request->base,
-                                       .response =
-                                           &lightcone__v1__outbox_show_response__descriptor};
+    const struct lc_admin_call call = {"Outbox/Show", .request = &request->base};
     ProtobufCMessage *response = NULL;
     const enum status st = lc_admin(self, &call, &response, err);
     if (st == STATUS_OK) { *out_response = (void *)response; }

@@ -9,8 +9,7 @@
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
     if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
     const Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
-    Lightcone__V1__GrantListResponse *list =
-        backup_call(session, BACKUP_CALL("GrantList", grant_list, request), err);
+    Lightcone__V1__GrantListResponse *list = backup_call(session, "GrantList", &request.base, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_grants; i++) {
         const Lightcone__V1__Grant *it = list->grants[i];
@@ -40,7 +39,7 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
         if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
             request.keyspace = (char *)keyspace;
         }
-        st = backup_call_only(session, BACKUP_CALL("GrantAdd", grant_add, request), err);
+        st = backup_call_only(session, "GrantAdd", &request.base, err);
         bytes_unref(prefix);
     }
     return st;
@@ -49,8 +48,7 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
 enum status backup_tokens_read(const struct session *session, json_t *tokens, struct err *err) {
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     request.hashes = true;
-    Lightcone__V1__TokenListResponse *list =
-        backup_call(session, BACKUP_CALL("TokenList", token_list, request), err);
+    Lightcone__V1__TokenListResponse *list = backup_call(session, "TokenList", &request.base, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_tokens; i++) {
         const Lightcone__V1__Token *it = list->tokens[i];
@@ -76,8 +74,7 @@ static enum status add_token(const struct session *session, const json_t *saved,
     token.sha256 = (ProtobufCBinaryData){hash->size, hash->data};
     token.by = by;
     request.restore = &token;
-    const enum status st =
-        backup_call_only(session, BACKUP_CALL("TokenCreate", token_create, request), err);
+    const enum status st = backup_call_only(session, "TokenCreate", &request.base, err);
     bytes_unref(hash);
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }

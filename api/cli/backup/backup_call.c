@@ -13,9 +13,10 @@ static bool is_transient(enum status st) {
            st == STATUS_UNKNOWN_OUTCOME || st == STATUS_NOT_LEADER || st == STATUS_STALE_SHARD_MAP;
 }
 
-void *backup_call(const struct session *session, struct lc_admin_call call, struct err *err) {
+void *backup_call(const struct session *session, const char *method,
+                  const ProtobufCMessage *request, struct err *err) {
     const uint64_t until_ns = progress_now_ns() + PATIENCE_NS;
-    call.only_reads = true;
+    const struct lc_admin_call call = {method, request, .only_reads = true};
     for (;;) {
         ProtobufCMessage *response = NULL;
         const enum status st = lc_admin(session->client, &call, &response, err);
@@ -30,8 +31,8 @@ void backup_call_free(void *response) {
     protobuf_c_message_free_unpacked(response, NULL);
 }
 
-enum status backup_call_only(const struct session *session, struct lc_admin_call call,
-                             struct err *err) {
-    backup_call_free(backup_call(session, call, err));
+enum status backup_call_only(const struct session *session, const char *method,
+                             const ProtobufCMessage *request, struct err *err) {
+    backup_call_free(backup_call(session, method, request, err));
     return err->status;
 }

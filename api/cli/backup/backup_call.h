@@ -8,18 +8,14 @@
 
 #include "api/cli/session/session.h"
 
-// BACKUP_CALL("TopicList", topic_list, request)
-#define BACKUP_CALL(name, type, message)           \
-    ((struct lc_admin_call){name, &(message).base, \
-                            .response = &lightcone__v1__##type##_response__descriptor})
-
 // Returns the response, or NULL and the error.
-void *backup_call(const struct session *session, struct lc_admin_call call, struct err *err);
+void *backup_call(const struct session *session, const char *method,
+                  const ProtobufCMessage *request, struct err *err);
 // NULL is allowed.
 void backup_call_free(void *response);
 // Calls, and drops the response.
-NODISCARD enum status backup_call_only(const struct session *session, struct lc_admin_call call,
-                                       struct err *err);
+NODISCARD enum status backup_call_only(const struct session *session, const char *method,
+                                       const ProtobufCMessage *request, struct err *err);
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;

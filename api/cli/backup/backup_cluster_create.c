@@ -91,8 +91,8 @@ static void give_up(struct saving *self) {
 
 static enum status list_keyspaces(struct saving *self) {
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list = backup_call(
-        self->order->session, BACKUP_CALL("KeyspaceList", keyspace_list, request), &self->err);
+    Lightcone__V1__KeyspaceListResponse *list =
+        backup_call(self->order->session, "KeyspaceList", &request.base, &self->err);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
@@ -113,7 +113,7 @@ static enum status read_catalog(struct saving *self) {
     const Lightcone__V1__ClusterSettingsRequest request =
         LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
     Lightcone__V1__ClusterSettingsResponse *list =
-        backup_call(session, BACKUP_CALL("ClusterSettings", cluster_settings, request), &self->err);
+        backup_call(session, "ClusterSettings", &request.base, &self->err);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_settings; i++) {
         const Lightcone__V1__Setting *it = list->settings[i];

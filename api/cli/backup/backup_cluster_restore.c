@@ -199,8 +199,8 @@ static enum status restore_settings(struct restoring *self) {
         setting.value = (char *)backup_json_text(settings, setting.name);
         request.set = (Lightcone__V1__Setting *[]){&setting};
         request.n_set = 1;
-        const enum status st = backup_call_only(
-            &self->session, BACKUP_CALL("ClusterSettings", cluster_settings, request), &self->err);
+        const enum status st =
+            backup_call_only(&self->session, "ClusterSettings", &request.base, &self->err);
         if (st != STATUS_OK) { return st; }
         if (self->cli->format == CLI_TABLE) {
             (void)fprintf(self->cli->out, "setting %s: %s\n", setting.name, setting.value);

@@ -19,7 +19,7 @@ enum { VOTERS_DEFAULT = 3 };
 static json_t *find_keyspace(const struct session *session, struct err *err) {
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(session, BACKUP_CALL("KeyspaceList", keyspace_list, request), err);
+        backup_call(session, "KeyspaceList", &request.base, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
     for (size_t i = 0; i < list->n_keyspaces && found == NULL; i++) {
@@ -36,8 +36,7 @@ static enum status read_topics(const struct session *session, const char *keyspa
                                struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
-    Lightcone__V1__TopicListResponse *list =
-        backup_call(session, BACKUP_CALL("TopicList", topic_list, request), err);
+    Lightcone__V1__TopicListResponse *list = backup_call(session, "TopicList", &request.base, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_topics; i++) {
         json_t *topic = admin_json_topic(list->topics[i]);
@@ -136,8 +135,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
     Lightcone__V1__TopicAlterRequest alter = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
     create.keyspace = alter.keyspace = (char *)keyspace;
     create.name = alter.name = (char *)backup_json_text(saved, "name");
-    const enum status st =
-        backup_call_only(session, BACKUP_CALL("TopicCreate", topic_create, create), err);
+    const enum status st = backup_call_only(session, "TopicCreate", &create.base, err);
     if (st != STATUS_OK && st != STATUS_ALREADY_EXISTS) { return st; }
     alter.set_paused_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_PAUSED_PAUSED;
     alter.paused = json_is_true(json_object_get(saved, "paused"));
@@ -148,7 +146,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
     alter.visibility_ms = (uint32_t)backup_json_number(saved, "visibility_ms");
     alter.set_bytes_max_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_BYTES_MAX_BYTES_MAX;
     alter.bytes_max = backup_json_number(saved, "bytes_max");
-    return backup_call_only(session, BACKUP_CALL("TopicAlter", topic_alter, alter), err);
+    return backup_call_only(session, "TopicAlter", &alter.base, err);
 }
 
 enum status backup_definition_add_topics(const struct session *session, const json_t *definition,

@@ -48,7 +48,7 @@ static enum status amend_page(const struct session *session, struct backup_effec
     }
     if (request.n_effects == 0) { return STATUS_OK; }
     Lightcone__V1__OutboxAmendResponse *response =
-        backup_call(session, BACKUP_CALL("Outbox/Amend", outbox_amend, request), err);
+        backup_call(session, "Outbox/Amend", &request.base, err);
     if (response == NULL) { return err->status; }
     const bool locked = response->locked > 0;
     effects->amended += response->amended;
@@ -71,7 +71,7 @@ static enum status amend_topic(const struct session *session, struct backup_effe
     request.limit = PAGE_EFFECTS;
     do {
         Lightcone__V1__OutboxShowResponse *before = page;
-        page = backup_call(session, BACKUP_CALL("Outbox/Show", outbox_show, request), err);
+        page = backup_call(session, "Outbox/Show", &request.base, err);
         backup_call_free(before);
         if (page == NULL) { return err->status; }
         request.resume = page->resume;
@@ -94,8 +94,7 @@ enum status backup_effects_amend(const struct session *session, struct backup_ef
                                  struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)effects->keyspace;
-    Lightcone__V1__TopicListResponse *list =
-        backup_call(session, BACKUP_CALL("TopicList", topic_list, request), err);
+    Lightcone__V1__TopicListResponse *list = backup_call(session, "TopicList", &request.base, err);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     effects->topic_count = list->n_topics;

@@ -13,7 +13,7 @@ enum { POLL_MS = 200 };
 
 static Lightcone__V1__MapGetResponse *get_map(const struct session *session, struct err *err) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    return backup_call(session, BACKUP_CALL("MapGet", map_get, request), err);
+    return backup_call(session, "MapGet", &request.base, err);
 }
 
 static bool is_listed(const char *regions, const char *region) {
@@ -96,7 +96,7 @@ enum status backup_placement_apply(struct cli *cli, const struct session *sessio
     request.keyspace = (char *)keyspace;
     request.policy = policy;
     Lightcone__V1__KeyspaceAlterResponse *response =
-        backup_call(session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), err);
+        backup_call(session, "KeyspaceAlter", &request.base, err);
     if (response == NULL) { return err->status; }
     enum status st = STATUS_OK;
     if (response->keyspace == NULL) {

@@ -35,7 +35,7 @@ static enum status send_request(struct importing *self) {
     request.at = self->of->timestamp;
     request.records = (ProtobufCBinaryData){self->request.size, self->request.data};
     Lightcone__V1__RecordImportResponse *response =
-        backup_call(self->session, BACKUP_CALL("RecordImport", record_import, request), self->err);
+        backup_call(self->session, "RecordImport", &request.base, self->err);
     if (response == NULL) { return self->err->status; }
     const struct slice next = slice_make(response->next.data, response->next.len);
     if (next.size > 0 && (self->end.size == 0 || slice_compare(next, buf_slice(&self->end)) < 0)) {

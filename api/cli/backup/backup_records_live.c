@@ -45,7 +45,7 @@ static enum status export_page(struct live *self, struct err *err) {
     request.outcomes_after = self->backup != NULL ? self->backup->records.outcomes_after : 0;
     request.resume = (ProtobufCBinaryData){self->resume.size, self->resume.data};
     Lightcone__V1__RecordExportResponse *page =
-        backup_call(self->session, BACKUP_CALL("RecordExport", record_export, request), err);
+        backup_call(self->session, "RecordExport", &request.base, err);
     if (page == NULL) { return err->status; }
     const bool inexact = page->inexact;
     text_add(&self->page, slice_make(page->records.data, page->records.len));
@@ -124,7 +124,7 @@ static enum status show_page(struct live *self, struct err *err) {
     self->last = request.topic == NULL;
     if (self->last) { return STATUS_OK; }
     Lightcone__V1__OutboxShowResponse *page =
-        backup_call(self->session, BACKUP_CALL("Outbox/Show", outbox_show, request), err);
+        backup_call(self->session, "Outbox/Show", &request.base, err);
     if (page == NULL) { return err->status; }
     enum status st = STATUS_OK;
     for (size_t i = 0; i < page->n_effects && st == STATUS_OK; i++) {

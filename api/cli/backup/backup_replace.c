@@ -228,8 +228,7 @@ static enum status apply_settings(struct run *self) {
     } else if (request.policy == NULL) {
         return STATUS_OK;
     }
-    return backup_call_only(&self->target.session,
-                            BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), &self->err);
+    return backup_call_only(&self->target.session, "KeyspaceAlter", &request.base, &self->err);
 }
 
 static enum status adjust_outbox(struct run *self) {

@@ -322,8 +322,8 @@ static enum status give_settings_and_name(struct restoring *self) {
     request.retention_ms = settings->retention_ms;
     request.keep_all = request.retention_ms == 0;
     request.ttl_ms = settings->ttl_ms;
-    Lightcone__V1__KeyspaceAlterResponse *response = backup_call(
-        &self->session, BACKUP_CALL("KeyspaceAlter", keyspace_alter, request), &self->err);
+    Lightcone__V1__KeyspaceAlterResponse *response =
+        backup_call(&self->session, "KeyspaceAlter", &request.base, &self->err);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(self->cli, "warning: %s", response->warnings[i]);
     }

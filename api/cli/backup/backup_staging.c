@@ -35,7 +35,7 @@ void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAM
 static Lightcone__V1__KeyspaceListResponse *list_keyspaces(const struct session *session,
                                                            struct err *err) {
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    return backup_call(session, BACKUP_CALL("KeyspaceList", keyspace_list, request), err);
+    return backup_call(session, "KeyspaceList", &request.base, err);
 }
 
 enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
@@ -138,7 +138,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = source->keyspace;
     Lightcone__V1__ShardRetainResponse *shard =
-        backup_call(source, BACKUP_CALL("ShardRetain", shard_retain, request), err);
+        backup_call(source, "ShardRetain", &request.base, err);
     if (shard == NULL) { return err->status; }
     Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(source, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
@@ -180,7 +180,6 @@ enum status backup_staging_delete(const struct session *session,
     request.keyspace_id = staging->id;
     request.new_name = (char *)new_name;
     request.by = by;
-    const enum status st =
-        backup_call_only(session, BACKUP_CALL("KeyspaceDelete", keyspace_retire, request), err);
+    const enum status st = backup_call_only(session, "KeyspaceDelete", &request.base, err);
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }

@@ -32,10 +32,7 @@ static struct slice *cuts_of(const Lightcone__V1__MapGetResponse *map, uint32_t 
 // A commit across a new border would take two phases.
 static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    struct lc_admin_call call = {.method = "MapGet",
-                                 .request = &request.base,
-                                 .response = &lightcone__v1__map_get_response__descriptor,
-                                 .timeout_ms = LOOK_TIMEOUT_MS};
+    struct lc_admin_call call = {"MapGet", &request.base, .timeout_ms = LOOK_TIMEOUT_MS};
     ProtobufCMessage *message = NULL;
     struct err err = {0};
     if (lc_admin(options->client, &call, &message, &err) != STATUS_OK) { return; }

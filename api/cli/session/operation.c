@@ -15,11 +15,7 @@ enum { PAUSE_NS = 50000000, PAUSE_NS_MAX = 800000000, WHY_SIZE = 800 };
 
 static struct lc_admin_call list_call(const struct cli *cli,
                                       const Lightcone__V1__OpListRequest *subject) {
-    return (struct lc_admin_call){.method = "OpList",
-                                  .request = &subject->base,
-                                  .response = &lightcone__v1__op_list_response__descriptor,
-                                  .timeout_ms = cli->timeout_ms,
-                                  .only_reads = true};
+    return (struct lc_admin_call){"OpList", &subject->base, .timeout_ms = cli->timeout_ms};
 }
 
 static json_t *strings_json(char **items, size_t count) {
@@ -158,10 +154,7 @@ void operation_name_operator(char out[OPERATION_BY_SIZE]) {
 // Fails when the order was taken back meanwhile: the node is still listed, or no longer drained.
 static enum cli_exit check_end(struct cli *cli, const Lightcone__V1__NodeChangeRequest *order) {
     Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {.method = "NodeList",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__node_list_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"NodeList", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
@@ -218,10 +211,7 @@ enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_orde
     request.action = order->action;
     request.plan = order->plan;
     request.by = by;
-    const struct lc_admin_call call = {.method = "NodeChange",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__node_change_response__descriptor,
-                                       .timeout_ms = cli->timeout_ms};
+    const struct lc_admin_call call = {"NodeChange", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

@@ -116,21 +116,27 @@ enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
     struct err err = {0};
     const enum cli_exit exit = session_addresses(cli, &addresses);
     if (exit != CLI_OK) { return exit; }
-    return session_try(&addresses, call, out_response, &err) == STATUS_OK
+    struct lc_admin_call timed = *call;
+    if (timed.timeout_ms == 0) { timed.timeout_ms = cli->timeout_ms; }
+    return session_try(&addresses, &timed, out_response, &err) == STATUS_OK
                ? CLI_OK
                : session_try_failed(cli, &err);
+}
+
+enum cli_exit session_show(struct cli *cli, const struct lc_admin_call *call,
+                           void (*print)(struct cli *cli, const void *response)) {
+    ProtobufCMessage *response = NULL;
+    const enum cli_exit exit = session_direct(cli, call, &response);
+    if (exit == CLI_OK) { print(cli, response); }
+    protobuf_c_message_free_unpacked(response, NULL);
+    return exit;
 }
 
 // lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
 // that no node listens, or that the node has no cluster.
 static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    struct lc_admin_call call = {
-        .method = "ClusterStatus",
-        .request = &request.base,
-        .response = &lightcone__v1__cluster_status_response__descriptor,
-        .timeout_ms = cli->timeout_ms,
-    };
+    struct lc_admin_call call = {"ClusterStatus", .request = &request.base};
     ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }

@@ -74,8 +74,12 @@ NODISCARD enum status session_try(const struct session_addresses *addresses,
 // Reports what session_try has returned.
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err);
 // Without a cluster's map: asks the addresses in turn until one answers.
+// The timeout defaults to --timeout.
 NODISCARD enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
                                        ProtobufCMessage **out_response);
+// Calls session_direct, then prints and frees the response.
+NODISCARD enum cli_exit session_show(struct cli *cli, const struct lc_admin_call *call,
+                                     void (*print)(struct cli *cli, const void *response));
 
 // --- Operands
 
