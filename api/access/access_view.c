@@ -183,11 +183,7 @@ bool access_view_clip(const struct access_view *self, struct access_span *range)
 
 static uint32_t keyspace_of(struct slice key) {
     ASSERT(key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
-    uint32_t keyspace = 0;
-    for (size_t i = 0; i < SHARD_KEYSPACE_PREFIX_SIZE; i++) {
-        keyspace = keyspace << 8 | key.data[i];
-    }
-    return keyspace;
+    return shard_keyspace_of(key);
 }
 
 struct access_span access_span_of_key(struct slice key) {

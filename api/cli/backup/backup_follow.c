@@ -8,7 +8,6 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
-#include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mutant.h"
@@ -25,20 +24,9 @@ enum {
 
 static enum status set_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
                            void *ctx, struct err *err) {
-    char by[OPERATION_BY_SIZE];
-    char owner[OPERATION_BY_SIZE + sizeof(SHARD_FOLLOW_PIN_OWNER)];
-    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    operation_name_operator(by);
-    (void)snprintf(owner, sizeof(owner), SHARD_FOLLOW_PIN_OWNER "%s", by);
-    pin.id = self->log->pin;
-    pin.at = at;
-    pin.owner = owner;
-    pin.effects = true;
-    request.keyspace_id = self->session->keyspace;
-    request.pin = &pin;
-    request.ttl_ms = PIN_TTL_MS;
-    return retain_walk(self->session, request, visit, ctx, err);
+    const struct backup_pin_spec pin = {self->log->pin, at, PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
+                                        true};
+    return backup_set_pin(self->session, pin, visit, ctx, err);
 }
 
 enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,

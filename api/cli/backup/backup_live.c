@@ -9,12 +9,11 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/operation.h"
-#include "api/cli/session/retain.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
-#include <stdlib.h>
 #include <time.h>
 
 #define SECOND UINT64_C(1000000000)
@@ -44,11 +43,6 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row) {
 
 // --- The keyspace
 
-static int by_bytes(const void *a, const void *b) {
-    return slice_compare(bytes_slice(*(struct bytes *const *)a),
-                         bytes_slice(*(struct bytes *const *)b));
-}
-
 enum status backup_describe(const struct session *session, struct backup_manifest *out,
                             struct err *err) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
@@ -62,43 +56,51 @@ enum status backup_describe(const struct session *session, struct backup_manifes
         out->retention_ms = map->keyspaces[i]->retention_ms;
         out->ttl_ms = map->keyspaces[i]->ttl_ms;
     }
-    out->cuts = mem_alloc_array(map->n_shards + 1, sizeof(struct bytes *));
     for (size_t i = 0; i < map->n_shards; i++) {
-        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
-        if (range.keyspace != session->keyspace) { continue; }
-        if (map->shards[i]->recovered_at > out->recovered_at) {
-            out->recovered_at = map->shards[i]->recovered_at;
-        }
-        if (range.start.size > 0) { out->cuts[out->cut_count++] = bytes_copy(range.start); }
+        if (admin_json_range_of(map->shards[i]).keyspace != session->keyspace) { continue; }
+        out->recovered_at = max_u64(out->recovered_at, map->shards[i]->recovered_at);
     }
-    qsort(out->cuts, out->cut_count, sizeof(struct bytes *), by_bytes);
+    size_t count = 0;
+    struct slice *keys = admin_json_split_keys(map, session->keyspace, &count);
+    out->cuts = mem_alloc_array(count + 1, sizeof(struct bytes *));
+    for (size_t i = 0; i < count; i++) {
+        out->cuts[out->cut_count++] = bytes_copy(keys[i]);
+    }
+    mem_free(keys);
     lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return out->keyspace[0] != '\0' ? backup_definition_read(session, &out->definition, err)
                                     : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
 }
 
+enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
+                           retain_visit_fn visit, void *ctx, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    char owner[2 * OPERATION_BY_SIZE];
+    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    operation_name_operator(by);
+    (void)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
+    pin.id = spec.id;
+    pin.at = spec.at;
+    pin.owner = owner;
+    pin.effects = spec.effects;
+    request.keyspace_id = session->keyspace;
+    request.pin = &pin;
+    request.ttl_ms = spec.ttl_ms;
+    return retain_walk(session, request, visit, ctx, err);
+}
+
 // The present is not known before all shards are pinned, so they are first held where they are.
 enum status backup_pin(const struct session *session, struct backup_manifest *backup,
                        struct err *err) {
-    char by[OPERATION_BY_SIZE];
-    char owner[OPERATION_BY_SIZE + 16];
     uint8_t random[LC_TXN_ID_SIZE];
-    operation_name_operator(by);
-    (void)snprintf(owner, sizeof(owner), "backup by %s", by);
     lc_txn_id_make(random);
     if (backup->pin == 0) { backup->pin = hash64(slice_make(random, sizeof(random)), 0) | 1; }
-    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
-    pin.id = backup->pin;
-    pin.effects =
-        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS);
-    pin.owner = owner;
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    request.pin = &pin;
-    request.ttl_ms = PIN_TTL_MS;
-    pin.at = backup->timestamp;
+    const struct backup_pin_spec pin = {
+        backup->pin, backup->timestamp, PIN_TTL_MS, "backup by ",
+        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS)};
     const enum status st =
-        retain_walk(session, request, retain_note_present, &backup->pinned_at, err);
+        backup_set_pin(session, pin, retain_note_present, &backup->pinned_at, err);
     if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }
     return st;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"
+#include "api/cli/session/retain.h"
 #include "api/cli/session/session.h"
 
 #define BACKUP_RATE_OPTION                                                                 \
@@ -31,6 +32,16 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row);
 NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
                                       struct err *err);
 
+struct backup_pin_spec {
+    uint64_t id;
+    uint64_t at;
+    uint64_t ttl_ms;
+    const char *owner_prefix;  // the operator's name follows
+    bool effects;
+};
+// Sets or renews a pin on every shard.
+NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
+                                     retain_visit_fn visit, void *ctx, struct err *err);
 // Pins all shards at backup->timestamp for a day, under backup->pin or a new id. A timestamp of 0
 // becomes the present: it lies above all that was acknowledged before. SNAPSHOT_TOO_OLD.
 NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,

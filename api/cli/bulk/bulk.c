@@ -6,28 +6,8 @@
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000, LOOK_TIMEOUT_MS = 1000 };
-
-static int by_bytes(const void *a, const void *b) {
-    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-// Returns the borders within a keyspace, ascending. They view the map.
-static struct slice *cuts_of(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
-                             size_t *out_count) {
-    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
-    *out_count = 0;
-    for (size_t i = 0; i < map->n_shards; i++) {
-        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
-        if (range.keyspace == keyspace && range.start.size > 0) {
-            cuts[(*out_count)++] = range.start;
-        }
-    }
-    qsort(cuts, *out_count, sizeof(*cuts), by_bytes);
-    return cuts;
-}
 
 // A commit across a new border would take two phases.
 static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
@@ -38,7 +18,7 @@ static void look(struct pipeline *pipeline, const struct pipeline_options *optio
     if (lc_admin(options->client, &call, &message, &err) != STATUS_OK) { return; }
     Lightcone__V1__MapGetResponse *map = (void *)message;
     size_t count = 0;
-    struct slice *cuts = cuts_of(map, options->keyspace, &count);
+    struct slice *cuts = admin_json_split_keys(map, options->keyspace, &count);
     for (size_t i = 0; i < count; i++) {
         pipeline_cut(pipeline, cuts[i]);
     }
@@ -52,7 +32,7 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
     Lightcone__V1__MapGetResponse *map = NULL;
     const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
     if (st != STATUS_OK) { return st; }
-    struct slice *cuts = cuts_of(map, session->keyspace, &options.cut_count);
+    struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
     options.look = look;
     options.cuts = cuts;
     options.client = session->client;

@@ -4,8 +4,10 @@
 #include "api/cli/session/admin_json.h"
 
 #include "api/cli/base/text.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/shard/shard.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 const char *admin_json_node_state(Lightcone__V1__NodeState state) {
@@ -96,15 +98,18 @@ void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id) {
     buf_deinit(&text);
 }
 
+json_t *admin_json_strings(char **items, size_t count) {
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(array, json_string(items[i]));
+    }
+    return array;
+}
+
 // --- Shards
 
 static uint32_t prefix_of(struct slice key) {
-    uint32_t prefix = 0;
-    for (size_t i = 0; key.size >= SHARD_KEYSPACE_PREFIX_SIZE && i < SHARD_KEYSPACE_PREFIX_SIZE;
-         i++) {
-        prefix = prefix << 8 | key.data[i];
-    }
-    return prefix;
+    return key.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(key) : 0;
 }
 
 static struct slice without_prefix(struct slice key) {
@@ -120,6 +125,24 @@ struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard) {
     range.end = without_prefix(end);
     range.unbounded = end.size == 0 || prefix_of(end) != range.keyspace;
     return range;
+}
+
+static int by_bytes(const void *a, const void *b) {
+    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+struct slice *admin_json_split_keys(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
+                                    size_t *out_count) {
+    struct slice *cuts = mem_alloc_array(map->n_shards + 1, sizeof(*cuts));
+    *out_count = 0;
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const struct admin_json_range range = admin_json_range_of(map->shards[i]);
+        if (range.keyspace == keyspace && range.start.size > 0) {
+            cuts[(*out_count)++] = range.start;
+        }
+    }
+    qsort(cuts, *out_count, sizeof(*cuts), by_bytes);
+    return cuts;
 }
 
 const char *admin_json_replica_role(Lightcone__V1__ReplicaRole role) {

@@ -18,6 +18,7 @@ const char *admin_json_raft_role(Lightcone__V1__RaftRole role);
 json_t *admin_json_node(const Lightcone__V1__Node *node);
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace);
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery);
+json_t *admin_json_strings(char **items, size_t count);
 // "cluster_id" as hexadecimal digits, null when there is none.
 void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id);
 
@@ -29,5 +30,9 @@ struct admin_json_range {
     bool unbounded;      // to the end of the keyspace
 };
 struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard);
+// Returns a keyspace's split keys in ascending order, followed by an empty key that is not counted.
+// They point into the map.
+struct slice *admin_json_split_keys(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
+                                    size_t *out_count);
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name);
 json_t *admin_json_topic(const Lightcone__V1__Topic *topic);

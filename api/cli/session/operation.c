@@ -4,6 +4,7 @@
 
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/admin_json.h"
 
 #include <inttypes.h>
 #include <pwd.h>
@@ -16,14 +17,6 @@ enum { PAUSE_NS = 50000000, PAUSE_NS_MAX = 800000000, WHY_SIZE = 800 };
 static struct lc_admin_call list_call(const struct cli *cli,
                                       const Lightcone__V1__OpListRequest *subject) {
     return (struct lc_admin_call){"OpList", &subject->base, .timeout_ms = cli->timeout_ms};
-}
-
-static json_t *strings_json(char **items, size_t count) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(array, json_string(items[i]));
-    }
-    return array;
 }
 
 static json_t *list_json(const Lightcone__V1__OpListResponse *list) {
@@ -42,7 +35,7 @@ static json_t *list_json(const Lightcone__V1__OpListResponse *list) {
         (void)json_array_append_new(operations, object);
     }
     return json_pack("{s:o,s:b,s:o}", "operations", operations, "more", list->more, "facts",
-                     strings_json(list->facts, list->n_facts));
+                     admin_json_strings(list->facts, list->n_facts));
 }
 
 static void print_operation(struct cli *cli, const Lightcone__V1__Operation *operation) {
@@ -221,9 +214,10 @@ enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_orde
         exit = wait_for_nodes(cli, &request, response->catalog_version);
     }
     if (exit == CLI_OK && cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:b,s:o,s:o}", "ordered", !order->plan, "steps",
-                                      strings_json(response->steps, response->n_steps), "blockers",
-                                      strings_json(response->blockers, response->n_blockers)));
+        cli_print_json(cli,
+                       json_pack("{s:b,s:o,s:o}", "ordered", !order->plan, "steps",
+                                 admin_json_strings(response->steps, response->n_steps), "blockers",
+                                 admin_json_strings(response->blockers, response->n_blockers)));
     } else if (exit == CLI_OK && !order->plan) {
         for (size_t i = 0; i < request.n_nodes; i++) {
             (void)fprintf(cli->out, "node %" PRIu32 " %s\n", nodes[i], order->outcome);

@@ -75,22 +75,15 @@ enum status shard_order_show(struct lc_client *client, uint64_t shard,
 
 // --- The outcome
 
-static json_t *texts_json(char **texts, size_t count) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(array, json_string(texts[i]));
-    }
-    return array;
-}
-
 static json_t *plan_json(const Lightcone__V1__ShardPlan *plan) {
     json_t *object = json_object();
-    (void)json_object_set_new(object, "steps", texts_json(plan->steps, plan->n_steps));
+    (void)json_object_set_new(object, "steps", admin_json_strings(plan->steps, plan->n_steps));
     cli_json_u64(object, "voters_before", plan->voters_before);
     cli_json_u64(object, "alive_before", plan->alive_before);
     cli_json_u64(object, "voters_after", plan->voters_after);
     cli_json_u64(object, "alive_after", plan->alive_after);
-    (void)json_object_set_new(object, "blockers", texts_json(plan->blockers, plan->n_blockers));
+    (void)json_object_set_new(object, "blockers",
+                              admin_json_strings(plan->blockers, plan->n_blockers));
     return object;
 }
 
