@@ -296,9 +296,6 @@ bool daemon_wait_usable(struct daemon *self, uint32_t timeout_ms) {
     return usable;
 }
 
-const char *daemon_peer_address(const struct daemon *self) {
-    return node_self(self->node)->peer_address;
-}
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms) {
     data_set_slow_ms(self->data, ms);
 }

@@ -369,13 +369,7 @@ static enum status config_set_flag(const struct config__setting *setting,
 static enum status config_set_level(const struct config__setting *setting,
                                     const struct config__scalar *value, enum log_level *out,
                                     struct err *err) {
-    static const char *const names[LOG_LEVEL_COUNT] = {"debug", "info", "warn", "error"};
-    for (uint32_t i = 0; i < LOG_LEVEL_COUNT; i++) {
-        if (strcmp(value->text, names[i]) == 0) {
-            *out = (enum log_level)i;
-            return STATUS_OK;
-        }
-    }
+    if (log_level_parse(slice_from_string(value->text), out) == STATUS_OK) { return STATUS_OK; }
     return config_wrong_type(setting, value->text, err);
 }
 

@@ -419,10 +419,6 @@ struct rpc_call *rpc_call_of(void *state) {
     return (struct rpc_call *)(void *)((uint8_t *)state - offsetof(struct rpc_call, state));
 }
 
-struct rpc_server *rpc_call_server(const struct rpc_call *call) {
-    return call->server;
-}
-
 uint64_t rpc_call_deadline_ns(const struct rpc_call *call) {
     gpr_timespec at = gpr_convert_clock_type(call->deadline, GPR_CLOCK_MONOTONIC);
     if (gpr_time_cmp(at, gpr_inf_future(GPR_CLOCK_MONOTONIC)) >= 0) { return UINT64_MAX; }

@@ -167,7 +167,6 @@ void rpc_stats(const struct rpc_server *self, struct rpc_stats *out);
 
 // The handler's state, zeroed before start.
 void *rpc_call_state(struct rpc_call *call);
-struct rpc_server *rpc_call_server(const struct rpc_call *call);
 // The call of a state.
 struct rpc_call *rpc_call_of(void *state);
 // Monotonic nanoseconds; UINT64_MAX = the client named none.

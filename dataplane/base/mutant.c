@@ -12,15 +12,9 @@
 #include <string.h>
 #endif
 
-struct mutant_row {
-    const char *name;
-    const char *text;
-    int number;
-};
-
-static const struct mutant_row mutant_rows[MUTANT_COUNT] = {[MUTANT_NONE] = {"none", "no bug", 0},
-#define MUTANT_ROW(name, number, text) [MUTANT_##name] = {#name, text, number},
-                                                            MUTANT_LIST(MUTANT_ROW)
+static const char *const mutant_names[MUTANT_COUNT] = {[MUTANT_NONE] = "none",
+#define MUTANT_ROW(name, number, text) [MUTANT_##name] = #name,
+                                                       MUTANT_LIST(MUTANT_ROW)
 #undef MUTANT_ROW
 };
 
@@ -33,7 +27,7 @@ __attribute__((constructor)) static void mutant_choose_by_environment(void) {
     const char *text = getenv("LIGHTCONE_MUTANT");
     if (text == NULL) { return; }
     for (unsigned i = 0; i < MUTANT_COUNT; i++) {
-        if (strcmp(text, mutant_rows[i].name) != 0) { continue; }
+        if (strcmp(text, mutant_names[i]) != 0) { continue; }
         mutant_chosen = (enum mutant)i;
         return;
     }
@@ -44,15 +38,5 @@ __attribute__((constructor)) static void mutant_choose_by_environment(void) {
 
 const char *mutant_name(enum mutant mutant) {
     ASSERT((unsigned)mutant < MUTANT_COUNT);
-    return mutant_rows[mutant].name;
-}
-
-const char *mutant_text(enum mutant mutant) {
-    ASSERT((unsigned)mutant < MUTANT_COUNT);
-    return mutant_rows[mutant].text;
-}
-
-int mutant_number(enum mutant mutant) {
-    ASSERT((unsigned)mutant < MUTANT_COUNT);
-    return mutant_rows[mutant].number;
+    return mutant_names[mutant];
 }

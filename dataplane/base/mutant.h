@@ -317,8 +317,6 @@ enum mutant {
 
 // As written above, and as `--mutant` of the simulator takes it.
 const char *mutant_name(enum mutant mutant);
-const char *mutant_text(enum mutant mutant);
-int mutant_number(enum mutant mutant);
 
 #ifdef LIGHTCONE_MUTANTS
 extern enum mutant mutant_chosen;

@@ -334,35 +334,6 @@ bool raft_can_restore(const struct raft_core *core, struct node_id peer) {
     return raft_find_peer(core, peer)->wanted_index <= core->applied;
 }
 
-uint64_t raft_needed_index(const struct raft_core *core) {
-    if (core->role != RAFT_LEADER) { return 0; }
-    uint64_t needed = core->log.durable + 1;
-    for (uint32_t i = 0; i < core->peer_count; i++) {
-        const struct raft_progress *peer = &core->peers[i];
-        if (peer->departed) { continue; }
-        if (peer->sending) { needed = raft__min(needed, peer->sending_floor + 1); }
-        if (peer->state == RAFT_SNAPSHOT) { continue; }
-        // Until the place where the logs meet is known, the peer may need anything.
-        if (peer->state == RAFT_PROBE && peer->match == 0) { return 0; }
-        needed = raft__min(needed, peer->match + 1);
-    }
-    return needed;
-}
-
-uint64_t raft_trim_limit(const struct raft_core *core, uint64_t now_ns, uint64_t lag_max) {
-    if (core->role != RAFT_LEADER) { return 0; }
-    uint64_t limit = core->log.durable;
-    for (uint32_t i = 0; i < core->peer_count; i++) {
-        const struct raft_progress *peer = &core->peers[i];
-        if (peer->departed) { continue; }
-        if (peer->sending) { limit = raft__min(limit, peer->sending_floor); }
-        if (peer->state == RAFT_SNAPSHOT || !raft__is_present(core, peer, now_ns)) { continue; }
-        if (peer->heard_ns == 0) { return 0; }
-        if (peer->match + lag_max >= core->log.last) { limit = raft__min(limit, peer->match); }
-    }
-    return limit;
-}
-
 uint64_t raft_lag(const struct raft_core *core, struct node_id node) {
     // A peer that keeps up with 100 000 entries per second has this many in flight.
     enum { STEP_NS = 10000000, ENTRIES_PER_STEP = 1000 };

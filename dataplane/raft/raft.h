@@ -312,10 +312,8 @@ const struct raft_membership *raft_members_committed(const struct raft_core *cor
 // one in use.
 //
 // Changes of learners alone take one step; changes of voters go through a joint membership, which
-// the driver leaves by a second entry as soon as raft_wants_leave says so.
-//
-// Leader of a committed joint membership: fills the one to propose next and returns true.
-bool raft_wants_leave(const struct raft_core *core, struct raft_membership *out);
+// the driver leaves by a second entry as soon as it is committed.
+
 // Returns the entries that a peer has not acknowledged, less those in flight that its round trip
 // explains (leader only).
 uint64_t raft_lag(const struct raft_core *core, struct node_id node);
@@ -345,14 +343,6 @@ enum raft_copy {
 enum raft_copy raft_copy_of(const struct raft_core *core, struct node_id peer);
 // Leader: the peer's copy is gone, and what is applied here reaches as far as its snapshot must.
 bool raft_can_restore(const struct raft_core *core, struct node_id peer);
-// Smallest index that a peer still needs (leader only), for the trim certificate; 0 when a peer
-// was never heard. A peer that is sent a snapshot needs what follows what was applied here when
-// RAFT_ACTION_SNAPSHOT asked for it; one that needs one and is not sent it needs nothing.
-uint64_t raft_needed_index(const struct raft_core *core);
-// Largest index whose trimming costs no snapshot that could be avoided (leader only): like
-// raft_needed_index - 1, but peers that are absent or more than lag_max entries behind do not hold
-// the log back. 0 = nothing may go, for a present peer has not been heard in this term.
-uint64_t raft_trim_limit(const struct raft_core *core, uint64_t now_ns, uint64_t lag_max);
 // Tells the core that entries up to index were trimmed.
 void raft_trimmed(struct raft_core *core, uint64_t index, uint64_t term);
 // Asserts every invariant of the struct; after each step in tests and simulation.

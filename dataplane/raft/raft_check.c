@@ -100,7 +100,6 @@ static void raft_check_peer(const struct raft_core *core, const struct raft_prog
     ASSERT(peer->window.used <= RAFT_WINDOW_SLOTS);
     ASSERT_IF(peer->state != RAFT_REPLICATE, peer->window.messages == 0);
     ASSERT_IF(peer->state != RAFT_PROBE, !peer->probe_sent);
-    ASSERT_IF(peer->sending, peer->sending_floor <= core->applied);
 }
 
 static void raft_check_leader(const struct raft_core *core) {

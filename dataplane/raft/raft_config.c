@@ -250,12 +250,3 @@ void raft__peers_part(struct raft_core *core) {
     }
     raft__peers_drop_departed(core);
 }
-
-bool raft_wants_leave(const struct raft_core *core, struct raft_membership *out) {
-    if (core->role != RAFT_LEADER || core->transfer.target.v != 0) { return false; }
-    const bool early = core->config_count > 1 || core->commit < core->term_start;
-    if (early && !MUTANT(CONFIG_BEFORE_OWN_TERM)) { return false; }
-    if (!raft_membership_is_joint(raft__members(core))) { return false; }
-    raft_membership_leave(raft__members(core), out);
-    return true;
-}

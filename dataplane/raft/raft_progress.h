@@ -61,6 +61,5 @@ struct raft_progress {
     uint64_t wants_sequence;    // of the latest answer
     uint64_t damaged_sequence;  // up to this one its answers mean nothing
     bool sending;               // the driver has one under way
-    uint64_t sending_floor;     // and its index is this or later
     uint64_t send_again_ns;     // after a failure not before
 };

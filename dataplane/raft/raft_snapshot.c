@@ -29,7 +29,6 @@ void raft__snapshot_begin(struct raft_core *core, struct raft_progress *peer) {
     ASSERT(core->role == RAFT_LEADER);
     if (peer->sending || peer->departed || core->now_ns < peer->send_again_ns) { return; }
     peer->sending = true;
-    peer->sending_floor = core->applied;
     struct raft_action *action = raft__emit(core, RAFT_ACTION_SNAPSHOT);
     action->u.snapshot.node = peer->node;
     action->u.snapshot.incarnation = peer->incarnation;

@@ -82,15 +82,6 @@ static uint64_t entry_count(const struct raftlog_shard *shard) {
     return shard->bounds.last_index - shard->bounds.trim_index;
 }
 
-// Accounts for n entries fewer; sizes of single entries are not kept, so each counts the average.
-static void shard_shrink(struct raftlog *self, struct raftlog_shard *shard, uint64_t n) {
-    const uint64_t count = entry_count(shard);
-    ASSERT(n <= count);
-    const uint64_t gone = n == count ? shard->size : shard->size / count * n;
-    shard->size -= gone;
-    self->size -= gone;
-}
-
 // --- What submit does ---
 
 static void complete_later(struct raftlog_group *group, struct shard_id shard, uint64_t sequence) {
@@ -114,13 +105,12 @@ static void remove_entries(struct engine_batch *batch, struct shard_id shard, ui
 
 // In memory only: new entries overwrite the keys of old ones, and only what remains beyond the new
 // end has to be removed from the store.
-static void truncate(struct raftlog *self, struct raftlog_shard *shard, uint64_t from) {
+static void truncate(struct raftlog_shard *shard, uint64_t from) {
     ASSERT(from > shard->bounds.trim_index);
     if (from > shard->bounds.last_index) { return; }
     MARK("raftlog.truncate");
     const uint64_t n = shard->bounds.last_index - from + 1;
     const uint32_t pending = shard->pending_count;
-    shard_shrink(self, shard, n);
     raftlog__pending_pop_newest(shard, n < pending ? (uint32_t)n : pending);
     raftlog__marks_truncate(shard, from);
     shard->bounds.last_index = from - 1;
@@ -139,8 +129,6 @@ static void append(struct raftlog *self, struct raftlog_shard *shard,
         raftlog__mark_push(shard, entry->index, entry->payload);
     }
     shard->bounds.last_index = entry->index;
-    shard->size += entry->record.size;
-    self->size += entry->record.size;
     self->stats.entries++;
     self->stats.bytes += entry->record.size;
 }
@@ -184,8 +172,6 @@ static void begin_anew(struct raftlog *self, struct raftlog_shard *shard,
     engine_remove(self->gathering->batch, ENGINE_LOG, raftlog__shard_key(id, RAFTLOG_DAMAGE, low));
     raftlog__pending_pop_newest(shard, shard->pending_count);
     raftlog__marks_truncate(shard, 0);
-    self->size -= shard->size;
-    shard->size = 0;
     shard->damage = (struct raftlog_damage){0};
     shard->damage_text = NULL;
     shard->base = (struct raftlog_base){base->index, base->ceiling, base->timestamp};
@@ -209,7 +195,7 @@ static void submit_one(struct raftlog *self, const struct log_write *write) {
         const struct log_hard_state present = shard->bounds.hard_state;
         put_hard_state(self, shard, &present);
     }
-    if (write->truncate_from > 0) { truncate(self, shard, write->truncate_from); }
+    if (write->truncate_from > 0) { truncate(shard, write->truncate_from); }
     for (uint32_t i = 0; i < write->entry_count; i++) {
         append(self, shard, &write->entries[i]);
     }
@@ -248,7 +234,6 @@ static void store_trim(void *ctx, struct shard_id id, uint64_t index, uint64_t t
     if (last > bounds->trim_index) {
         const uint64_t pending = raftlog__pending_first(shard);
         remove_entries(self->gathering->batch, id, bounds->trim_index + 1, last);
-        shard_shrink(self, shard, last - bounds->trim_index);
         if (last >= pending) { raftlog__pending_pop_oldest(shard, (uint32_t)(last - pending + 1)); }
     }
     bounds->trim_index = index;
@@ -285,7 +270,6 @@ static void store_remove(void *ctx, struct shard_id id, uint64_t incarnation) {
     forget_completions(self->gathering, id);
     // While they are delivered, the list is the callback's.
     if (self->writing != NULL && !self->delivering) { forget_completions(self->writing, id); }
-    self->size -= shard->size;
     shard_free(self, shard);
     if (removed == 0) { return; }
     shard = raftlog__ensure(self, id);
@@ -434,10 +418,6 @@ const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shar
     return found != NULL && found->damage.from != 0 ? found->damage_text : NULL;
 }
 
-uint64_t raftlog_size(const struct raftlog *self) {
-    return self->size;
-}
-
 bool raftlog_is_busy(const struct raftlog *self) {
     return self->writing != NULL || has_work(self->gathering);
 }
@@ -456,11 +436,9 @@ static void check_marks(const struct raftlog_shard *shard) {
 }
 
 void raftlog_check(const struct raftlog *self) {
-    uint64_t size = 0;
     for (const struct raftlog_shard *s = self->shards; s != NULL; s = s->hh.next) {
         ASSERT(s->bounds.trim_index <= s->bounds.last_index);
         ASSERT(s->pending_count <= entry_count(s));
-        ASSERT_IF(entry_count(s) == 0, s->size == 0);
         check_marks(s);
         for (uint32_t i = 0; i < s->pending_count; i++) {
             const struct raftlog_pending *p = raftlog__pending_at(s, i);
@@ -468,7 +446,5 @@ void raftlog_check(const struct raftlog *self) {
             ASSERT(p->group <= self->gathering->number);
             ASSERT_IF(i > 0, raftlog__pending_at(s, i == 0 ? 0 : i - 1)->group <= p->group);
         }
-        size += s->size;
     }
-    ASSERT(size == self->size);
 }

@@ -53,15 +53,13 @@ void raftlog_turn(struct raftlog *self);
 void raftlog_group_write(struct raftlog_group *group);
 // On the loop after raftlog_group_write: completions, then the next group starts.
 void raftlog_group_done(struct raftlog *self, struct raftlog_group *group);
-// Every shard that has a log, for recovery; calls visit for each, in the order of their ids after
+// Every shard that has a log, for checks; calls visit for each, in the order of their ids after
 // an open. Of a removed shard only the tombstone is left: it is not visited.
 void raftlog_each(struct raftlog *self,
                   void (*visit)(void *ctx, struct shard_id shard, const struct log_bounds *bounds),
                   void *ctx);
 // What recovery found wrong with a shard's log, for people; NULL while it is whole.
 const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shard);
-// Bytes of all logs held, approximately.
-uint64_t raftlog_size(const struct raftlog *self);
 // True while a group is being written or waits for it.
 bool raftlog_is_busy(const struct raftlog *self);
 // Groups written, entries written; time is measured by the caller.

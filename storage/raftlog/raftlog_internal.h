@@ -74,8 +74,7 @@ struct raftlog_base {
 struct raftlog_shard {
     uint64_t id;
     struct log_bounds bounds;
-    uint64_t size;  // bytes of the records, approximately
-    bool alive;     // written and not removed since; else only the tombstone is left
+    bool alive;  // written and not removed since; else only the tombstone is left
     // Of the latest log_base, reported while no entry follows it; index 0 = none, or trimmed past.
     struct raftlog_base base;
     struct raftlog_damage damage;  // from 0 = none
@@ -109,7 +108,6 @@ struct raftlog {
     struct raftlog_group *gathering;
     struct raftlog_group *writing;  // NULL when the writer is idle
     struct buf scratch;             // a sealed record under construction
-    uint64_t size;
     struct raftlog_stats stats;
     bool starting;    // inside the loop of raftlog_turn
     bool delivering;  // inside the durable callback

@@ -55,8 +55,6 @@ static void recover_entry(struct recovery *self, uint64_t index, struct slice re
     }
     self->index = index;
     if (index > bounds->last_index) { bounds->last_index = index; }
-    shard->size += record.size;
-    self->log->size += record.size;
     if (raftlog__entry_decode(record, index, &entry) != STATUS_OK) {
         damaged(shard, index, "the record of an entry is damaged");
         return;

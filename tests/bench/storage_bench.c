@@ -111,12 +111,13 @@ static void bench_log(const char *dir) {
     for (uint32_t entries = 1; entries <= GROUP_ENTRIES_MAX; entries *= 4) {
         bench_groups(&b, entries);
     }
+    const uint64_t size = raftlog_stats(b.log).bytes;
     raftlog_destroy(b.log);
     const double start = now_us();
     if (raftlog_open(&config, &b.log, &err) != STATUS_OK) { FATAL("%s", err.message); }
     const double us = now_us() - start;
     printf("log    recovery: %.2f us an entry, %.0f MiB/s\n", us / (double)b.sequence,
-           (double)raftlog_size(b.log) / us * 1e6 / (1 << 20));
+           (double)size / us * 1e6 / (1 << 20));
     raftlog_destroy(b.log);
     engine_close(engine);
 }

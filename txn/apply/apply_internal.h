@@ -216,7 +216,6 @@ void apply__size_abandon(struct apply *self);
 // --- Spaces of outcomes and records (apply_space.c) ---
 
 uint64_t apply__space_name(struct shard_id shard, uint64_t epoch);
-struct shard_id apply__space_shard(uint64_t name);
 struct slice apply__space_key(uint8_t kind, uint64_t name, struct txn_id txn,
                               uint8_t out[APPLY_OUTCOME_KEY_SIZE]);
 // Where a shard looks for an outcome or a record. Place 0 is its open space, i the closed one i -

@@ -18,10 +18,6 @@ uint64_t apply__space_name(struct shard_id shard, uint64_t epoch) {
     return epoch == 1 ? shard.v : shard.v + (epoch + 1) * SHARD_SPLIT_ID_MAX;
 }
 
-struct shard_id apply__space_shard(uint64_t name) {
-    return (struct shard_id){name % SHARD_SPLIT_ID_MAX};
-}
-
 struct slice apply__space_key(uint8_t kind, uint64_t name, struct txn_id txn,
                               uint8_t out[APPLY_OUTCOME_KEY_SIZE]) {
     (void)apply__shard_key(kind, (struct shard_id){name}, out);

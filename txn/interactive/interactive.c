@@ -50,10 +50,6 @@ uint32_t interactive_mutations(const struct interactive *self) {
     return self->entry_count + self->effect_count;
 }
 
-uint32_t interactive_reads(const struct interactive *self) {
-    return self->read_count;
-}
-
 // --- What both lists need ---
 
 enum status interactive__no_memory(struct interactive_refusal *out) {

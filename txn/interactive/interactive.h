@@ -42,7 +42,6 @@ void interactive_init(struct interactive *self, size_t bytes_max);
 void interactive_deinit(struct interactive *self);
 // How many mutations a commit would have.
 uint32_t interactive_mutations(const struct interactive *self);
-uint32_t interactive_reads(const struct interactive *self);
 
 // Why something was refused.
 struct interactive_refusal {

@@ -238,7 +238,7 @@ static void test_raft_peer_below_the_trimmed_log_stops_nothing(void **state) {
         assert_int_equal(world_propose(leader, 10, 16), STATUS_OK);
         assert_true(world_settle(w));
     }
-    assert_int_equal(raft_needed_index(leader->core), 2);
+    assert_int_equal(raft_match_index(leader->core, (struct node_id){3}), 1);
     trim(leader, 30);
     memset(w->cut, 0, sizeof(w->cut));
     for (uint32_t i = 0; i < 5; i++) {
@@ -295,11 +295,10 @@ static void test_raft_progress_below_the_trim_is_moved_up(void **state) {
     trim(leader, 5);
     assert_int_equal(world_propose(leader, 1, 16), STATUS_OK);
     assert_int_equal(mark_count("raft.progress.needs_snapshot"), 1);
-    // Nothing holds the log back for one that needs a snapshot anyhow.
-    assert_int_equal(raft_needed_index(leader->core), raft_durable_index(leader->core) + 1);
+    assert_int_equal(raft__progress(leader->core, (struct node_id){2})->state, RAFT_SNAPSHOT);
     assert_true(world_settle(w));
     assert_int_equal(raft_match_index(leader->core, (struct node_id){2}), 10);
-    assert_int_equal(raft_needed_index(leader->core), 11);
+    assert_int_equal(raft_copy_of(leader->core, (struct node_id){2}), RAFT_COPY_WHOLE);
     world_destroy(w);
 }
 

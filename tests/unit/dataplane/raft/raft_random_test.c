@@ -138,9 +138,9 @@ static void trim(struct world *w) {
     if (!node->up || node->hollow || node->damaged) { return; }
     uint64_t limit = node->applied;
     if (raft_is_leader(node->core)) {
-        uint64_t lag_max = prng_below(&w->prng, 40);
-        uint64_t policy = raft_trim_limit(node->core, world_node_now(node), lag_max);
-        limit = policy < limit ? policy : limit;
+        // Raft must stay safe however little the leader keeps for its peers.
+        const uint64_t kept = prng_below(&w->prng, 40);
+        limit = limit > kept ? limit - kept : 0;
     }
     // A snapshot may stand for entries whose writes are still under way.
     if (limit > node->disk.last || node->disk.base != node->view.base) { return; }

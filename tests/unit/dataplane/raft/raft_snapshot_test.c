@@ -351,46 +351,6 @@ static void test_raft_failed_snapshot_is_tried_again_later(void **state) {
     world_destroy(w);
 }
 
-// The log must not be trimmed under a snapshot that is being sent, nor for a peer that is there and
-// near; one that is absent or far behind does not hold it back.
-static void test_raft_trim_limit_spares_who_can_follow(void **state) {
-    (void)state;
-    struct world *w = led_world(3, 0);
-    struct world_node *leader = world_at(w, 1);
-    uint64_t now = world_node_now(leader);
-    assert_int_equal(raft_needed_index(leader->core), 11);
-    assert_int_equal(raft_trim_limit(leader->core, now, 5), 10);
-    w->cut[1][3] = w->cut[3][1] = true;
-    assert_int_equal(world_propose(leader, 20, 16), STATUS_OK);
-    assert_true(world_settle(w));
-    assert_int_equal(raft_needed_index(leader->core), 11);
-    assert_int_equal(raft_trim_limit(leader->core, now, 20), 10);
-    assert_int_equal(raft_trim_limit(leader->core, now, 19), 30);
-    // 3 is gone for longer than its support lasts.
-    for (uint32_t i = 0; i < 20; i++) {
-        world_advance(w, UINT64_C(100) * MS);
-        world_support_all(w);
-        assert_true(world_settle(w));
-    }
-    now = world_node_now(leader);
-    assert_true(raft_is_leader(leader->core));
-    assert_int_equal(raft_trim_limit(leader->core, now, 20), 30);
-    world_trim(leader, 25);
-    memset(w->cut, 0, sizeof(w->cut));
-    for (uint32_t i = 0; i < 5 && !leader->sending[3].active; i++) {
-        world_support_all(w);
-        world_advance(w, UINT64_C(1000) * MS);
-        assert_true(world_settle(w));
-    }
-    assert_true(leader->sending[3].active);
-    leader->sending[3].since_ns = UINT64_MAX / 2;  // as long as it likes
-    assert_int_equal(world_propose(leader, 5, 16), STATUS_OK);
-    assert_true(world_settle(w));
-    assert_int_equal(raft_needed_index(leader->core), 31);
-    assert_int_equal(raft_trim_limit(leader->core, world_node_now(leader), 100), 30);
-    world_destroy(w);
-}
-
 // --- health at the start
 
 static struct raft_config config_of(struct world *w, struct raft_config_entry *first) {
@@ -632,8 +592,7 @@ static void test_raft_propose_of_members_is_checked(void **state) {
     struct raft_change two = {.node = {5}, .role = RAFT_LEARNER};
     assert_int_equal(world_change(leader, &two, 1), STATUS_FAILED_PRECONDITION);
     assert_int_equal(mark_count("raft.propose.config_too_early"), 1);
-    struct raft_membership left = {0};
-    assert_false(raft_wants_leave(leader->core, &left));
+    assert_false(raft_membership_is_joint(raft_members(leader->core)));
     assert_true(world_settle(w));
     assert_int_equal(world_change(leader, &two, 1), STATUS_OK);
     assert_true(world_settle(w));
@@ -643,10 +602,10 @@ static void test_raft_propose_of_members_is_checked(void **state) {
     // A joint one is left when it is committed, not before.
     struct raft_change three = {.node = {4}, .role = RAFT_VOTER};
     assert_int_equal(world_change(leader, &three, 1), STATUS_OK);
-    assert_false(raft_wants_leave(leader->core, &left));
+    assert_int_equal(world_leave(leader), STATUS_FAILED_PRECONDITION);
     assert_true(world_settle(w));
-    assert_true(raft_wants_leave(leader->core, &left));
-    assert_false(raft_wants_leave(world_at(w, 2)->core, &left));
+    assert_int_equal(world_leave(world_at(w, 2)), STATUS_NOT_LEADER);
+    assert_int_equal(world_leave(leader), STATUS_OK);
     world_destroy(w);
 }
 
@@ -727,7 +686,6 @@ int main(void) {
         TEST(test_raft_sent_counts_for_the_peer_it_was_sent_to),
         TEST(test_raft_answers_from_before_the_damage_are_void),
         TEST(test_raft_failed_snapshot_is_tried_again_later),
-        TEST(test_raft_trim_limit_spares_who_can_follow),
         TEST(test_raft_create_hollow_takes_what_is_trimmed_as_applied),
         TEST(test_raft_create_damaged_reads_nothing),
         TEST(test_raft_damaged_neither_votes_nor_fortifies),

@@ -200,7 +200,9 @@ enum status world_change(struct world_node *node, const struct raft_change *chan
 
 enum status world_leave(struct world_node *node) {
     struct raft_membership next = {0};
-    if (!raft_wants_leave(node->core, &next)) { return STATUS_FAILED_PRECONDITION; }
+    const struct raft_membership *members = raft_members(node->core);
+    if (!raft_membership_is_joint(members)) { return STATUS_FAILED_PRECONDITION; }
+    raft_membership_leave(members, &next);
     return world_propose_members(node, &next);
 }
 
@@ -324,7 +326,8 @@ void world__snapshots_send(struct world_node *node) {
         return;
     }
     uint64_t members_index = 0;
-    (void)raft_members_committed(node->core, &members_index);
+    // As in replica_snapshot_send.c: a new leader may not know any committed membership yet.
+    if (raft_members_committed(node->core, &members_index)->count == 0) { return; }
     for (uint32_t to = 1; to <= node->world->count; to++) {
         if (!node->sending[to].active || node->sending[to].sent || node->applied == 0) { continue; }
         if (node->applied < node->sending[to].min_index) { continue; }

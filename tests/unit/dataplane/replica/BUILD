@@ -197,3 +197,9 @@ lightcone_cc_test(
         "//dataplane/replica",
     ],
 )
+
+lightcone_cc_test(
+    name = "replica_trim_test",
+    srcs = ["replica_trim_test.c"],
+    deps = [":replica_world"],
+)

@@ -151,9 +151,6 @@ static void test_raftlog_base_replaces_everything(void **state) {
     assert_int_equal(bounds_of(f, A).hard_state.term, 4);
     assert_entries(f, B, 1, 3, 1);
     assert_int_equal(sim_engine_count(f->engine), 2 + 4);
-    struct log_entry e = make_entry(1, 1);
-    assert_int_equal(raftlog_size(f->log), 3 * e.record.size);
-    log_entry_unref(&e);
 }
 
 // Base, hard state and entries of one write are one: all of it after a crash, or nothing.

@@ -37,11 +37,9 @@ static void test_raftlog_each_visits_all_shards_in_order(void **state) {
     submit(f, A, 1, 1, 1);
     submit_hard_state(f, (struct shard_id){UINT64_MAX}, 9);
     raftlog_turn(f->log);
-    const uint64_t size = raftlog_size(f->log);
     reopen(f);
     raftlog_each(f->log, collect, text);
     assert_string_equal(text, "7:1 102030405060708:2 ffffffffffffffff:0 ");
-    assert_int_equal(raftlog_size(f->log), size);
 }
 
 static struct slice entry_key(uint64_t index, uint8_t out[17]) {

@@ -222,7 +222,7 @@ static void test_raftlog_truncation_to_nothing(void **state) {
     f->store->submit(f->store->ctx, &write, 1);
     raftlog_turn(f->log);
     assert_bounds(f, A, 0, 0);
-    assert_int_equal(raftlog_size(f->log), 0);
+    assert_int_equal(sim_engine_count(f->engine), 1);  // the hard state
     reopen(f);
     assert_bounds(f, A, 0, 0);
 }
@@ -233,11 +233,10 @@ static void test_raftlog_trim_drops_the_beginning(void **state) {
     struct fixture *f = *state;
     submit(f, A, 1, 60, 4);
     raftlog_turn(f->log);
-    const uint64_t size = raftlog_size(f->log);
     f->store->trim(f->store->ctx, A, 45, 4);
     assert_bounds(f, A, 45, 60);
-    assert_true(raftlog_size(f->log) < size / 2);
     raftlog_turn(f->log);
+    assert_int_equal(sim_engine_count(f->engine), 15 + 2);
     f->store->trim(f->store->ctx, A, 30, 4);  // of the past: nothing happens
     assert_bounds(f, A, 45, 60);
     assert_entries(f, A, 46, 60, 4);
@@ -256,13 +255,13 @@ static void test_raftlog_trim_beyond_the_end_moves_the_start(void **state) {
     submit(f, A, 6, 8, 1);  // not durable yet
     f->store->trim(f->store->ctx, A, 100, 3);
     assert_bounds(f, A, 100, 100);
-    assert_int_equal(raftlog_size(f->log), 0);
     submit(f, A, 101, 102, 3);
     finish(f);
     assert_entries(f, A, 101, 102, 3);
     finish(f);
     reopen(f);
     assert_bounds(f, A, 100, 102);
+    assert_int_equal(sim_engine_count(f->engine), 2 + 2);
     assert_entries(f, A, 101, 102, 3);
 }
 

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/unit/dataplane/replica/replica_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+// An unreachable follower holds the log back while its lag is small, and then needs no snapshot.
+static void test_raft_trim_limit_spares_who_can_follow(void **state) {
+    (void)state;
+    struct world *world = world_create(3, 3, 42);
+    for (uint32_t i = 1; i <= 3; i++) {
+        world_start(world, i, i == 1);
+    }
+    world_run(world, 500);
+    world_puts(world, 5);
+    world_run(world, 300);
+    world->cut[2] = true;
+    world_puts(world, 4);
+    world_run(world, 300);
+    const uint64_t held = world_frontiers(world, 3).last;
+    assert_true(world_frontiers(world, 1).applied >= held + 4);
+    assert_int_equal(world_frontiers(world, 1).trim, held);
+    world->cut[2] = false;
+    assert_true(world_run_until(world, 3000, world_is_equal));
+    assert_int_equal(world_node(world, 3)->ingests_ended, 0);
+    // Once it is far behind, the log is truncated past it.
+    world->cut[2] = true;
+    world_puts(world, 60);
+    world_run(world, 300);
+    assert_true(world_frontiers(world, 1).trim > world_frontiers(world, 3).last);
+    world_destroy(world);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_raft_trim_limit_spares_who_can_follow)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
