@@ -22,7 +22,6 @@ lightcone_cc_library(
     hdrs = [
         "transport.h",
         "transport_address.h",
-        "transport_filter.h",
         "transport_frame.h",
         "transport_input.h",
         "transport_queue.h",

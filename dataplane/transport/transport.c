@@ -72,7 +72,7 @@ static bool has_room(struct transport *self, const struct transport_connection *
     if (accepted <= self->config.connections_max && strangers <= self->config.strangers_max) {
         return true;
     }
-    TRANSPORT_TALLY(self, connections_turned_away, 1);
+    self->stats.connections_turned_away++;
     return close_oldest_silent(self, newest);
 }
 
@@ -90,7 +90,7 @@ static void on_connection(uv_stream_t *listener, int rc) {
         transport__connection_close(conn, STATUS_IO, uv_strerror(rc));
         return;
     }
-    TRANSPORT_TALLY(self, connections_accepted, 1);
+    self->stats.connections_accepted++;
     if (!has_room(self, conn)) {
         transport__connection_close(conn, STATUS_RESOURCE_EXHAUSTED, "too many connections");
         return;
@@ -324,15 +324,15 @@ void transport_send(struct transport *self, struct node_id node, enum peer_messa
     ASSERT(!node_id_equal(node, self->hello.node));
     struct transport_peer *peer = transport__peer_find(self, node);
     if (peer == NULL || peer->removed || self->is_closing) {
-        TRANSPORT_TALLY(self, messages_lost, 1);
+        self->stats.messages_lost++;
         return;
     }
     if (peer->block_out) {
-        TRANSPORT_TALLY(self, messages_blocked, 1);
+        self->stats.messages_blocked++;
         return;
     }
     if (body.size > TRANSPORT_MESSAGE_SIZE_MAX) {
-        TRANSPORT_TALLY(self, messages_dropped, 1);
+        self->stats.messages_dropped++;
         LOG_WARN("transport.message_too_large", LOG_U64("peer", node.v), LOG_U64("type", type),
                  LOG_U64("bytes", body.size));
         return;
@@ -343,7 +343,7 @@ void transport_send(struct transport *self, struct node_id node, enum peer_messa
         transport_queue_push(&peer->queue, type, body,
                              is_up ? self->config.queue_bytes_max : self->config.offline_bytes_max);
     if (peer->queue.dropped != dropped) {
-        TRANSPORT_TALLY(self, messages_dropped, peer->queue.dropped - dropped);
+        self->stats.messages_dropped += peer->queue.dropped - dropped;
     }
     if (st == STATUS_OK && is_up && !peer->out->is_dirty) {
         transport__connection_touch(peer->out);
@@ -406,7 +406,7 @@ enum status transport_send_to_connection(struct transport *self, struct transpor
     enum status st =
         transport_queue_push(&conn->own, PEER_JOIN, body, self->config.offline_bytes_max);
     if (st != STATUS_OK) {
-        TRANSPORT_TALLY(self, messages_dropped, 1);
+        self->stats.messages_dropped++;
         return st;
     }
     if (conn->state == TRANSPORT_OPEN) {

@@ -19,7 +19,6 @@
 #include "dataplane/loop/loop.h"
 #include "dataplane/port/env.h"
 #include "dataplane/shard/shard.h"
-#include "dataplane/transport/transport_filter.h"
 #include "dataplane/transport/transport_frame.h"
 #include "dataplane/transport/transport_resolver.h"
 
@@ -88,9 +87,6 @@ struct transport_config {
     bool plain_peers;               // with tls: nodes without it are peers too
     // The time at which certificates are judged, of handlers.ctx; NULL: the machine's.
     uint64_t (*wall_us)(void *ctx);
-    // Puts another filter than TLS between socket and frames; NULL: none.
-    struct transport_filter *(*filter_create)(void *ctx, bool dialled);
-    void *filter_ctx;
     transport_resolve_fn resolve;  // on any thread; NULL: the system's resolver
     void *resolve_ctx;
 };

@@ -14,6 +14,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
+#include "dataplane/transport/transport_tls.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -35,7 +36,7 @@ bool transport__connection_is_stranger(const struct transport_connection *conn) 
 
 static void on_timeout(struct transport_timer *timer) {
     struct transport_connection *conn = (struct transport_connection *)(void *)timer;
-    TRANSPORT_TALLY(conn->transport, connections_timed_out, 1);
+    conn->transport->stats.connections_timed_out++;
     bool is_open = conn->state == TRANSPORT_OPEN;
     transport__connection_close(conn, STATUS_DEADLINE_EXCEEDED,
                                 is_open ? "idle without an identity" : "no handshake in time");
@@ -66,10 +67,6 @@ struct transport_connection *transport__connection_create(struct transport *self
     buf_init(&conn->plain, TRANSPORT_WIRE_BYTES_MAX);
     buf_init(&conn->wire, TRANSPORT_WIRE_BYTES_MAX);
     buf_init(&conn->wire_next, TRANSPORT_WIRE_BYTES_MAX);
-    if (self->config.filter_create != NULL) {
-        conn->filter =
-            self->config.filter_create(self->config.filter_ctx, role != TRANSPORT_ACCEPTED);
-    }
     int rc = uv_tcp_init(self->uv, &conn->tcp);
     ASSERT(rc == 0);
     conn->tcp.data = conn;
@@ -137,7 +134,7 @@ static void free_if_unused(struct transport_connection *conn) {
     struct transport *self = conn->transport;
     if (!conn->tcp_is_closed) { return; }
     ASSERT(!conn->is_writing && conn->flying_count == 0);
-    if (conn->filter != NULL) { conn->filter->ops->destroy(conn->filter); }
+    if (conn->filter != NULL) { transport_filter_destroy(conn->filter); }
     transport_input_deinit(&conn->input);
     buf_deinit(&conn->plain);
     buf_deinit(&conn->wire);
@@ -247,11 +244,11 @@ static void release_flying(struct transport_connection *conn, bool sent) {
         transport_frame_release(&self->pool, conn->flying[i]);
     }
     if (sent) {
-        TRANSPORT_TALLY(self, messages_sent, messages);
-        TRANSPORT_TALLY(self, frames_sent, conn->flying_count);
-        TRANSPORT_TALLY(self, bytes_sent, bytes);
+        self->stats.messages_sent += messages;
+        self->stats.frames_sent += conn->flying_count;
+        self->stats.bytes_sent += bytes;
     } else {
-        TRANSPORT_TALLY(self, messages_lost, messages);
+        self->stats.messages_lost += messages;
     }
     conn->flying_count = 0;
 }
@@ -310,8 +307,8 @@ static bool write_plain(struct transport_connection *conn) {
 static bool write_sealed(struct transport_connection *conn) {
     enum status st = STATUS_OK;
     for (uint32_t i = 0; i < conn->flying_count && st == STATUS_OK; i++) {
-        st = conn->filter->ops->seal(conn->filter, buf_slice(&conn->flying[i]->buf),
-                                     &conn->wire_next);
+        st =
+            transport_filter_seal(conn->filter, buf_slice(&conn->flying[i]->buf), &conn->wire_next);
     }
     release_flying(conn, st == STATUS_OK);
     if (st != STATUS_OK) {
@@ -425,7 +422,7 @@ void transport__connection_close(struct transport_connection *conn, enum status 
     if (!conn->is_writing) { release_flying(conn, false); }
     if (conn->control != NULL) { transport_frame_release(&self->pool, conn->control); }
     conn->control = NULL;
-    TRANSPORT_TALLY(self, messages_lost, transport_queue_clear(&conn->own));
+    self->stats.messages_lost += transport_queue_clear(&conn->own);
     if (conn->lookup != NULL) { transport_lookup_forget(conn->lookup); }
     conn->lookup = NULL;
     uv_close((uv_handle_t *)&conn->tcp, on_tcp_closed);
@@ -440,7 +437,7 @@ void transport__connection_close(struct transport_connection *conn, enum status 
 void transport__connection_corrupt(struct transport_connection *conn, const char *text) {
     struct transport *self = conn->transport;
     if (conn->state == TRANSPORT_CLOSED) { return; }
-    TRANSPORT_TALLY(self, connections_corrupt, 1);
+    self->stats.connections_corrupt++;
     if (transport__may_log(self)) {
         LOG_WARN("transport.corrupt", LOG_STR("remote", conn->remote),
                  LOG_U64("peer", conn->peer == NULL ? 0 : conn->peer->node.v),

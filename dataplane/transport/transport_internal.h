@@ -158,8 +158,6 @@ struct transport {
     uint8_t wire_room[TRANSPORT_WIRE_ROOM_SIZE];
 };
 
-#define TRANSPORT_TALLY(self, field, n) ((self)->stats.field += (n))
-
 // True when a line about a stranger may be logged: they must not fill the disk.
 bool transport__may_log(struct transport *self);
 // The same of a connection that was dialled: one line for a series of failures.

@@ -294,7 +294,7 @@ void transport_remove_peer(struct transport *self, struct node_id node) {
     peer->announced[0] = '\0';
     close_both(peer, "the peer was removed");
     transport__timer_unset(self, &peer->redial);
-    TRANSPORT_TALLY(self, messages_lost, transport_queue_clear(&peer->queue));
+    self->stats.messages_lost += transport_queue_clear(&peer->queue);
 }
 
 enum status transport_block(struct transport *self, struct node_id node, bool inbound,
@@ -304,7 +304,7 @@ enum status transport_block(struct transport *self, struct node_id node, bool in
     if (peer == NULL) { return STATUS_RESOURCE_EXHAUSTED; }
     peer->block_in = inbound;
     peer->block_out = outbound;
-    if (outbound) { TRANSPORT_TALLY(self, messages_blocked, transport_queue_clear(&peer->queue)); }
+    if (outbound) { self->stats.messages_blocked += transport_queue_clear(&peer->queue); }
     LOG_WARN("transport.blocked", LOG_U64("peer", node.v), LOG_BOOL("inbound", inbound),
              LOG_BOOL("outbound", outbound));
     return STATUS_OK;

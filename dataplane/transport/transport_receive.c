@@ -5,6 +5,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
+#include "dataplane/transport/transport_tls.h"
 
 #include <string.h>
 
@@ -17,13 +18,13 @@ static void deliver(struct transport_connection *conn, struct bytes *owner,
         return;
     }
     if (item.type >= PEER_MESSAGE_TYPE_COUNT) {
-        TRANSPORT_TALLY(self, messages_unknown, 1);
+        self->stats.messages_unknown++;
         return;
     }
     const struct transport_handlers *handlers = &self->config.handlers;
     if (!transport__connection_is_stranger(conn)) {
         if (conn->peer->block_in) {
-            TRANSPORT_TALLY(self, messages_blocked, 1);
+            self->stats.messages_blocked++;
             return;
         }
         handlers->on_message(handlers->ctx, conn->peer->node, (enum peer_message_type)item.type,
@@ -59,7 +60,7 @@ static void handle_messages(struct transport_connection *conn, struct bytes *own
         messages++;
         deliver(conn, owner, item);
     }
-    TRANSPORT_TALLY(conn->transport, messages_received, messages);
+    conn->transport->stats.messages_received += messages;
 }
 
 static void handle_frames(struct transport_connection *conn) {
@@ -73,7 +74,7 @@ static void handle_frames(struct transport_connection *conn) {
             return;
         }
         if (!ready) { return; }
-        TRANSPORT_TALLY(conn->transport, frames_received, 1);
+        conn->transport->stats.frames_received++;
         if (conn->state == TRANSPORT_GREETING) {
             transport__handshake_frame(conn, payload);
         } else {
@@ -97,13 +98,9 @@ static void handle_plain(struct transport_connection *conn, struct slice plain) 
 
 static void handle_wire(struct transport_connection *conn, struct slice wire) {
     buf_reset(&conn->plain);
-    enum status st = conn->filter->ops->open(conn->filter, wire, &conn->plain, &conn->wire_next);
-    if (st != STATUS_OK && conn->transport->secure.tls != NULL) {
-        transport__secure_failed(conn);
-        return;
-    }
+    enum status st = transport_filter_open(conn->filter, wire, &conn->plain, &conn->wire_next);
     if (st != STATUS_OK) {
-        transport__connection_corrupt(conn, "the filter refused the bytes");
+        transport__secure_failed(conn);
         return;
     }
     if (conn->wire_next.size > 0) { transport__connection_touch(conn); }
@@ -128,7 +125,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *from) {
         transport__connection_close(conn, STATUS_UNAVAILABLE, cause != NULL ? cause : text);
         return;
     }
-    TRANSPORT_TALLY(conn->transport, bytes_received, (uint64_t)size);
+    conn->transport->stats.bytes_received += (uint64_t)size;
     if (conn->filter == NULL) {
         transport_input_commit(&conn->input, (size_t)size);
         handle_frames(conn);

@@ -93,8 +93,7 @@ const char *transport__secure_broken(struct transport_connection *conn) {
 // --- Names
 
 static const char *name_of(const struct transport_connection *conn) {
-    const bool is_tls = conn->transport->secure.tls != NULL && conn->filter != NULL;
-    return is_tls ? transport_tls_name(conn->filter) : NULL;
+    return conn->filter != NULL ? transport_tls_name(conn->filter) : NULL;
 }
 
 static bool is_misnamed(const struct transport_connection *conn,
@@ -162,7 +161,6 @@ static void on_look_due(struct transport_timer *timer) {
 
 void transport__secure_init(struct transport *self) {
     if (self->config.tls == NULL) { return; }
-    ASSERT(self->config.filter_create == NULL);
     self->secure.tls = transport_tls_create(self->config.tls, 0);
     self->secure.turn.fire = on_turn_due;
     self->secure.look.fire = on_look_due;

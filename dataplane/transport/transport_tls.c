@@ -33,8 +33,7 @@ struct transport_tls {
 
 enum mode { MODE_UNKNOWN, MODE_TLS, MODE_PLAIN };
 
-struct filter {
-    struct transport_filter base;
+struct transport_filter {
     enum mode mode;
     SSL *ssl;
     const char *cluster;
@@ -52,17 +51,10 @@ struct filter {
     char text[TRANSPORT_TLS_TEXT_SIZE];
 };
 
-static struct filter *filter_of(struct transport_filter *base) {
-    return (struct filter *)(void *)base;
-}
-static const struct filter *const_filter_of(const struct transport_filter *base) {
-    return (const struct filter *)(const void *)base;
-}
-
 // --- The BIO
 
 static int bio_read(BIO *bio, char *to, size_t room, size_t *out_size) {
-    struct filter *self = BIO_get_data(bio);
+    struct transport_filter *self = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
     *out_size = self->in.size < room ? self->in.size : room;
     if (*out_size == 0) {
@@ -75,7 +67,7 @@ static int bio_read(BIO *bio, char *to, size_t room, size_t *out_size) {
 }
 
 static int bio_write(BIO *bio, const char *from, size_t size, size_t *out_size) {
-    const struct filter *self = BIO_get_data(bio);
+    const struct transport_filter *self = BIO_get_data(bio);
     *out_size = buf_append(self->out, slice_make(from, size)) == STATUS_OK ? size : 0;
     return *out_size == size;
 }
@@ -115,7 +107,7 @@ static enum transport_refusal refusal_of(int code) {
 static int verify(X509_STORE_CTX *check, void *unused) {
     (void)unused;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct filter *self = BIO_get_data(SSL_get_rbio(ssl));
+    struct transport_filter *self = BIO_get_data(SSL_get_rbio(ssl));
     const bool is_named = tls_name_of(X509_STORE_CTX_get0_cert(check), &self->peer);
     X509_STORE_CTX_set_time(check, 0, (time_t)self->now_s);
     if (X509_verify_cert(check) != 1) {
@@ -138,7 +130,7 @@ static int verify(X509_STORE_CTX *check, void *unused) {
     return 0;
 }
 
-static enum status fail(struct filter *self) {
+static enum status fail(struct transport_filter *self) {
     const unsigned long error = ERR_peek_last_error();
     const char *reason = ERR_reason_error_string(error);
     if (self->failure == TRANSPORT_REFUSAL_NONE) {
@@ -155,7 +147,7 @@ static enum status fail(struct filter *self) {
 
 // --- Bytes
 
-static enum status write_records(struct filter *self, struct slice plain) {
+static enum status write_records(struct transport_filter *self, struct slice plain) {
     if (self->records >= self->records_max) {
         if (SSL_key_update(self->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) != 1) { return fail(self); }
         self->records = 0;
@@ -166,7 +158,7 @@ static enum status write_records(struct filter *self, struct slice plain) {
     return SSL_write_ex(self->ssl, plain.data, plain.size, &written) == 1 ? STATUS_OK : fail(self);
 }
 
-static enum status shake(struct filter *self) {
+static enum status shake(struct transport_filter *self) {
     ERR_clear_error();
     const int rc = SSL_do_handshake(self->ssl);
     if (rc != 1) {
@@ -178,7 +170,8 @@ static enum status shake(struct filter *self) {
     return st;
 }
 
-static enum status read_records(struct filter *self, struct slice wire, struct buf *out_plain) {
+static enum status read_records(struct transport_filter *self, struct slice wire,
+                                struct buf *out_plain) {
     self->in = wire;
     enum status st = SSL_is_init_finished(self->ssl) ? STATUS_OK : shake(self);
     while (st == STATUS_OK && self->in.size > 0) {
@@ -195,9 +188,8 @@ static enum status read_records(struct filter *self, struct slice wire, struct b
     return st;
 }
 
-static enum status open_wire(struct transport_filter *base, struct slice wire,
-                             struct buf *out_plain, struct buf *out_wire) {
-    struct filter *self = filter_of(base);
+enum status transport_filter_open(struct transport_filter *self, struct slice wire,
+                                  struct buf *out_plain, struct buf *out_wire) {
     self->out = out_wire;
     self->is_answered = true;
     if (self->mode == MODE_TLS) { return read_records(self, wire, out_plain); }
@@ -213,8 +205,8 @@ static enum status open_wire(struct transport_filter *base, struct slice wire,
     return st;
 }
 
-static enum status seal(struct transport_filter *base, struct slice plain, struct buf *out_wire) {
-    struct filter *self = filter_of(base);
+enum status transport_filter_seal(struct transport_filter *self, struct slice plain,
+                                  struct buf *out_wire) {
     self->out = out_wire;
     ASSERT(self->mode != MODE_UNKNOWN);  // the side that dials speaks first
     if (self->mode == MODE_PLAIN) { return buf_append(out_wire, plain); }
@@ -223,8 +215,7 @@ static enum status seal(struct transport_filter *base, struct slice plain, struc
     return st == STATUS_OK ? shake(self) : st;
 }
 
-static void destroy(struct transport_filter *base) {
-    struct filter *self = filter_of(base);
+void transport_filter_destroy(struct transport_filter *self) {
     SSL_free(self->ssl);
     buf_deinit(&self->held);
     mem_free(self);
@@ -278,16 +269,14 @@ void transport_tls_destroy(struct transport_tls *self) {
 
 struct transport_filter *transport_tls_filter(struct transport_tls *self, bool dialled,
                                               int64_t now_s) {
-    static const struct transport_filter_ops ops = {open_wire, seal, destroy};
     follow_keeper(self);
-    struct filter *filter = mem_alloc(sizeof(*filter));
-    *filter = (struct filter){.base = {&ops},
-                              .mode = dialled ? MODE_TLS : MODE_UNKNOWN,
-                              .ssl = SSL_new(self->context),
-                              .cluster = tls_keeper_name(self->keeper)->cluster,
-                              .now_s = now_s,
-                              .number = self->number,
-                              .records_max = self->records_max};
+    struct transport_filter *filter = mem_alloc(sizeof(*filter));
+    *filter = (struct transport_filter){.mode = dialled ? MODE_TLS : MODE_UNKNOWN,
+                                        .ssl = SSL_new(self->context),
+                                        .cluster = tls_keeper_name(self->keeper)->cluster,
+                                        .now_s = now_s,
+                                        .number = self->number,
+                                        .records_max = self->records_max};
     buf_init(&filter->held, HELD_SIZE_MAX);
     BIO *bio = BIO_new(bio_method);
     ASSERT(filter->ssl != NULL && bio != NULL);
@@ -295,46 +284,43 @@ struct transport_filter *transport_tls_filter(struct transport_tls *self, bool d
     BIO_set_init(bio, 1);
     SSL_set_bio(filter->ssl, bio, bio);
     (dialled ? SSL_set_connect_state : SSL_set_accept_state)(filter->ssl);
-    return &filter->base;
+    return filter;
 }
 
 // --- Questions
 
-const char *transport_tls_name(const struct transport_filter *filter) {
-    const struct filter *self = const_filter_of(filter);
+const char *transport_tls_name(const struct transport_filter *self) {
     const bool is_verified = self->mode == MODE_TLS && self->failure == TRANSPORT_REFUSAL_NONE &&
                              self->peer.kind == TLS_NODE && SSL_is_init_finished(self->ssl);
     return is_verified ? self->peer.name : NULL;
 }
 
-bool transport_tls_is_unanswered(const struct transport_filter *filter) {
-    return !const_filter_of(filter)->is_answered;
+bool transport_tls_is_unanswered(const struct transport_filter *self) {
+    return !self->is_answered;
 }
 
-enum transport_refusal transport_tls_failure(const struct transport_filter *filter,
+enum transport_refusal transport_tls_failure(const struct transport_filter *self,
                                              char out_text[TRANSPORT_TLS_TEXT_SIZE]) {
-    const struct filter *self = const_filter_of(filter);
     memcpy(out_text, self->text, sizeof(self->text));
     return self->failure != TRANSPORT_REFUSAL_NONE ? self->failure : TRANSPORT_REFUSAL_TLS;
 }
 
 // Time does not count: a certificate that ends must not part nodes that are connected.
 bool transport_tls_is_disowned(struct transport_tls *self, struct transport_filter *filter) {
-    struct filter *checked = filter_of(filter);
     follow_keeper(self);
-    if (checked->number == self->number || transport_tls_name(filter) == NULL) { return false; }
+    if (filter->number == self->number || transport_tls_name(filter) == NULL) { return false; }
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     (void)X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(self->context),
-                              SSL_get0_peer_certificate(checked->ssl),
-                              SSL_get_peer_cert_chain(checked->ssl));
+                              SSL_get0_peer_certificate(filter->ssl),
+                              SSL_get_peer_cert_chain(filter->ssl));
     X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
     const bool is_signed = X509_verify_cert(check) == 1;
     X509_STORE_CTX_free(check);
     ERR_clear_error();
-    if (is_signed) { checked->number = self->number; }
+    if (is_signed) { filter->number = self->number; }
     return !is_signed;
 }
 
-uint32_t transport_tls_renewals(const struct transport_filter *filter) {
-    return const_filter_of(filter)->renewals;
+uint32_t transport_tls_renewals(const struct transport_filter *self) {
+    return self->renewals;
 }

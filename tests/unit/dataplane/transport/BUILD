@@ -44,7 +44,6 @@ lightcone_cc_library(
     ],
 ) for name in [
     "transport_bad_input_test",
-    "transport_filter_test",
     "transport_move_test",
     "transport_resolver_test",
     "transport_test",

@@ -66,14 +66,14 @@ static void ends_init(struct end ends[2], uint32_t records_max, int64_t ahead_s)
 static void ends_deinit(struct end ends[2]) {
     for (size_t i = 0; i < 2; i++) {
         transport_tls_destroy(ends[i].tls);
-        ends[i].filter->ops->destroy(ends[i].filter);
+        transport_filter_destroy(ends[i].filter);
         buf_deinit(&ends[i].wire);
         buf_deinit(&ends[i].plain);
     }
 }
 
 static void say(struct end *end, struct slice plain) {
-    assert_int_equal(end->filter->ops->seal(end->filter, plain, &end->wire), STATUS_OK);
+    assert_int_equal(transport_filter_seal(end->filter, plain, &end->wire), STATUS_OK);
 }
 
 // Carries what both ends have to send, in pieces of that size, until both are silent.
@@ -83,7 +83,7 @@ static enum status carry(struct end ends[2], size_t piece) {
         struct end *to = &ends[1 - i];
         for (size_t at = 0; at < wire->size; at += piece) {
             const size_t size = wire->size - at < piece ? wire->size - at : piece;
-            const enum status st = to->filter->ops->open(
+            const enum status st = transport_filter_open(
                 to->filter, slice_make(wire->data + at, size), &to->plain, &to->wire);
             if (st != STATUS_OK) { return st; }
         }
@@ -206,6 +206,36 @@ static void test_tls_refuses_a_plain_node(void **state) {
     mesh_deinit(&mesh);
 }
 
+// Goal: messages that are queued before the handshake arrive complete and in order.
+static void test_transport_filter_is_transparent(void **state) {
+    (void)state;
+    struct mesh mesh;
+    start_two(&mesh, true, false);
+    uint64_t count = 0;
+    for (; count < 300; count++) {
+        mesh_send_numbered(&mesh, PEER_RAFT, count, count % 50 == 49 ? 600000 : 200);
+    }
+    mesh_run(&mesh, received_all, &count);
+    assert_int_equal(mesh.nodes[1].out_of_order, 0);
+    assert_int_equal(mesh.nodes[1].received_bytes, 6 * 600000 + 294 * 200);
+    mesh_deinit(&mesh);
+}
+
+static bool second_saw_garbage(struct mesh *mesh, void *arg) {
+    (void)arg;
+    return mesh_stats(mesh, 1).connections_corrupt > 0;
+}
+
+// Goal: a plain node survives a TLS handshake, and drops the connection.
+static void test_transport_filter_refuses_plain_peer(void **state) {
+    (void)state;
+    struct mesh mesh;
+    start_two(&mesh, false, false);
+    mesh_run(&mesh, second_saw_garbage, NULL);
+    assert_int_equal(mesh.nodes[1].ups, 0);
+    mesh_deinit(&mesh);
+}
+
 // Goal: a name on record ends the connections of another name, and keeps them out.
 static void test_tls_holds_a_node_to_its_name(void **state) {
     (void)state;
@@ -230,6 +260,8 @@ int main(void) {
         cmocka_unit_test(test_tls_goes_by_the_given_time),
         cmocka_unit_test(test_tls_carries_messages),
         cmocka_unit_test(test_tls_refuses_a_plain_node),
+        cmocka_unit_test(test_transport_filter_is_transparent),
+        cmocka_unit_test(test_transport_filter_refuses_plain_peer),
         cmocka_unit_test(test_tls_holds_a_node_to_its_name),
     };
     return cmocka_run_group_tests(tests, make_keepers, destroy_keepers);
