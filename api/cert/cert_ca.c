@@ -3,6 +3,7 @@
 // either may break off at any point and be run again.
 #include "api/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -144,7 +145,7 @@ static enum status find_old(void *ctx, const char *folder, struct err *err) {
         char path[PATH_MAX];
         STACK_OF(X509) *all = NULL;
         const enum status st =
-            cert__read_all(cert__path(folder, cert__files[kind].certificate, path), &all, err);
+            cert__read_all(cert__path(folder, tls_files[kind].certificate, path), &all, err);
         if (st == STATUS_NOT_FOUND) { continue; }
         if (st != STATUS_OK) { return st; }
         X509 *leaf = sk_X509_value(all, 0);

@@ -2,6 +2,7 @@
 // PEM files and their folders.
 #include "api/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -17,11 +18,6 @@
 #include <unistd.h>
 
 enum { FILE_SIZE_MAX = 1 << 20 };
-
-const struct cert_files cert__files[TLS_USER + 1] = {
-    [TLS_NODE] = {"node.crt", "node.key"},
-    [TLS_USER] = {"client.crt", "client.key"},
-};
 
 const char *cert__path(const char *dir, const char *name, char out[PATH_MAX]) {
     const char *slash = dir[0] != '\0' && dir[strlen(dir) - 1] == '/' ? "" : "/";
@@ -101,16 +97,8 @@ enum status cert__read_all(const char *path, STACK_OF(X509) * *out, struct err *
     *out = NULL;
     const enum status st = open_file(path, &file, err);
     if (st != STATUS_OK) { return st; }
-    STACK_OF(X509) *all = sk_X509_new_null();
-    X509 *certificate = NULL;
-    // The empty password keeps OpenSSL from asking at the terminal.
-    while ((certificate = PEM_read_bio_X509(file, NULL, NULL, "")) != NULL) {
-        const int count = sk_X509_push(all, certificate);
-        ASSERT(count > 0);
-    }
-    const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-    ERR_clear_error();
-    BIO_free(file);
+    STACK_OF(X509) *all = NULL;
+    const bool at_end = tls_read_certificates(file, &all);
     if (at_end && sk_X509_num(all) > 0) {
         *out = all;
         return STATUS_OK;

@@ -45,13 +45,6 @@ X509 *cert__find_owner(EVP_PKEY *key, STACK_OF(X509) * certificates);
 
 // --- cert_file.c
 
-// The names in a subfolder, by kind.
-struct cert_files {
-    const char *certificate;
-    const char *key;
-};
-extern const struct cert_files cert__files[TLS_USER + 1];
-
 // Returns out.
 const char *cert__path(const char *dir, const char *name, char out[PATH_MAX]);
 bool cert__exists(const char *dir, const char *name);

@@ -2,6 +2,7 @@
 // The subfolders of nodes and clients. A folder is handed to its owner as a whole, so it never
 // holds the key of another.
 #include "api/cert/cert_internal.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -62,13 +63,13 @@ static enum status prepare(struct order *self, const struct cert_ca *ca,
     self->name.kind = request->kind;
     (void)snprintf(self->name.name, sizeof(self->name.name), "%s", request->names[at]);
     const char *folder = cert__path(request->dir, folder_name(self->name.name), self->folder);
-    (void)cert__path(folder, cert__files[request->kind].certificate, self->path);
+    (void)cert__path(folder, tls_files[request->kind].certificate, self->path);
     struct stat about;
     if (stat(folder, &about) != 0) { return STATUS_OK; }
     if (!S_ISDIR(about.st_mode)) { return cert__fail(folder, ENOTDIR, err); }
     const bool is_node = request->kind == TLS_NODE;
     const bool has_ca = cert__exists(folder, "ca.key");
-    if (has_ca || cert__exists(folder, cert__files[is_node ? TLS_USER : TLS_NODE].key)) {
+    if (has_ca || cert__exists(folder, tls_files[is_node ? TLS_USER : TLS_NODE].key)) {
         const char *other = is_node ? "client" : "node";
         return err_set(err, STATUS_ALREADY_EXISTS,
                        "%.180s is the folder of a %s; take another name", folder,
@@ -95,8 +96,8 @@ static enum status fill(const struct order *order, const struct cert_ca *ca,
     struct cert_pair leaf = cert__make_leaf(&ca->current, &order->name, &request);
     const struct cert_file files[] = {
         {"ca.crt", .certificates = ca->all},
-        {cert__files[request.kind].key, .key = leaf.key},
-        {cert__files[request.kind].certificate, .certificate = leaf.certificate},
+        {tls_files[request.kind].key, .key = leaf.key},
+        {tls_files[request.kind].certificate, .certificate = leaf.certificate},
     };
     enum status st = cert__make_dir(order->folder, err);
     if (st == STATUS_OK) { st = cert__write(order->folder, files, 3, err); }

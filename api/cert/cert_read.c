@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists a file or a folder, and judges each certificate by the files beside it.
 #include "api/cert/cert_internal.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -26,7 +27,7 @@ static enum cert_state judge(const struct reading *self, const char *folder, enu
     EVP_PKEY *key = NULL;
     // A key that this user may not read is not judged.
     const bool fits =
-        cert__read_key(cert__path(folder, cert__files[kind].key, path), &key, NULL) == STATUS_IO ||
+        cert__read_key(cert__path(folder, tls_files[kind].key, path), &key, NULL) == STATUS_IO ||
         cert__find_owner(key, chain) == leaf;
     EVP_PKEY_free(key);
     if (!fits) { return CERT_WRONG_KEY; }
@@ -46,9 +47,9 @@ static enum status read_leaves(void *ctx, const char *folder, struct err *err) {
     for (enum tls_kind kind = TLS_NODE; kind <= TLS_USER; kind++) {
         char path[PATH_MAX];
         STACK_OF(X509) *chain = NULL;
-        if (!cert__exists(folder, cert__files[kind].certificate)) { continue; }
+        if (!cert__exists(folder, tls_files[kind].certificate)) { continue; }
         const enum status st =
-            cert__read_all(cert__path(folder, cert__files[kind].certificate, path), &chain, err);
+            cert__read_all(cert__path(folder, tls_files[kind].certificate, path), &chain, err);
         if (st != STATUS_OK) { return st; }
         add(self, sk_X509_value(chain, 0), path, judge(self, folder, kind, chain));
         cert__free_all(chain);

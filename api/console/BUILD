@@ -30,6 +30,7 @@ lightcone_cc_library(
     hdrs = ["console.h"],
     visibility = ["//visibility:public"],
     deps = [
+        "//api/http:listen",
         "//dataplane/base",
         "//deploy/bazel/sys:microhttpd",
         "//deploy/bazel/sys:openssl",

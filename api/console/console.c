@@ -5,6 +5,7 @@
 #include "api/console/console.h"
 
 #include "api/console/console_internal.h"
+#include "api/http/listen.h"
 #include "dataplane/base/mem.h"
 
 #include <microhttpd.h>
@@ -183,34 +184,17 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
 
 // --- Start and stop
 
-// Returns the socket and sets the port that it has, or -1 with errno set.
-static int listen_at(uint16_t *port) {
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) { return -1; }
-    const int yes = 1;
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(*port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof(address);
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-    if (bind(fd, (struct sockaddr *)&address, size) != 0 || listen(fd, SOMAXCONN) != 0 ||
-        getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
-        const int error = errno;
-        (void)close(fd);
-        errno = error;
-        return -1;
-    }
-    *port = ntohs(address.sin_port);
-    return fd;
-}
-
 enum status console_start(const struct console_config *config, struct console **out,
                           struct err *err) {
     uint64_t bits[2];
     if (RAND_bytes((unsigned char *)bits, sizeof(bits)) != 1) {
         return err_set(err, STATUS_IO, "the system gives no random bytes for the secret");
     }
-    uint16_t port = config->port;
-    const int fd = listen_at(&port);
+    struct sockaddr_in address = {.sin_family = AF_INET,
+                                  .sin_port = htons(config->port),
+                                  .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    const int fd = http_listen((struct sockaddr *)&address, sizeof(address));
+    const uint16_t port = ntohs(address.sin_port);
     if (fd < 0) {
         return err_set(err, STATUS_IO, "listen on 127.0.0.1:%u: %s", port, strerror(errno));
     }

@@ -7,10 +7,17 @@ lightcone_cc_library(
     hdrs = ["http.h"],
     visibility = ["//api/daemon:__pkg__"],
     deps = [
+        ":listen",
         "//dataplane/base",
         "//dataplane/loop",
         "//dataplane/transport",
         "//deploy/bazel/sys:microhttpd",
         "//deploy/bazel/sys:pthread",
     ],
+)
+
+lightcone_cc_library(
+    name = "listen",
+    hdrs = ["listen.h"],
+    visibility = ["//api/console:__pkg__"],
 )

@@ -3,6 +3,7 @@
 // One byte a second would keep a connection for ever, and four addresses could starve the probes.
 #include "api/http/http.h"
 
+#include "api/http/listen.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
@@ -154,25 +155,6 @@ static void *serve(void *ctx) {
 
 // --- Start and stop
 
-// Returns the socket, or -1 with errno set.
-static int listen_at(const struct addrinfo *address, char out_bound[TRANSPORT_ADDRESS_SIZE_MAX]) {
-    const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) { return -1; }
-    const int yes = 1;
-    struct sockaddr_storage bound;
-    socklen_t size = sizeof(bound);
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-    if (bind(fd, address->ai_addr, address->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0 ||
-        getsockname(fd, (struct sockaddr *)&bound, &size) != 0) {
-        const int error = errno;
-        (void)close(fd);
-        errno = error;
-        return -1;
-    }
-    transport_address_format((const struct sockaddr *)&bound, out_bound);
-    return fd;
-}
-
 static enum status open_socket(struct http_server *self, int *out_fd, struct err *err) {
     const char *text = self->config.address;
     struct transport_address address;
@@ -186,7 +168,8 @@ static enum status open_socket(struct http_server *self, int *out_fd, struct err
         return err_set(err, STATUS_IO, "listen on %s: %s", text, gai_strerror(error));
     }
     transport_address_set_port(found->ai_addr, address.port);
-    *out_fd = listen_at(found, self->address);
+    *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
+    if (*out_fd >= 0) { transport_address_format(found->ai_addr, self->address); }
     const enum status st = *out_fd >= 0
                                ? STATUS_OK
                                : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));

@@ -3,6 +3,7 @@
 // lie and not as a closed socket elsewhere.
 #include "dataplane/tls/tls_set.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <openssl/err.h>
@@ -18,12 +19,10 @@
 
 enum { FILE_SIZE_MAX = 1 << 20 };
 
-struct files {
-    const char *certificate;
-    const char *key;
+const struct tls_files tls_files[TLS_USER + 1] = {
+    [TLS_NODE] = {"node.crt", "node.key"},
+    [TLS_USER] = {"client.crt", "client.key"},
 };
-static const struct files NODE_FILES = {"node.crt", "node.key"};
-static const struct files USER_FILES = {"client.crt", "client.key"};
 
 // By default OpenSSL frees its locks at exit, while gRPC's threads may still be in a handshake.
 // Only the first call into OpenSSL can turn that off, so this runs before main.
@@ -98,23 +97,30 @@ static int open_folder(const char *path) {
     return inner;
 }
 
-static bool has(int dir, const struct files *files) {
+static bool has(int dir, const struct tls_files *files) {
     return faccessat(dir, files->certificate, F_OK, 0) == 0 ||
            faccessat(dir, files->key, F_OK, 0) == 0;
 }
 
 // --- Contents
 
-static enum status parse_certificates(const char *pem, const char *name, STACK_OF(X509) * *out,
-                                      struct err *err) {
-    BIO *bio = BIO_new_mem_buf(pem, -1);
+bool tls_read_certificates(BIO *bio, STACK_OF(X509) * *out) {
     *out = sk_X509_new_null();
     ERR_clear_error();
+    // The empty password keeps OpenSSL from asking at the terminal.
     for (X509 *next; (next = PEM_read_bio_X509(bio, NULL, NULL, "")) != NULL;) {
-        (void)sk_X509_push(*out, next);
+        const int count = sk_X509_push(*out, next);
+        ASSERT(count > 0);
     }
+    const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    ERR_clear_error();
     BIO_free(bio);
-    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+    return at_end;
+}
+
+static enum status parse_certificates(const char *pem, const char *name, STACK_OF(X509) * *out,
+                                      struct err *err) {
+    if (!tls_read_certificates(BIO_new_mem_buf(pem, -1), out)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s is damaged or cut short", name);
     }
     if (sk_X509_num(*out) > 0) { return STATUS_OK; }
@@ -132,7 +138,7 @@ static enum status parse_cas(struct tls_set *self, struct err *err) {
     return st;
 }
 
-static enum status parse_key(struct tls_set *self, const struct files *files, struct err *err) {
+static enum status parse_key(struct tls_set *self, const struct tls_files *files, struct err *err) {
     BIO *bio = BIO_new_mem_buf(self->key_pem, -1);
     self->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, "");  // "": asks for no passphrase
     BIO_free(bio);
@@ -193,14 +199,15 @@ static enum status verify(struct tls_set *self, const char *name, int purpose, i
     return st;
 }
 
-static enum status check_name(struct tls_set *self, const struct files *files, struct err *err) {
+static enum status check_name(struct tls_set *self, const struct tls_files *files,
+                              struct err *err) {
     X509 *certificate = sk_X509_value(self->chain, 0);
     if (!tls_name_of(certificate, &self->name)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%s needs exactly one URI, lightcone://CLUSTER/node/NAME or .../user/NAME",
                        files->certificate);
     }
-    if (files != &NODE_FILES) { return STATUS_OK; }
+    if (files != &tls_files[TLS_NODE]) { return STATUS_OK; }
     if (self->name.kind != TLS_NODE) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s is the certificate of the user %s",
                        files->certificate, self->name.name);
@@ -210,8 +217,8 @@ static enum status check_name(struct tls_set *self, const struct files *files, s
                    files->certificate);
 }
 
-static enum status load_own(struct tls_set *self, int dir, const struct files *files, int64_t now_s,
-                            struct err *err) {
+static enum status load_own(struct tls_set *self, int dir, const struct tls_files *files,
+                            int64_t now_s, struct err *err) {
     const char *name = files->certificate;
     enum status st = read_file(dir, name, false, &self->certificate_pem, err);
     if (st == STATUS_OK) { st = read_file(dir, files->key, true, &self->key_pem, err); }
@@ -221,7 +228,7 @@ static enum status load_own(struct tls_set *self, int dir, const struct files *f
     if (st == STATUS_OK) { st = parse_key(self, files, err); }
     if (st == STATUS_OK) { st = check_name(self, files, err); }
     if (st == STATUS_OK) { st = verify(self, name, X509_PURPOSE_SSL_CLIENT, now_s, err); }
-    if (st == STATUS_OK && files == &NODE_FILES) {
+    if (st == STATUS_OK && files == &tls_files[TLS_NODE]) {
         st = verify(self, name, X509_PURPOSE_SSL_SERVER, now_s, err);
     }
     if (st != STATUS_OK) { return st; }
@@ -234,11 +241,11 @@ static enum status load(struct tls_set *self, int dir, enum tls_kind kind, int64
     enum status st = read_file(dir, "ca.crt", false, &self->ca_pem, err);
     if (st == STATUS_OK) { st = parse_cas(self, err); }
     if (st != STATUS_OK) { return st; }
-    if (kind == TLS_USER && has(dir, &USER_FILES)) {
-        return load_own(self, dir, &USER_FILES, now_s, err);
+    if (kind == TLS_USER && has(dir, &tls_files[TLS_USER])) {
+        return load_own(self, dir, &tls_files[TLS_USER], now_s, err);
     }
-    if (kind == TLS_USER && !has(dir, &NODE_FILES)) { return STATUS_OK; }
-    return load_own(self, dir, &NODE_FILES, now_s, err);
+    if (kind == TLS_USER && !has(dir, &tls_files[TLS_NODE])) { return STATUS_OK; }
+    return load_own(self, dir, &tls_files[TLS_NODE], now_s, err);
 }
 
 enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, struct tls_set **out,

@@ -13,7 +13,15 @@
 #include <stdint.h>
 
 struct asn1_string_st;
+struct bio_st;
 struct x509_st;
+
+// The file names in a folder, by kind.
+struct tls_files {
+    const char *certificate;
+    const char *key;
+};
+extern const struct tls_files tls_files[TLS_USER + 1];
 
 struct tls_set {
     struct tls_name name;   // TLS_NONE: a client's folder with ca.crt alone
@@ -40,6 +48,8 @@ void tls_set_unref(struct tls_set *self);
 
 // Finds the identity of a certificate; false unless it has exactly one URI, and that is ours.
 bool tls_name_of(const struct x509_st *certificate, struct tls_name *out);
+// Reads all PEM certificates into a new stack, and frees `bio`. Returns false if one is damaged.
+bool tls_read_certificates(struct bio_st *bio, struct stack_st_X509 **out);
 // Returns a time of a certificate as Unix time; 0 when it is malformed.
 int64_t tls_time_seconds(const struct asn1_string_st *time);
 // Writes a Unix time as "2030-01-31T12:00:00Z", and returns out.
