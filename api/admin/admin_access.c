@@ -17,12 +17,8 @@ struct admin_access *admin__access_begin(struct admin_call *call, enum catalog_a
     return self;
 }
 
-static bool is_held(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
 static void changed(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call == NULL) { return; }
     struct admin_access *self = call->progress;
     struct catalog_result decoded;
@@ -32,7 +28,7 @@ static void changed(struct router_call *router, const struct router_result *resu
         return;
     }
     call->version = self->receipt.version;
-    admin__wait(call, is_held, call->finish);
+    admin__wait(call, admin__all_hold, call->finish);
     // A node that lags must not cost the client the answer, which may hold a secret.
     const uint64_t latest_ns = admin__deadline_ns(call);
     if (latest_ns < call->deadline_ns) { call->deadline_ns = latest_ns; }

@@ -26,9 +26,6 @@ uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count);
 // Copies a user's name from the request. INVALID_ARGUMENT: it is no name.
 NODISCARD enum status admin__access_user(const char *text, char out[CATALOG_USER_SIZE],
                                          struct err *err);
-// Writes the caller's name, or what the request says where the caller has proved none.
-NODISCARD enum status admin__access_by(struct admin_call *call, const char *said,
-                                       char out[CATALOG_BY_SIZE], struct err *err);
 
 // Returns the grants of a user, or of all for "".
 Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, size_t *out_count);

@@ -102,8 +102,7 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     command->keyspace = keyspace->id;
     command->deletion.version = deletes ? keyspace->version : keyspace->deletion.version;
     command->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
-    st = admin__take_text("by", access_by(call->call, request->by), command->deletion.by,
-                          CATALOG_BY_SIZE, err);
+    st = admin__access_by(call, request->by, command->deletion.by, err);
     if (st != STATUS_OK) { return st; }
     st = admin__take_text("new_name",
                           request->new_name[0] != '\0' ? request->new_name : keyspace->name,

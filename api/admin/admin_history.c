@@ -89,13 +89,8 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
 }
 
 static void told(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call =
-        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
-    if (result->status != STATUS_OK) {
-        const struct rpc_error error = {.status = result->status, .message = result->detail};
-        rpc_fail(call->call, &error);
-        return;
-    }
+    struct admin_call *call = admin__told(router, result);
+    if (call == NULL) { return; }
     Lightcone__V1__KeyHistoryResponse response = LIGHTCONE__V1__KEY_HISTORY_RESPONSE__INIT;
     struct codec_reader r;
     enum status st = STATUS_OK;

@@ -24,8 +24,9 @@ struct admin_call {
     struct buf answer;  // of a call that writes it in portions
     struct node_status_call status;
     uint64_t asked_ns;  // of a health check of the cluster
-    uint64_t keyspace_id;
-    struct hlc_ts created;  // of that keyspace
+    uint32_t keyspace_id;
+    uint64_t result_id;     // what a catalog command returned: an id or a version
+    struct hlc_ts created;  // of a new keyspace
     struct catalog_place_shard place;
     uint64_t version;     // of the shard's entry in the catalogue when it was asked for
     void *progress;       // of a call that works in portions, in the call's arena
@@ -85,6 +86,9 @@ void admin__add_warning(struct admin_call *call, char ***warnings, size_t *count
 // Copies a text of the request into an array. INVALID_ARGUMENT: it is too long, or not printable.
 NODISCARD enum status admin__take_text(const char *field, const char *text, char *out, size_t size,
                                        struct err *err);
+// Writes the caller's name, or what the request says where the caller has proved none.
+NODISCARD enum status admin__access_by(struct admin_call *call, const char *said,
+                                       char out[CATALOG_BY_SIZE], struct err *err);
 Lightcone__V1__ReplicaHealth admin__health(enum raft_health health);
 Lightcone__V1__Node *admin__node(struct admin_call *call, const struct catalog_node *node);
 Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
@@ -138,10 +142,10 @@ const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const
 // Puts the keyspace's prefix before a field of the request. False: the call has failed.
 bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinaryData key,
                      const char *field, struct slice *out);
-// Takes the catalogue's answer to a command about a keyspace, and sets call->keyspace_id. NULL: the
-// call has failed.
-struct admin_call *admin__keyspace_changed(struct router_call *router,
-                                           const struct router_result *result);
+// Takes the answer to admin__propose, and sets call->result_id. NULL: the call has failed.
+struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result);
+// Returns whether every node has call->version of the catalog.
+bool admin__all_hold(struct admin_call *call);
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));

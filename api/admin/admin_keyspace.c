@@ -16,7 +16,7 @@ enum { ADMIN_BORDERS_SIZE_MAX = 16 << 20 };
 
 static const struct catalog_keyspace *keyspace_here(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    return catalog_keyspace_by_id(catalog, (uint32_t)call->keyspace_id);
+    return catalog_keyspace_by_id(catalog, (uint32_t)call->result_id);
 }
 
 static bool is_known(struct admin_call *call) {
@@ -59,8 +59,7 @@ static void mark_creation(struct admin_call *call) {
     admin__fence_run(call, job, reply_created);
 }
 
-struct admin_call *admin__keyspace_changed(struct router_call *router,
-                                           const struct router_result *result) {
+struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
         (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
     struct catalog_result decoded = {0};
@@ -75,19 +74,19 @@ struct admin_call *admin__keyspace_changed(struct router_call *router,
         rpc_fail(call->call, &error);
         return NULL;
     }
-    call->keyspace_id = decoded.id;
+    call->result_id = decoded.id;
     return call;
 }
 
-static bool is_held(struct admin_call *call) {
+bool admin__all_hold(struct admin_call *call) {
     return node_core_all_hold(admin__core(call), call->version);
 }
 
 static void changed(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call == NULL) { return; }
-    call->version = call->keyspace_id;  // what the result of such a command names
-    admin__wait(call, is_held, call->finish);
+    call->version = call->result_id;  // what the result of such a command names
+    admin__wait(call, admin__all_hold, call->finish);
 }
 
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call)) {
@@ -96,7 +95,7 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
 }
 
 static void created(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call != NULL) { admin__wait(call, is_known, mark_creation); }
 }
 

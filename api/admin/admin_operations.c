@@ -194,8 +194,7 @@ static enum status make_order(struct admin_call *call, const struct operations *
         request->action > LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_CANCEL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "action: it is none that this node knows");
     }
-    const enum status st =
-        admin__take_text("by", access_by(call->call, request->by), out->by, sizeof(out->by), err);
+    const enum status st = admin__access_by(call, request->by, out->by, err);
     if (st != STATUS_OK) { return st; }
     out->since = hlc_from_wall(node_core_wall_us(admin__core(call)));
     for (; out->count < request->n_nodes; out->count++) {

@@ -209,17 +209,6 @@ static void cancelled(struct router_call *router, const struct router_result *re
     if (was_taken(call, result)) { admin__wait(call, is_newer, reply_cancelled); }
 }
 
-static bool has_targets_of(const struct shard_descriptor *shard,
-                           const struct catalog_place_shard *place) {
-    struct shard_descriptor wanted = *shard;  // keys are borrowed
-    if (shard->target_count != place->target_count) { return false; }
-    for (uint32_t i = 0; i < place->target_count; i++) {
-        const struct shard_target *held = shard_descriptor_target(&wanted, place->targets[i].node);
-        if (held == NULL || held->role != place->targets[i].role) { return false; }
-    }
-    return true;
-}
-
 static void asked(struct node_status_call *status, const struct node_replica_status *items,
                   uint32_t count) {
     struct admin_call *call =
@@ -235,7 +224,7 @@ static void asked(struct node_status_call *status, const struct node_replica_sta
         return;
     }
     Lightcone__V1__ShardPlan *plan = plan_of(call, shard);
-    bool repeated = has_targets_of(shard, &call->place);
+    bool repeated = catalog_place_shard_is_current(shard, &call->place);
     if (request->plan || repeated) {
         Lightcone__V1__ShardPlaceResponse response = LIGHTCONE__V1__SHARD_PLACE_RESPONSE__INIT;
         response.shard = admin__shard(call, shard);

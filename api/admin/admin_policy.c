@@ -70,8 +70,7 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
         node_core_catalog(admin__core(call)), slice_from_string(request->name));
     out->replaced = request->replace && holder != NULL ? holder->id : 0;
     out->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
-    const enum status st = admin__take_text("by", access_by(call->call, request->by),
-                                            out->deletion.by, CATALOG_BY_SIZE, err);
+    const enum status st = admin__access_by(call, request->by, out->deletion.by, err);
     return st != STATUS_OK ? st
                            : admin__take_text("name", request->name, out->name,
                                               CATALOG_KEYSPACE_NAME_SIZE_MAX + 1, err);

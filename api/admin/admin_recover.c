@@ -70,8 +70,7 @@ enum status admin__sign_recovery(struct admin_call *call, const char *by, const 
     if (reason[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT, "reason: it is needed for the record");
     }
-    const enum status st =
-        admin__take_text("by", access_by(call->call, by), recovery->by, sizeof(recovery->by), err);
+    const enum status st = admin__access_by(call, by, recovery->by, err);
     if (st != STATUS_OK) { return st; }
     return admin__take_text("reason", reason, recovery->reason, sizeof(recovery->reason), err);
 }

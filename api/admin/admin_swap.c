@@ -79,10 +79,6 @@ static void undo(struct admin_call *call) {
 
 // --- Seal, floor and rename
 
-static bool is_known(struct admin_call *call) {
-    return node_core_all_hold(admin__core(call), call->version);
-}
-
 static void on_renamed(struct router_call *router, const struct router_result *result) {
     struct swap *self = (struct swap *)router;
     struct catalog_result decoded = {0};
@@ -91,7 +87,7 @@ static void on_renamed(struct router_call *router, const struct router_result *r
     }
     if (result->status == STATUS_OK) {
         self->call->version = decoded.id;
-        admin__wait(self->call, is_known, self->reply);
+        admin__wait(self->call, admin__all_hold, self->reply);
         return;
     }
     const struct slice why =
@@ -182,7 +178,7 @@ static bool has_topic(struct admin_call *call) {
 }
 
 static void on_settings_copied(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call != NULL) { admin__go_on(call, copy_topics); }
 }
 
@@ -205,7 +201,7 @@ static void copy_settings(struct admin_call *call) {
 }
 
 static void on_topic_created(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call != NULL) { admin__wait(call, has_topic, copy_settings); }
 }
 

@@ -34,8 +34,7 @@ static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *n
 }
 
 static void reply(struct admin_call *call) {
-    const struct catalog_keyspace *keyspace =
-        admin__keyspace_of(call, "", (uint32_t)call->keyspace_id);
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", call->keyspace_id);
     if (keyspace == NULL) { return; }
     struct tally *self = call->progress;
     Lightcone__V1__TopicTally *topics[COMMAND_TOPICS_MAX];

@@ -29,7 +29,7 @@ uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace 
 static uint64_t version_here(struct admin_call *call) {
     const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), (uint32_t)call->keyspace_id);
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), (uint32_t)call->result_id);
     const bool known =
         keyspace != NULL && catalog_topic(keyspace, slice_from_string(request->name)) != 0;
     return known ? keyspace->version : 0;
@@ -53,7 +53,7 @@ static void reply_created(struct admin_call *call) {
 }
 
 static void created(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__keyspace_changed(router, result);
+    struct admin_call *call = admin__proposed(router, result);
     if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 

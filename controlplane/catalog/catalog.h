@@ -285,6 +285,9 @@ NODISCARD enum status catalog_create_keyspace_check(const struct catalog_create_
 NODISCARD enum status catalog_place_shard_check(const struct catalog *catalog,
                                                 const struct catalog_place_shard *self,
                                                 struct err *err);
+// Returns whether the shard already has the command's targets.
+bool catalog_place_shard_is_current(const struct shard_descriptor *shard,
+                                    const struct catalog_place_shard *command);
 
 // Applies one encoded command and puts the encoded result into *out_result (replaced; its maximum
 // must be 1 KiB or more). The outcome is a function of the catalogue and the command alone.

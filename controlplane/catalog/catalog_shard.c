@@ -161,8 +161,8 @@ static enum status check_targets(const struct catalog *self, const struct shard_
     return STATUS_OK;
 }
 
-static bool same_targets(const struct shard_descriptor *shard,
-                         const struct catalog_place_shard *command) {
+bool catalog_place_shard_is_current(const struct shard_descriptor *shard,
+                                    const struct catalog_place_shard *command) {
     if (shard->target_count != command->target_count) { return false; }
     for (uint32_t i = 0; i < command->target_count; i++) {
         const struct shard_target *held = shard_descriptor_target(shard, command->targets[i].node);
@@ -203,7 +203,7 @@ static enum status check_place(const struct catalog *catalog, const struct shard
                        order.survivor.v);
     }
     const enum status st = check_targets(catalog, shard, self, err);
-    if (st != STATUS_OK || same_targets(shard, self)) { return st; }
+    if (st != STATUS_OK || catalog_place_shard_is_current(shard, self)) { return st; }
     if (shard->target_count > 0 || shard_descriptor_is_joint(shard)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "shard: an operation is under way since config_epoch %llu; wait for its "
@@ -247,7 +247,7 @@ enum status catalog__apply_place(struct catalog *self, const struct catalog_plac
     enum status st = catalog_place_shard_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     const struct shard_descriptor *shard = catalog__shard(self, command->shard);
-    if (same_targets(shard, command)) {
+    if (catalog_place_shard_is_current(shard, command)) {
         MARK("catalog.place.repeated");
         return STATUS_OK;
     }
@@ -295,7 +295,7 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
         others -= !voter;
         back.targets[back.target_count++] = (struct shard_target){replica->node, replica->role};
     }
-    if (same_targets(shard, &back)) { return STATUS_OK; }
+    if (catalog_place_shard_is_current(shard, &back)) { return STATUS_OK; }
     struct shard_descriptor changed = *shard;
     set_targets(&changed, &back, entered ? shard->config_epoch : shard->targets_epoch);
     replace_shard(self, &changed);
@@ -313,7 +313,8 @@ void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *s
                           const struct catalog_place_shard *place) {
     if (place->target_count == 0) {
         (void)cancel(self, shard, NULL);
-    } else if (check_place(self, shard, place, NULL) == STATUS_OK && !same_targets(shard, place)) {
+    } else if (check_place(self, shard, place, NULL) == STATUS_OK &&
+               !catalog_place_shard_is_current(shard, place)) {
         struct shard_descriptor changed = *shard;
         set_targets(&changed, place, shard->config_epoch);
         replace_shard(self, &changed);
