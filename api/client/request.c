@@ -16,6 +16,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 
 #include <string.h>
 
@@ -117,13 +118,7 @@ struct lc_request *lc__request_of(struct lc_client *self, uint32_t slot, uint32_
 static void lc_unlink(struct lc_request *request) {
     struct lc_node *node = request->node;
     if (node == NULL) { return; }
-    if (request->previous != NULL) {
-        request->previous->next = request->next;
-    } else {
-        ASSERT(node->sent == request);
-        node->sent = request->next;
-    }
-    if (request->next != NULL) { request->next->previous = request->previous; }
+    DL_DELETE2(node->sent, request, previous, next);
     request->next = NULL;
     request->previous = NULL;
     request->node = NULL;
@@ -154,10 +149,7 @@ static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
     request->state = LC_SENT;
     request->handed = false;
     request->node = node;
-    request->previous = NULL;
-    request->next = node->sent;
-    if (request->next != NULL) { request->next->previous = request; }
-    node->sent = request;
+    DL_PREPEND2(node->sent, request, previous, next);
     heap_put(&self->timers, &request->timer, request->deadline_ns);
     lc__failover_start(self, now_ns);
     self->stats.sent++;

@@ -4,6 +4,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 
 #include <grpc/slice.h>
 
@@ -18,21 +19,14 @@ static struct lc_unary *lc_unary_make(struct lc_node *node, enum lc_route route,
     unary->node = node;
     unary->tag = (struct lc_tag){.event = event, .owner = unary};
     unary->call = lc__link_route(node->link, route, self->cq, deadline_ns);
-    unary->next = self->unaries;
-    if (unary->next != NULL) { unary->next->previous = unary; }
-    self->unaries = unary;
+    DL_PREPEND2(self->unaries, unary, previous, next);
     return unary;
 }
 
 static void lc_unary_free(struct lc_unary *unary) {
     struct lc_client *self = unary->client;
     (void)pthread_mutex_lock(&self->mu);
-    if (unary->previous != NULL) {
-        unary->previous->next = unary->next;
-    } else {
-        self->unaries = unary->next;
-    }
-    if (unary->next != NULL) { unary->next->previous = unary->previous; }
+    DL_DELETE2(self->unaries, unary, previous, next);
     (void)pthread_mutex_unlock(&self->mu);
     grpc_byte_buffer_destroy(unary->out);
     if (unary->in != NULL) { grpc_byte_buffer_destroy(unary->in); }

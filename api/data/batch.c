@@ -22,6 +22,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 
@@ -216,12 +217,7 @@ static void data_batch_unhold(struct data_batch *batch) {
     batch->left--;
     stream->started--;
     if (batch->left > 0) { return; }
-    if (batch->previous != NULL) {
-        batch->previous->next = batch->next;
-    } else {
-        stream->batches = batch->next;
-    }
-    if (batch->next != NULL) { batch->next->previous = batch->previous; }
+    DL_DELETE2(stream->batches, batch, previous, next);
     data_stream_wants_flush(stream);  // it may have been the last
     data_batch_drop(batch);
     rpc_call_unref(rpc_call_of(stream));
@@ -284,9 +280,7 @@ static void data_batch_run(struct loop_task *task) {
     struct data_batch *batch =
         (struct data_batch *)(void *)((uint8_t *)task - offsetof(struct data_batch, task));
     struct data_stream *stream = batch->stream;
-    batch->next = stream->batches;
-    if (batch->next != NULL) { batch->next->previous = batch; }
-    stream->batches = batch;
+    DL_PREPEND2(stream->batches, batch, previous, next);
     batch->left = batch->count + 1;
     stream->started += batch->left;
     thread_worked(batch->count);

@@ -4,6 +4,7 @@
 // of two equal fields wins in protobuf.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/tables.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -129,9 +130,7 @@ static void rpc_watch_start(void *ctx, struct rpc_call *call, struct slice reque
     if (room) {
         self->watch_count++;
         watch->linked = true;
-        watch->next = self->watches;
-        if (watch->next != NULL) { watch->next->previous = watch; }
-        self->watches = watch;
+        DL_PREPEND2(self->watches, watch, previous, next);
         rpc_watch_tell(self, watch);
     }
     watch->finished = !room;
@@ -155,12 +154,7 @@ static void rpc_watch_released(void *ctx, struct rpc_call *call) {
     struct rpc_watch *watch = rpc_call_state(call);
     (void)pthread_mutex_lock(&self->mu);
     if (watch->linked) {
-        if (watch->next != NULL) { watch->next->previous = watch->previous; }
-        if (watch->previous != NULL) {
-            watch->previous->next = watch->next;
-        } else {
-            self->watches = watch->next;
-        }
+        DL_DELETE2(self->watches, watch, previous, next);
         self->watch_count--;
     }
     (void)pthread_mutex_unlock(&self->mu);

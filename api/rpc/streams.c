@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
 static const uint64_t RPC_DEADLINE_GRACE_NS = UINT64_C(1000000000);
@@ -16,10 +17,7 @@ void rpc__stream_add(struct rpc_call *call) {
     struct rpc_server *server = call->server;
     (void)pthread_mutex_lock(&server->mu);
     call->listed = true;
-    call->previous = NULL;
-    call->next = server->streams;
-    if (call->next != NULL) { call->next->previous = call; }
-    server->streams = call;
+    DL_PREPEND2(server->streams, call, previous, next);
     (void)pthread_mutex_unlock(&server->mu);
 }
 
@@ -31,13 +29,7 @@ void rpc__stream_remove(struct rpc_call *call) {
         return;
     }
     call->listed = false;
-    if (call->previous != NULL) {
-        call->previous->next = call->next;
-    } else {
-        ASSERT(server->streams == call);
-        server->streams = call->next;
-    }
-    if (call->next != NULL) { call->next->previous = call->previous; }
+    DL_DELETE2(server->streams, call, previous, next);
     call->previous = NULL;
     call->next = NULL;
     (void)pthread_mutex_unlock(&server->mu);

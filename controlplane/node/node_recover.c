@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_split.h"
 
@@ -241,11 +242,7 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
 // --- Asking ---
 
 static void end(struct node_recover_call *self, enum status st, const char *text) {
-    struct node_recover_call **link = &self->core->recoveries;
-    while (*link != self) {
-        link = &(*link)->next;
-    }
-    *link = self->next;
+    LL_DELETE(self->core->recoveries, self);
     timer_stop(&self->core->timers, &self->timer);
     self->done(self, st, text);
 }

@@ -3,6 +3,7 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/tables.h"
 
 #include <string.h>
 
@@ -170,11 +171,7 @@ static void send_status(struct node_core *self, struct node_id to, bool reply, u
 }
 
 static void finish(struct node_core *self, struct node_status_call *call) {
-    struct node_status_call **link = &self->status_head;
-    while (*link != call) {
-        link = &(*link)->next;
-    }
-    *link = call->next;
+    LL_DELETE(self->status_head, call);
     call->done(call, call->items, call->count);
 }
 

@@ -56,7 +56,7 @@ void codec_put_u64(struct codec_writer *self, uint64_t v) {
     buf_filled(self->buf, sizeof(v));
 }
 
-static size_t store_varint(uint8_t *out, uint64_t v) {
+size_t codec_store_varint(uint8_t *out, uint64_t v) {
     size_t size = 0;
     for (; v >= 0x80; v >>= 7) {
         out[size++] = (uint8_t)(v | 0x80);
@@ -70,10 +70,10 @@ void codec_put_varint(struct codec_writer *self, uint64_t v) {
     uint8_t *at = self->status == STATUS_OK ? buf_room(self->buf, CODEC_VARINT_SIZE_MAX) : NULL;
     if (at == NULL) {
         uint8_t out[CODEC_VARINT_SIZE_MAX];
-        codec_put_raw(self, slice_make(out, store_varint(out, v)));
+        codec_put_raw(self, slice_make(out, codec_store_varint(out, v)));
         return;
     }
-    buf_filled(self->buf, store_varint(at, v));
+    buf_filled(self->buf, codec_store_varint(at, v));
 }
 
 void codec_put_slice(struct codec_writer *self, struct slice s) {

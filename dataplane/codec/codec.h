@@ -56,6 +56,8 @@ void codec_put_u64(struct codec_writer *self, uint64_t v);
 // LEB128, 1 to CODEC_VARINT_SIZE_MAX bytes.
 enum { CODEC_VARINT_SIZE_MAX = 10 };
 void codec_put_varint(struct codec_writer *self, uint64_t v);
+// Writes the same bytes to memory, and returns their number.
+size_t codec_store_varint(uint8_t *out, uint64_t v);
 // varint length, then the bytes.
 void codec_put_slice(struct codec_writer *self, struct slice s);
 // The bytes alone.

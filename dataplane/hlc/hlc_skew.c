@@ -83,10 +83,7 @@ void hlc_skew_init(struct hlc_skew *self, const struct hlc_skew_config *config) 
 }
 
 static struct hlc_skew_peer *find(struct hlc_skew *self, uint32_t node) {
-    for (uint32_t i = 0; i < self->peer_count; i++) {
-        if (self->peers[i].node == node) { return &self->peers[i]; }
-    }
-    return NULL;
+    return (struct hlc_skew_peer *)hlc_skew_find(self, node);
 }
 
 const struct hlc_skew_peer *hlc_skew_find(const struct hlc_skew *self, uint32_t node) {

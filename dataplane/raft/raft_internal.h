@@ -299,9 +299,8 @@ struct raft_progress *raft__progress(struct raft_core *core, struct node_id node
 // The peer that sent the message, by node and incarnation; NULL when it is none.
 struct raft_progress *raft__sender(struct raft_core *core, const struct raft_message *message);
 void raft__progress_reset(struct raft_progress *self, uint64_t next);
-void raft__progress_probe(struct raft_progress *self, uint64_t next);
-void raft__progress_replicate(struct raft_progress *self, uint64_t next);
-void raft__progress_snapshot(struct raft_progress *self, uint64_t next);
+void raft__progress_enter(struct raft_progress *self, enum raft_progress_state state,
+                          uint64_t next);
 // The node of the peer is there: it is supported, or answered a moment ago.
 bool raft__is_present(const struct raft_core *core, const struct raft_progress *peer,
                       uint64_t now_ns);

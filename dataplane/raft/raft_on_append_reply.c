@@ -46,11 +46,11 @@ static void raft_reply_refused(struct raft_core *core, struct raft_progress *pee
     ASSERT(agreed < refused);
     if (agreed < core->log.trim_index) {
         MARK("raft.progress.below_trim");
-        raft__progress_snapshot(peer, raft__max(peer->match, core->log.trim_index) + 1);
+        raft__progress_enter(peer, RAFT_SNAPSHOT, raft__max(peer->match, core->log.trim_index) + 1);
         raft__snapshot_begin(core, peer);
         return;
     }
-    raft__progress_probe(peer, agreed + 1);
+    raft__progress_enter(peer, RAFT_PROBE, agreed + 1);
     raft__replicate(core, peer, 1);
 }
 
@@ -68,7 +68,7 @@ static void raft_reply_accepted(struct raft_core *core, struct raft_progress *pe
         MARK("raft.reply.before_question");
         peer->next = raft__max(peer->next, peer->match + 1);
     } else if (peer->state != RAFT_REPLICATE) {
-        raft__progress_replicate(peer, next);
+        raft__progress_enter(peer, RAFT_REPLICATE, next);
     } else {
         peer->next = raft__max(peer->next, next);
         raft__window_free(&peer->window, peer->match);
@@ -88,7 +88,7 @@ static void raft_reply_damaged(struct raft_core *core, struct raft_progress *pee
     peer->match = 0;
     peer->verified = 0;
     peer->fort_epoch = 0;
-    raft__progress_snapshot(peer, core->log.last + 1);
+    raft__progress_enter(peer, RAFT_SNAPSHOT, core->log.last + 1);
 }
 
 // Of how the peer is, its latest answer tells; the network may bring an earlier one after it.

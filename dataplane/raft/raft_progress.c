@@ -40,27 +40,10 @@ void raft__progress_reset(struct raft_progress *self, uint64_t next) {
                                    .next = next};
 }
 
-void raft__progress_probe(struct raft_progress *self, uint64_t next) {
+void raft__progress_enter(struct raft_progress *self, enum raft_progress_state state,
+                          uint64_t next) {
     ASSERT(next > self->match);
-    self->state = RAFT_PROBE;
-    self->next = next;
-    self->probe_sent = false;
-    self->ask_round = 0;
-    self->window = (struct raft_window){0};
-}
-
-void raft__progress_replicate(struct raft_progress *self, uint64_t next) {
-    ASSERT(next > self->match);
-    self->state = RAFT_REPLICATE;
-    self->next = next;
-    self->probe_sent = false;
-    self->ask_round = 0;
-    self->window = (struct raft_window){0};
-}
-
-void raft__progress_snapshot(struct raft_progress *self, uint64_t next) {
-    ASSERT(next > self->match);
-    self->state = RAFT_SNAPSHOT;
+    self->state = state;
     self->next = next;
     self->probe_sent = false;
     self->ask_round = 0;

@@ -36,7 +36,7 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
         // Should it hold what comes before the rest of the log all the same, its answer says so;
         // else that asks for a snapshot.
         MARK("raft.progress.needs_snapshot");
-        raft__progress_snapshot(peer, core->log.trim_index + 1);
+        raft__progress_enter(peer, RAFT_SNAPSHOT, core->log.trim_index + 1);
     }
     struct raft_message append = raft__message(core, RAFT_APPEND_REQUEST, peer);
     append.index = peer->next - 1;

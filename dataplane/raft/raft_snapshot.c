@@ -54,7 +54,7 @@ enum status raft__on_snapshot_sent(struct raft_core *core, const struct raft_eve
     peer->backoff = 0;
     peer->match = raft__max(peer->match, index);
     if (peer->state == RAFT_SNAPSHOT || peer->next <= peer->match) {
-        raft__progress_probe(peer, peer->match + 1);
+        raft__progress_enter(peer, RAFT_PROBE, peer->match + 1);
     }
     raft__advance_commit(core);
     raft__replicate(core, peer, RAFT_SENDS_REPLY_MAX);

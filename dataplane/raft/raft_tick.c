@@ -88,7 +88,7 @@ static void raft_ask_again(struct raft_core *core, struct raft_progress *peer) {
         // Nothing more goes to one that is away until it has answered this very question: an answer
         // that was under way already does not tell what else has arrived.
         MARK("raft.progress.silent_peer_probed");
-        raft__progress_probe(peer, peer->match + 1);
+        raft__progress_enter(peer, RAFT_PROBE, peer->match + 1);
         core->reads.round++;
         peer->ask_round = core->reads.round;
     }

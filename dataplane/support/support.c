@@ -53,10 +53,7 @@ static uint64_t support_machine_wall(const struct support *self, uint64_t wall_u
 }
 
 static struct support_peer *support_find_mutable(struct support *self, struct node_id peer) {
-    for (uint32_t i = 0; i < self->peer_count; i++) {
-        if (node_id_equal(self->peers[i].node, peer)) { return &self->peers[i]; }
-    }
-    return NULL;
+    return (struct support_peer *)support_find(self, peer);
 }
 
 void support_init(struct support *self, const struct support_config *config) {

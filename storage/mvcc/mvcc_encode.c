@@ -113,15 +113,6 @@ enum status mvcc_key_decode(struct slice encoded, uint8_t *key_out, size_t *out_
     return st;
 }
 
-static size_t varint_encode(uint64_t v, uint8_t *out) {
-    size_t size = 0;
-    for (; v >= 0x80; v >>= 7) {
-        out[size++] = (uint8_t)(v | 0x80);
-    }
-    out[size++] = (uint8_t)v;
-    return size;
-}
-
 // The bytes before the user's; returns their number.
 static size_t value_head(const struct mvcc_version *version, uint8_t *out) {
     ASSERT(version->prepared.v <= version->ts.v);
@@ -130,8 +121,8 @@ static size_t value_head(const struct mvcc_version *version, uint8_t *out) {
     size_t size = 0;
     out[size++] = (uint8_t)(version->kind | (delta > 0 ? VALUE_HAS_DELTA : 0) |
                             (expires ? VALUE_EXPIRES : 0));
-    if (delta > 0) { size += varint_encode(delta, out + size); }
-    if (expires) { size += varint_encode(version->expires.v - version->ts.v, out + size); }
+    if (delta > 0) { size += codec_store_varint(out + size, delta); }
+    if (expires) { size += codec_store_varint(out + size, version->expires.v - version->ts.v); }
     return size;
 }
 

@@ -16,6 +16,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/timers.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
 
@@ -186,14 +187,11 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
 
 // --- Time ---
 
-static uint64_t first_key(const struct heap *heap) {
-    const struct heap_node *first = heap_peek(heap);
-    return first != NULL ? first->key : UINT64_MAX;
-}
-
 uint64_t gateway_deadline_ns(const struct gateway *self) {
-    const uint64_t timers = min_u64(first_key(&self->txn_timers), first_key(&self->read_timers));
-    const uint64_t waits = min_u64(self->admit.deadline_ns, first_key(&self->claim_timers));
+    const uint64_t timers =
+        min_u64(timers_deadline_ns(&self->txn_timers), timers_deadline_ns(&self->read_timers));
+    const uint64_t waits =
+        min_u64(self->admit.deadline_ns, timers_deadline_ns(&self->claim_timers));
     return min_u64(min_u64(gateway__batch_deadline(self), waits), timers);
 }
 

@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>
@@ -49,11 +50,7 @@ static bool is_over(const struct gateway_settling *self) {
 }
 
 static void leave(struct gateway_settling *self) {
-    struct gateway_settling **link = &self->gateway->settling;
-    while (*link != self) {
-        link = &(*link)->next;
-    }
-    *link = self->next;
+    LL_DELETE(self->gateway->settling, self);
 }
 
 static void tell(struct gateway *gateway, struct router_call *call,
