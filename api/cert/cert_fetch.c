@@ -3,6 +3,7 @@
 // caller needs none.
 #include "api/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -13,13 +14,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 static int64_t now_ms(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return (int64_t)system_time_ns(CLOCK_MONOTONIC) / 1000000;
 }
 
 static bool is_ready(int fd, short events, int64_t deadline_ms) {

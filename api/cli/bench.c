@@ -9,6 +9,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 
 #include <string.h>
 #include <time.h>
@@ -58,10 +59,7 @@ void bench_init(struct bench *self, const struct bench_options *options) {
     }
     // Keys are a permutation of numbers: runs that begin in different places meet only if they lie
     // closer than they are long, among 2^64.
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    atomic_store_explicit(&self->unique_next,
-                          hash64_u64((uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec),
+    atomic_store_explicit(&self->unique_next, hash64_u64(system_time_ns(CLOCK_REALTIME)),
                           memory_order_relaxed);
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->idle, NULL);

@@ -7,6 +7,7 @@
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/shard/shard.h"
 
 #include <signal.h>
@@ -22,9 +23,7 @@ static const uint64_t LC_MAP_AGE_NS_MAX = UINT64_C(10000000000);  // while reque
 static const uint64_t LC_SILENT_NS = UINT64_C(3000000000);  // as long as an attempt to connect
 
 uint64_t lc__now_ns(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * UINT64_C(1000000000) + (uint64_t)now.tv_nsec;
+    return system_time_ns(CLOCK_MONOTONIC);
 }
 
 int lc__thread_start(pthread_t *out, void *(*run)(void *ctx), void *ctx) {
@@ -50,11 +49,9 @@ static void lc_random(void *out, size_t size) {
 }
 
 void lc_txn_id_make(uint8_t out[LC_TXN_ID_SIZE]) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     uint64_t random[2];
     lc_random(random, sizeof(random));
-    uint64_t wall_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t wall_ms = system_time_ns(CLOCK_REALTIME) / 1000000;
     struct txn_id id = txn_id_make(wall_ms, random);
     memcpy(out, id.v, LC_TXN_ID_SIZE);
 }

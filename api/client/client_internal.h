@@ -214,8 +214,6 @@ void lc__start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct l
 
 // --- client.c ---
 uint64_t lc__now_ns(void);
-// Waits; nothing beyond the deadline.
-void lc__pause(uint64_t ns);
 // As pthread_create, but the thread leaves the program's signals to the program's own threads.
 int lc__thread_start(pthread_t *out, void *(*run)(void *ctx), void *ctx);
 // Between these two a batch may be started; false: the client is closing. The mutex is held.

@@ -3,6 +3,7 @@
 // while a keep hangs, and to other processes that have the descriptor while this one is frozen.
 #include "api/client/lock_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/shard/shard.h"
 
 #include <errno.h>
@@ -10,7 +11,6 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
-#include <time.h>
 #include <unistd.h>
 
 // The timeout of poll stands still during a suspend; short sleeps bound what that costs.
@@ -21,9 +21,7 @@ static const uint64_t SECOND_NS = 1000 * LC_LOCK_MS;
 // --- Time ---
 
 uint64_t lc__lock_now_ns(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
+    return system_time_ns(CLOCK_BOOTTIME);
 }
 
 uint64_t lc__lock_after(uint64_t wait_ms) {

@@ -6,11 +6,11 @@
 #include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 
 #include <grpc/slice.h>
 
 #include <string.h>
-#include <time.h>
 
 enum { LC_SCAN_REQUEST_MAX = 4 * SHARD_KEY_SIZE_MAX, LC_SCAN_RETRIES_MAX = 8 };
 static const uint64_t LC_SCAN_RETRY_NS = UINT64_C(20000000);
@@ -249,7 +249,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     (void)pthread_mutex_lock(&self->client->mu);
     self->client->map_wanted = true;
     (void)pthread_mutex_unlock(&self->client->mu);
-    lc__pause(pause_ns);
+    system_sleep_ns(pause_ns);
     lc_scan_connect(self);
     return STATUS_OK;
 }

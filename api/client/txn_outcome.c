@@ -9,19 +9,13 @@
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 
 #include <string.h>
-#include <time.h>
 
 // So often the outcome is only asked for: the commit may be on its way. Then it is settled.
 enum { LC_ASKS_BEFORE_SETTLING = 3, LC_ASK_MS_MAX = 2000 };
 static const uint64_t LC_MS = UINT64_C(1000000);
-
-void lc__pause(uint64_t ns) {
-    struct timespec time = {.tv_sec = (time_t)(ns / UINT64_C(1000000000)),
-                            .tv_nsec = (long)(ns % UINT64_C(1000000000))};
-    (void)nanosleep(&time, NULL);
-}
 
 // Jittered; false: it would be longer than there is time.
 static bool lc_back_off(struct lc_client *client, uint32_t attempts, uint32_t after_ms,
@@ -30,7 +24,7 @@ static bool lc_back_off(struct lc_client *client, uint32_t attempts, uint32_t af
     uint64_t pause_ns = lc__retry_delay(client, attempts, after_ms);
     (void)pthread_mutex_unlock(&client->mu);
     if (lc__now_ns() + pause_ns >= deadline_ns) { return false; }
-    lc__pause(pause_ns);
+    system_sleep_ns(pause_ns);
     return true;
 }
 

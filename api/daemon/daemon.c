@@ -16,6 +16,7 @@
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
 
@@ -24,7 +25,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000 };
 // With TLS a connection takes no new calls after an hour, and its long streams have to leave it.
@@ -222,13 +222,9 @@ static void tell_rpc_address(struct daemon *self, const struct daemon_options *o
 
 static struct daemon *daemon_new(void) {
     struct daemon *self = mem_alloc(sizeof(*self));
-    pthread_condattr_t attributes;
     int error = pthread_mutex_init(&self->mu, NULL);
-    error |= pthread_condattr_init(&attributes);
-    error |= pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    error |= pthread_cond_init(&self->changed, &attributes);
+    error |= pthread_cond_init(&self->changed, NULL);
     ASSERT(error == 0);
-    (void)pthread_condattr_destroy(&attributes);
     return self;
 }
 
@@ -278,18 +274,11 @@ void daemon_stop(struct daemon *self) {
 }
 
 bool daemon_wait_usable(struct daemon *self, uint32_t timeout_ms) {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += timeout_ms / 1000;
-    until.tv_nsec += (long)(timeout_ms % 1000) * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_sec++;
-        until.tv_nsec -= 1000000000;
-    }
+    const struct timespec until = system_time_after(timeout_ms * UINT64_C(1000000));
     (void)pthread_mutex_lock(&self->mu);
     int error = 0;
     while (!self->usable && error == 0) {
-        error = pthread_cond_timedwait(&self->changed, &self->mu, &until);
+        error = pthread_cond_clockwait(&self->changed, &self->mu, CLOCK_MONOTONIC, &until);
     }
     bool usable = self->usable;
     (void)pthread_mutex_unlock(&self->mu);

@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/loop/clock.h"
 
 #include <grpc/grpc_security.h>
@@ -163,13 +164,9 @@ static void rpc_defaults(struct rpc_config *config) {
 }
 
 static void rpc_init_waiting(struct rpc_server *self) {
-    pthread_condattr_t attributes;
     int error = pthread_mutex_init(&self->mu, NULL);
-    error |= pthread_condattr_init(&attributes);
-    error |= pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    error |= pthread_cond_init(&self->changed, &attributes);
+    error |= pthread_cond_init(&self->changed, NULL);
     ASSERT(error == 0);
-    (void)pthread_condattr_destroy(&attributes);
 }
 
 static enum status rpc_bind(struct rpc_server *self, struct err *err) {
@@ -273,18 +270,11 @@ uint16_t rpc_port(const struct rpc_server *self) {
 }
 
 static void rpc_wait_calls(struct rpc_server *self, uint32_t drain_ms) {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (time_t)(drain_ms / 1000);
-    until.tv_nsec += (long)(drain_ms % 1000) * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_nsec -= 1000000000;
-        until.tv_sec++;
-    }
+    const struct timespec until = system_time_after(drain_ms * UINT64_C(1000000));
     int timeout = 0;
     (void)pthread_mutex_lock(&self->mu);
     while (atomic_load_explicit(&self->in_flight, memory_order_acquire) > 0 && timeout == 0) {
-        timeout = pthread_cond_timedwait(&self->changed, &self->mu, &until);
+        timeout = pthread_cond_clockwait(&self->changed, &self->mu, CLOCK_MONOTONIC, &until);
     }
     (void)pthread_mutex_unlock(&self->mu);
 }

@@ -40,6 +40,7 @@ lightcone_cc_library(
         "prng.h",
         "release.h",
         "status.h",
+        "system_time.h",
         "tables.h",
         "timers.h",
         "units.h",

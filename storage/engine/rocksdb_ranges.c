@@ -12,13 +12,13 @@
 // the thread removes them, level by level, where the files say that there are some. Only files that
 // hold deletions are rewritten, with what lies below them.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum {
     SETTLE_S = 5,         // removals of one moment go together
@@ -194,13 +194,11 @@ void rocksdb_engine_stop_compacting(struct engine *engine) {
 // --- The thread ---
 
 static void sleep_up_to(struct rocksdb_ranges *self, time_t seconds) {
-    struct timespec until;
-    check(clock_gettime(CLOCK_MONOTONIC, &until));
-    until.tv_sec += seconds;
+    const struct timespec until = system_time_after((uint64_t)seconds * 1000000000);
     check(pthread_mutex_lock(&self->mu));
     int rc = 0;
     while (rc == 0 && !atomic_load(&self->stopping)) {
-        rc = pthread_cond_timedwait(&self->wake, &self->mu, &until);
+        rc = pthread_cond_clockwait(&self->wake, &self->mu, CLOCK_MONOTONIC, &until);
     }
     check(pthread_mutex_unlock(&self->mu));
 }
@@ -232,7 +230,6 @@ static void *run(void *arg) {
 
 void rocksdb_ranges__start(struct rocksdb_engine *self) {
     struct rocksdb_ranges *ranges = &self->ranges;
-    pthread_condattr_t attributes;
     // What was recovered from a WAL is in files by now.
     const bool some = range_deletions(self, "rocksdb.aggregated-table-properties") != 0;
     atomic_store(&ranges->begun, some ? 1 : 0);
@@ -241,11 +238,8 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
         atomic_store(&ranges->gone, UINT64_MAX);
         return;
     }
-    check(pthread_condattr_init(&attributes));
-    check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC));
     check(pthread_mutex_init(&ranges->mu, NULL));
-    check(pthread_cond_init(&ranges->wake, &attributes));
-    check(pthread_condattr_destroy(&attributes));
+    check(pthread_cond_init(&ranges->wake, NULL));
     ranges->running = pthread_create(&ranges->thread, NULL, run, self) == 0;
     if (!ranges->running) { FATAL("no thread for the store in %s", self->path); }
 }

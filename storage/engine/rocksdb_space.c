@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/loop/thread.h"
 
 #include <dirent.h>
@@ -22,10 +23,9 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { PAUSE_NS = 250000000, SECOND_NS = 1000000000, NAME_SIZE = 32 };
+enum { PAUSE_NS = 250000000, NAME_SIZE = 32 };
 
 struct table {
     uint64_t number;
@@ -129,10 +129,7 @@ void rocksdb_space__step(struct rocksdb_space *self, uint64_t free_size) {
 
 // Waits for the next step; false when the thread has to end.
 static bool rest(struct rocksdb_space *self) {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (until.tv_nsec + PAUSE_NS) / SECOND_NS;
-    until.tv_nsec = (until.tv_nsec + PAUSE_NS) % SECOND_NS;
+    const struct timespec until = system_time_after(PAUSE_NS);
     return sem_clockwait(&self->stop, CLOCK_MONOTONIC, &until) != 0;
 }
 

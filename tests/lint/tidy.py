@@ -52,7 +52,7 @@ SANS_IO = ["dataplane/hlc", "dataplane/codec", "dataplane/shard", "dataplane/por
            "controlplane"]
 SANS_IO_FORBIDDEN = re.compile(
     r"^(<(pthread|threads|time|sys/time|sys/socket|sys/random|unistd|fcntl|poll|netdb|uv)\.h>"
-    r"|\"dataplane/(loop|transport)/.*\")$")
+    r"|\"dataplane/((loop|transport)/.*|base/system_time\.h)\")$")
 
 # Third-party headers: prefix of the header -> where it may be included.
 THIRD_PARTY = [

@@ -13,8 +13,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-
-#include <time.h>
+#include "dataplane/base/system_time.h"
 
 #define SECOND UINT64_C(1000000000)
 
@@ -26,10 +25,6 @@ enum {
     PACE_STEPS = 100,  // a second
 };
 
-static void sleep_ns(uint64_t ns) {
-    (void)nanosleep(&(struct timespec){(time_t)(ns / SECOND), (long)(ns % SECOND)}, NULL);
-}
-
 void backup_pace(struct backup_pace *self, const struct backup_row *row) {
     self->owed += row->key.size + row->value.size;
     if (self->rate == 0 || self->owed < self->rate / PACE_STEPS) { return; }
@@ -38,7 +33,7 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row) {
     if (self->due_ns + SECOND / 10 < now_ns) { self->due_ns = now_ns - SECOND / 10; }
     self->due_ns += (uint64_t)((double)self->owed / (double)self->rate * (double)SECOND);
     self->owed = 0;
-    if (self->due_ns > now_ns) { sleep_ns(self->due_ns - now_ns); }
+    if (self->due_ns > now_ns) { system_sleep_ns(self->due_ns - now_ns); }
 }
 
 // --- The keyspace
@@ -110,7 +105,7 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
 bool backup_retries(enum status st, uint64_t begin_ns) {
     const bool retries = (status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
                          progress_now_ns() < begin_ns + PATIENCE_S * SECOND;
-    if (retries) { sleep_ns(PAUSE_NS); }
+    if (retries) { system_sleep_ns(PAUSE_NS); }
     return retries;
 }
 

@@ -3,15 +3,12 @@
 #include "api/cli/base/progress.h"
 
 #include "api/cli/base/text.h"
-
-#include <time.h>
+#include "dataplane/base/system_time.h"
 
 enum { PROGRESS_BAR = 24, PROGRESS_INTERVAL_MS = 100 };
 
 uint64_t progress_now_ns(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+    return system_time_ns(CLOCK_MONOTONIC);
 }
 
 void progress_init(struct progress *self, struct cli *cli, const char *unit) {

@@ -4,6 +4,7 @@
 #include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/dev_relay.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { DEV_KILL_WAIT_MS = 5000, DEV_WIPE_DEPTH = 16 };
@@ -49,9 +49,7 @@ enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_n
 }
 
 static uint64_t now_ms(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return system_time_ns(CLOCK_MONOTONIC) / 1000000;
 }
 
 uint32_t dev_cluster_stop(const struct dev_cluster *self, uint32_t timeout_ms) {

@@ -8,6 +8,8 @@
 // is forked from a process with threads, so it allocates nothing and uses no stream.
 #include "api/cli/lock/lock_child.h"
 
+#include "dataplane/base/system_time.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +22,6 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -123,9 +124,7 @@ static bool reap(struct guard *self) {
 // --- The guard
 
 static uint64_t now_ms(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return system_time_ns(CLOCK_BOOTTIME) / 1000000;
 }
 
 // Passes on the signals that lightcone has sent.

@@ -3,9 +3,9 @@
 #include "api/cli/session/lifetime.h"
 
 #include "api/cli/base/moment.h"
+#include "dataplane/base/system_time.h"
 
 #include <string.h>
-#include <time.h>
 
 static const struct args_option ttl_option = LIFETIME_TTL_OPTION("");
 
@@ -21,9 +21,7 @@ enum status lifetime_parse_ttl(const char *text, struct lifetime *out, struct er
 }
 
 enum status lifetime_parse_end(const char *text, struct lifetime *out, struct err *err) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     uint64_t us = 0;
     if (args_parse_value(&ttl_option, text + (text[0] == '+'), &us, NULL) == STATUS_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.40s\" is a TTL, not a point in time",

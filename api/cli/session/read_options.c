@@ -6,10 +6,10 @@
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 static const char *const words[] = {[LC_STRONG] = "strong",   [LC_STRONG_READ_INDEX] = "read-index",
                                     [LC_STRICT] = "strict",   [LC_SESSION] = "session",
@@ -29,10 +29,8 @@ static enum lc_consistency consistency_of(const char *word) {
 enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t *out) {
     const char *text = args_text(&cli->args, name);
     *out = 0;
-    struct timespec now;
     struct err err = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     if (text != NULL && moment_parse(text, now_us, out, &err) != STATUS_OK) {
         return cli_usage(cli, "--%s: %s", name, err.message);
     }

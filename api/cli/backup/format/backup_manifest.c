@@ -6,6 +6,7 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <string.h>
@@ -33,9 +34,7 @@ static struct backup_path path_of(const struct backup_manifest *self, bool finis
 }
 
 uint64_t backup_manifest_age_us(const struct backup_manifest *self) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     const uint64_t then_us = hlc_wall_us((struct hlc_ts){self->timestamp});
     return now_us > then_us ? now_us - then_us : 0;
 }
