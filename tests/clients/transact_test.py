@@ -13,6 +13,7 @@ import unittest
 
 import grpc
 
+from bank_fixture import BankFixture
 from cluster import ROOT, Cluster, channel, wait
 from stubs import pb, rpc
 from transaction import Failed, Transaction
@@ -481,18 +482,11 @@ class TransactTest(unittest.TestCase):
         self.assertEqual([self.value(source), self.value(target)], [b"60", b"40"])
 
 
-class Bank:
+class Bank(BankFixture):
     """Accounts on two shards; each transfer reads two of them and writes both, in a transaction of its own stream."""
 
     def __init__(self, cluster, accounts=10, balance=100):
-        self.names = [SPREAD[1 + 4 * (i % 2)] + b"account-%d" % i for i in range(accounts)]
-        self.total = accounts * balance
-        self.channels = [channel(node.rpc) for node in cluster.nodes]
-        self.data = [rpc.DataStub(item) for item in self.channels]
-        self.stop = threading.Event()
-        self.faults, self.transfers, self.sums, self.threads = [], 0, 0, []
-        request = pb.CommitRequest(keyspace="t", mutations=[put(name, b"%d" % balance) for name in self.names])
-        self.data[0].Commit(request, timeout=20)
+        super().__init__(cluster, [SPREAD[1 + 4 * (i % 2)] + b"account-%d" % i for i in range(accounts)], balance)
 
     def run(self, what, *arguments):
         def guard():
@@ -560,19 +554,8 @@ class TransactFaultTest(unittest.TestCase):
         self.assertGreater(bank.sums, 30)
 
     def test_a_bank_keeps_its_money_while_gateways_are_killed(self):
-        cluster = self.cluster()
-        bank = Bank(cluster)
-        for node in range(3):
-            bank.run(bank.transfer, node)
-            bank.run(bank.add_up, node)
-        for node in cluster.nodes:
-            time.sleep(1.5)
-            node.kill()
-            time.sleep(1)
-            node.start()
-            cluster.wait_until_whole()
-        before = bank.transfers
-        wait(lambda: bank.transfers > before + 5 or bank.faults, 30, "transfers after the faults")
+        bank = Bank(self.cluster())
+        bank.kill_each_gateway(pause_s=1.5, transfers_after=5)
         bank.end()
         self.assertEqual(bank.faults, [])
 

@@ -9,6 +9,7 @@ import unittest
 
 import grpc
 
+from bank_fixture import BankFixture
 from cluster import Cluster, channel, wait
 from stubs import pb, rpc
 
@@ -167,19 +168,12 @@ class TxnTest(unittest.TestCase):
         self.assertEqual(self.data[0].Read(pb.ReadRequest(keyspace="t", keys=[SPREAD[0] + b"w"]), timeout=10).rows[0].value, b"x")
 
 
-class Bank:
+class Bank(BankFixture):
     """Accounts on all shards; transfers read two of them at a snapshot and write both; readers add all of them up."""
 
     def __init__(self, cluster, accounts=16, balance=100):
-        self.names = [SPREAD[i % SHARDS] + b"account-%d" % i for i in range(accounts)]
-        self.total = accounts * balance
-        self.channels = [channel(node.rpc) for node in cluster.nodes]
-        self.data = [rpc.DataStub(item) for item in self.channels]
-        self.stop = threading.Event()
-        self.faults, self.transfers, self.conflicts, self.unknown, self.sums = [], 0, 0, 0, 0
-        self.threads = []
-        request = pb.CommitRequest(keyspace="t", mutations=[put(name, b"%d" % balance) for name in self.names])
-        self.data[0].Commit(request, timeout=20)
+        super().__init__(cluster, [SPREAD[i % SHARDS] + b"account-%d" % i for i in range(accounts)], balance)
+        self.conflicts, self.unknown = 0, 0
 
     def run(self, what, *arguments):
         def guard():
@@ -248,19 +242,8 @@ class TxnFaultTest(unittest.TestCase):
         self.assertGreater(bank.sums, 50)
 
     def test_a_bank_keeps_its_money_while_gateways_are_killed(self):
-        cluster = self.cluster()
-        bank = Bank(cluster)
-        for node in range(3):
-            bank.run(bank.transfer, node)
-            bank.run(bank.add_up, node)
-        for node in cluster.nodes:
-            time.sleep(2)
-            node.kill()
-            time.sleep(1)
-            node.start()
-            cluster.wait_until_whole()
-        before = bank.transfers
-        wait(lambda: bank.transfers > before + 10 or bank.faults, 30, "transfers after the faults")
+        bank = Bank(self.cluster())
+        bank.kill_each_gateway(pause_s=2, transfers_after=10)
         bank.end()
         self.assertEqual(bank.faults, [])
 

@@ -66,16 +66,6 @@ static int teardown(void **state) {
     return 0;
 }
 
-// Until the condition holds, for at most 20 s.
-#define WAIT_UNTIL(condition)                                         \
-    do {                                                              \
-        const struct timespec pause = {.tv_nsec = 1000000};           \
-        for (int round = 0; round < 20000 && !(condition); round++) { \
-            (void)nanosleep(&pause, NULL);                            \
-        }                                                             \
-        assert_true(condition);                                       \
-    } while (0)
-
 // --- Requests ---
 
 static size_t item_open(struct world *world, struct proto_writer *w, uint64_t tag) {

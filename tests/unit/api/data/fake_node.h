@@ -14,6 +14,7 @@
 #include "txn/command/command_txn.h"
 
 #include <stdatomic.h>
+#include <time.h>
 
 enum {
     FAKE_KEYSPACE = 7,
@@ -69,3 +70,13 @@ void fake_node_prepare(struct fake_node *self, uint32_t count);
 void fake_node_pend(struct fake_node *self, bool pend);
 // The snapshot that the latest read or scan asked for.
 struct command_snapshot fake_node_snapshot(struct fake_node *self);
+
+// Until the condition holds, for at most 20 s.
+#define WAIT_UNTIL(condition)                                         \
+    do {                                                              \
+        const struct timespec pause = {.tv_nsec = 1000000};           \
+        for (int round = 0; round < 20000 && !(condition); round++) { \
+            (void)nanosleep(&pause, NULL);                            \
+        }                                                             \
+        assert_true(condition);                                       \
+    } while (0)

@@ -56,16 +56,6 @@ static int teardown(void **state) {
     return 0;
 }
 
-// Until the condition holds, for at most 20 s.
-#define WAIT_UNTIL(condition)                                         \
-    do {                                                              \
-        const struct timespec pause = {.tv_nsec = 1000000};           \
-        for (int round = 0; round < 20000 && !(condition); round++) { \
-            (void)nanosleep(&pause, NULL);                            \
-        }                                                             \
-        assert_true(condition);                                       \
-    } while (0)
-
 // --- Requests and answers ---
 
 static ProtobufCBinaryData text(const char *s) {
