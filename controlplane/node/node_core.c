@@ -269,6 +269,7 @@ void node_core_destroy(struct node_core *self) {
     node_core__recoveries_end(self);
     timer_stop(&self->timers, &self->rebuild.timer);
     timer_stop(&self->timers, &self->erase.timer);
+    timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
@@ -384,7 +385,7 @@ uint64_t node_core_deadline_ns(const struct node_core *self) {
     uint64_t at = min_u64(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
     at = min_u64(at, gateway_deadline_ns(self->gateway));
     at = min_u64(at, timers_deadline_ns(&self->timers));
-    at = min_u64(at, min_u64(self->gossip_due_ns, node_core__status_deadline(self)));
+    at = min_u64(at, self->gossip_due_ns);
     at = min_u64(at, node_core__members_deadline(self));
     at = min_u64(at, node_watchdog_deadline_ns(&self->watchdog));
     at = min_u64(at, node_core__version_deadline(self));
@@ -406,7 +407,6 @@ void node_core_on_time(struct node_core *self) {
     node_core__gossip_on_time(self, now);
     node_core__register_on_time(self, now);
     node_core__members_on_time(self, now);
-    node_core__status_on_time(self, now);
     node_core__version_on_time(self, now);
     node_core__operations_on_time(self, now);
 }

@@ -162,6 +162,7 @@ struct node_core {
 
     // Diagnostics.
     struct node_status_call *status_head;
+    struct timer status_timer;  // the earliest deadline of those calls
     uint64_t status_id;
     uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
 };
@@ -306,5 +307,3 @@ void node_core__version_end(struct node_core *self);
 
 // node_status.c
 enum status node_core__on_status(struct node_core *self, struct node_id from, struct slice body);
-void node_core__status_on_time(struct node_core *self, uint64_t now_ns);
-uint64_t node_core__status_deadline(const struct node_core *self);

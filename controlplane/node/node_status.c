@@ -175,6 +175,19 @@ static void finish(struct node_core *self, struct node_status_call *call) {
     call->done(call, call->items, call->count);
 }
 
+static void expire_calls(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
+    for (struct node_status_call *call = self->status_head, *next; call != NULL; call = next) {
+        next = call->next;
+        if (now_ns >= call->deadline_ns) {
+            finish(self, call);
+        } else {
+            timer_by(&self->timers, &self->status_timer, call->deadline_ns);
+        }
+    }
+}
+
 // Members, nodes that are to become members, and whom the caller asked for besides; each once.
 static uint32_t nodes_of(const struct shard_descriptor *at, const struct node_status_call *call,
                          struct node_id out[NODE_STATUS_NODES_MAX]) {
@@ -249,6 +262,9 @@ enum status node_core_shard_status(struct node_core *self, struct node_status_ca
         }
     }
     call->deadline_ns = now + wait;
+    self->status_timer.fire = expire_calls;
+    self->status_timer.ctx = self;
+    timer_by(&self->timers, &self->status_timer, call->deadline_ns);
     if (call->count == call->expected) { finish(self, call); }
     return STATUS_OK;
 }
@@ -291,21 +307,4 @@ enum status node_core__on_status(struct node_core *self, struct node_id from, st
         send_status(self, from, true, id, shard);
     }
     return STATUS_OK;
-}
-
-void node_core__status_on_time(struct node_core *self, uint64_t now_ns) {
-    struct node_status_call *call = self->status_head;
-    while (call != NULL) {
-        struct node_status_call *next = call->next;
-        if (now_ns >= call->deadline_ns) { finish(self, call); }
-        call = next;
-    }
-}
-
-uint64_t node_core__status_deadline(const struct node_core *self) {
-    uint64_t at = UINT64_MAX;
-    for (const struct node_status_call *call = self->status_head; call != NULL; call = call->next) {
-        if (call->deadline_ns < at) { at = call->deadline_ns; }
-    }
-    return at;
 }
