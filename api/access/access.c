@@ -12,7 +12,6 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { WRONG_TOKEN_RETRY_MS = 1000 };
 #define SECOND_NS UINT64_C(1000000000)

@@ -5,8 +5,6 @@
 #include "controlplane/node/node_survey.h"
 #include "dataplane/loop/clock.h"
 
-#include <string.h>
-
 struct sampling {
     struct admin_call *call;
     uint32_t keyspace;  // 0 = all

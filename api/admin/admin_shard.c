@@ -21,12 +21,8 @@ bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t i
 }
 
 uint32_t admin__shard_keyspace(const struct shard_descriptor *shard) {
-    uint32_t prefix = 0;
-    for (uint32_t i = 0;
-         i < SHARD_KEYSPACE_PREFIX_SIZE && shard->start->size >= SHARD_KEYSPACE_PREFIX_SIZE; i++) {
-        prefix = prefix << 8 | shard->start->data[i];
-    }
-    return prefix;
+    const struct slice start = bytes_slice(shard->start);
+    return start.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(start) : 0;
 }
 
 bool admin__shard_is_shown(const struct catalog *catalog, const struct shard_descriptor *shard) {

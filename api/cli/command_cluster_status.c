@@ -204,11 +204,8 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     }
     (void)json_object_set_new(object, "away", away);
     (void)json_object_set_new(object, "leaderless", leaderless);
-    json_t *remarks = json_array();
-    for (size_t i = 0; i < status->n_remarks; i++) {
-        (void)json_array_append_new(remarks, json_string(status->remarks[i]));
-    }
-    (void)json_object_set_new(object, "remarks", remarks);
+    (void)json_object_set_new(object, "remarks",
+                              admin_json_strings(status->remarks, status->n_remarks));
     json_t *spoken = json_array();
     for (size_t i = 0; i < status->n_spoken_versions; i++) {
         json_t *item = json_object();

@@ -4,7 +4,6 @@
 // client neither reads nor goes away. The core's own deadline timer is off (core.c), so a stream
 // past its deadline is ended here too, a second late.
 #include "api/rpc/rpc_internal.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"

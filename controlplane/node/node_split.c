@@ -9,7 +9,6 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_core_internal.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"

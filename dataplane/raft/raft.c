@@ -61,16 +61,16 @@ static enum status raft_read_last_term(const struct raft_config *config, uint64_
 static void raft_init_frontiers(struct raft_core *core) {
     const struct log_bounds *bounds = &core->config.bounds;
     uint64_t applied = core->health == RAFT_HOLLOW ? 0 : core->config.applied;
-    core->applied = raft__max(applied, bounds->trim_index);
+    core->applied = max_u64(applied, bounds->trim_index);
     core->announced = core->applied;
     core->commit = core->applied;
     if (core->health != RAFT_DAMAGED) {
-        core->commit = raft__max(core->commit, bounds->hard_state.commit);
+        core->commit = max_u64(core->commit, bounds->hard_state.commit);
         return;
     }
     // All that it may have acknowledged.
-    core->log.last = raft__max(core->log.last, bounds->hard_state.commit);
-    core->log.last = raft__max(core->log.last, core->applied);
+    core->log.last = max_u64(core->log.last, bounds->hard_state.commit);
+    core->log.last = max_u64(core->log.last, core->applied);
     core->log.first = core->log.last + 1;
     core->log.durable = core->log.last;
 }
@@ -135,7 +135,7 @@ static uint64_t raft_soft_pin(const struct raft_core *core) {
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
         if (peer->state == RAFT_REPLICATE && !peer->departed && !peer->awaits_link) {
-            pin = raft__min(pin, peer->next - 1);
+            pin = min_u64(pin, peer->next - 1);
         }
     }
     return pin;
@@ -153,7 +153,7 @@ static void raft_step_begin(struct raft_core *core, const struct raft_event *eve
     out->count = 0;
     core->out = out;
     core->persist_item = UINT32_MAX;
-    core->now_ns = raft__max(core->now_ns, event->now_ns);
+    core->now_ns = max_u64(core->now_ns, event->now_ns);
     core->random = event->random;
     // What the last step's actions pointed at may go now, and only now.
     raft__catchup_release(core);
@@ -343,9 +343,9 @@ uint64_t raft_lag(const struct raft_core *core, struct node_id node) {
     if (peer == NULL || link == NULL || peer->state != RAFT_REPLICATE || MUTANT(IN_FLIGHT_IS_LAG)) {
         return missing;
     }
-    const uint64_t in_flight = raft__min(missing, peer->next - 1 - peer->match);
+    const uint64_t in_flight = min_u64(missing, peer->next - 1 - peer->match);
     return missing -
-           raft__min(in_flight, distance_steady_ns(&link->distance) / STEP_NS * ENTRIES_PER_STEP);
+           min_u64(in_flight, distance_steady_ns(&link->distance) / STEP_NS * ENTRIES_PER_STEP);
 }
 
 bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag) {

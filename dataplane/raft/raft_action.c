@@ -48,7 +48,7 @@ void raft__send(struct raft_core *core, const struct raft_message *message,
     } else {
         // One that waits never overtakes another that waits, so the driver may keep them in a
         // queue.
-        core->waited_sequence = raft__max(core->waited_sequence, after_sequence);
+        core->waited_sequence = max_u64(core->waited_sequence, after_sequence);
         after_sequence = core->waited_sequence;
     }
     struct raft_action *action = raft__emit(core, RAFT_ACTION_SEND);

@@ -85,7 +85,7 @@ bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
     }
     struct raft_range range = {
         .low = index,
-        .high = raft__min(index + RAFT_CATCHUP_MAX, core->log.first),
+        .high = min_u64(index + RAFT_CATCHUP_MAX, core->log.first),
         .size_max = core->config.append_size_max,
     };
     uint32_t count = 0;

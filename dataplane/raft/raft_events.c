@@ -47,7 +47,7 @@ enum status raft__on_persisted(struct raft_core *core, uint64_t sequence) {
 
 enum status raft__on_applied(struct raft_core *core, uint64_t index) {
     ASSERT(index <= core->announced);
-    core->applied = raft__max(core->applied, index);
+    core->applied = max_u64(core->applied, index);
     return STATUS_OK;
 }
 
@@ -93,10 +93,10 @@ enum status raft__on_frontier(struct raft_core *core, const struct raft_event *e
         MARK("raft.frontier.ignored");
         return STATUS_OK;
     }
-    core->heard_commit = raft__max(core->heard_commit, event->u.frontier.commit);
+    core->heard_commit = max_u64(core->heard_commit, event->u.frontier.commit);
     // Only what is known to equal the leader's log: beyond it may lie entries of a lost branch.
-    uint64_t index = raft__min(event->u.frontier.commit, core->verified);
-    core->commit = raft__max(core->commit, index);
+    uint64_t index = min_u64(event->u.frontier.commit, core->verified);
+    core->commit = max_u64(core->commit, index);
     ASSERT(core->commit <= core->log.last);
     return STATUS_OK;
 }

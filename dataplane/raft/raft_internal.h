@@ -10,6 +10,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/raft/raft.h"
 #include "dataplane/raft/raft_patience.h"
@@ -142,12 +143,6 @@ struct raft_core {
 
 static inline uint64_t raft__add(uint64_t a, uint64_t b) {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
-static inline uint64_t raft__min(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-static inline uint64_t raft__max(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
 }
 
 // --- actions (raft_action.c)

@@ -65,7 +65,7 @@ uint64_t raft__promise_renew(struct raft_core *core, struct node_id leader, uint
     // A replica fortifies a leader only when it has a vote and can be trusted with it.
     if (epoch == 0 || !(core->voter || core->outgoing)) { return 0; }
     if (core->health == RAFT_DAMAGED) { return 0; }
-    promise->sequence = raft__max(promise->sequence, sequence);
+    promise->sequence = max_u64(promise->sequence, sequence);
     promise->leader = leader;
     promise->term = core->term;
     promise->epoch = epoch;

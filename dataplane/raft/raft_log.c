@@ -124,7 +124,7 @@ void raft__log_truncate(struct raft_log *log, uint64_t from, uint64_t before_ter
         log->last--;
     }
     log->last = from - 1;
-    log->durable = raft__min(log->durable, log->last);
+    log->durable = min_u64(log->durable, log->last);
     if (log->first > log->last + 1) {
         // The cut lies below the window: after a restart, when nothing was in memory yet.
         log->first = log->last + 1;

@@ -101,7 +101,7 @@ static void raft_append_refuse_gap(struct raft_core *core, const struct raft_mes
                                    uint64_t epoch) {
     MARK("raft.append.refused_with_hint");
     struct raft_message reply = raft_append_answer(core, m);
-    uint64_t high = raft__min(m->index, core->log.last);
+    uint64_t high = min_u64(m->index, core->log.last);
     ASSERT(high >= core->commit);
     reply.reject = true;
     reply.index = raft__last_index_of_term(core, core->commit, high, m->index_term);
@@ -149,20 +149,20 @@ static uint64_t raft_append_write(struct raft_core *core, const struct raft_mess
 static void raft_append_accept(struct raft_core *core, const struct raft_message *m,
                                const struct raft_append_plan *plan, uint64_t epoch) {
     uint64_t matched = raft_append_write(core, m, plan);
-    core->verified = raft__max(core->verified, raft__max(matched, core->commit));
-    core->commit = raft__max(core->commit, raft__min(m->commit, matched));
+    core->verified = max_u64(core->verified, max_u64(matched, core->commit));
+    core->commit = max_u64(core->commit, min_u64(m->commit, matched));
     ASSERT(core->commit <= core->log.last);
     struct raft_message reply = raft_append_answer(core, m);
     reply.support_epoch = epoch;
     reply.commit = core->verified;
-    uint64_t after = raft__max(raft__hard_state_pending(core), raft__cover_pending(core));
+    uint64_t after = max_u64(raft__hard_state_pending(core), raft__cover_pending(core));
     if (MUTANT(ACK_BEFORE_DURABLE)) {
         reply.index = matched;
     } else if (m->entry_count > 0) {
         reply.index = matched;
-        after = raft__max(after, raft__log_pending(&core->log, matched));
+        after = max_u64(after, raft__log_pending(&core->log, matched));
     } else {
-        reply.index = raft__min(core->verified, core->log.durable);
+        reply.index = min_u64(core->verified, core->log.durable);
     }
     raft__send(core, &reply, after);
 }
@@ -180,8 +180,8 @@ uint64_t raft__follow(struct raft_core *core, const struct raft_message *m) {
     }
     ASSERT(core->role == RAFT_FOLLOWER);
     core->heard_ns = core->now_ns;
-    core->heard_sequence = raft__max(core->heard_sequence, m->sequence);
-    core->heard_commit = raft__max(core->heard_commit, m->commit);
+    core->heard_sequence = max_u64(core->heard_sequence, m->sequence);
+    core->heard_commit = max_u64(core->heard_commit, m->commit);
     core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
     return raft__promise_renew(core, m->from, m->sequence);
 }

@@ -41,12 +41,12 @@ static void raft_reply_refused(struct raft_core *core, struct raft_progress *pee
         MARK("raft.reply.stale_refusal");
         return;
     }
-    uint64_t high = raft__max(peer->match, raft__min(m->index, refused - 1));
+    uint64_t high = max_u64(peer->match, min_u64(m->index, refused - 1));
     uint64_t agreed = raft__last_index_of_term(core, peer->match, high, m->index_term);
     ASSERT(agreed < refused);
     if (agreed < core->log.trim_index) {
         MARK("raft.progress.below_trim");
-        raft__progress_enter(peer, RAFT_SNAPSHOT, raft__max(peer->match, core->log.trim_index) + 1);
+        raft__progress_enter(peer, RAFT_SNAPSHOT, max_u64(peer->match, core->log.trim_index) + 1);
         raft__snapshot_begin(core, peer);
         return;
     }
@@ -56,21 +56,21 @@ static void raft_reply_refused(struct raft_core *core, struct raft_progress *pee
 
 static void raft_reply_accepted(struct raft_core *core, struct raft_progress *peer,
                                 const struct raft_message *m) {
-    peer->match = raft__max(peer->match, m->index);
+    peer->match = max_u64(peer->match, m->index);
     if (m->sequence >= peer->verified_sequence) {
         peer->verified_sequence = m->sequence;
         peer->verified = m->commit;
     }
     // What was received need not be sent again, even though it does not count before it is durable.
-    uint64_t next = raft__max(peer->match, m->commit) + 1;
+    uint64_t next = max_u64(peer->match, m->commit) + 1;
     if (m->read_round < peer->ask_round) {
         // Under way when the peer was asked: what else has arrived there is still to be heard.
         MARK("raft.reply.before_question");
-        peer->next = raft__max(peer->next, peer->match + 1);
+        peer->next = max_u64(peer->next, peer->match + 1);
     } else if (peer->state != RAFT_REPLICATE) {
         raft__progress_enter(peer, RAFT_REPLICATE, next);
     } else {
-        peer->next = raft__max(peer->next, next);
+        peer->next = max_u64(peer->next, next);
         raft__window_free(&peer->window, peer->match);
     }
     ASSERT(peer->next <= core->log.last + 1);
@@ -105,12 +105,12 @@ static void raft_reply_health(struct raft_core *core, struct raft_progress *peer
 static void raft_reply_heard(struct raft_core *core, struct raft_progress *peer,
                              const struct raft_message *m) {
     const struct support_peer *pair = support_find(core->config.support, peer->node);
-    peer->heard_ns = raft__max(core->now_ns, 1);
+    peer->heard_ns = max_u64(core->now_ns, 1);
     peer->heard_epoch = pair == NULL ? 0 : pair->held_epoch;
     peer->backoff = 0;
-    peer->read_round = raft__max(peer->read_round, m->read_round);
+    peer->read_round = max_u64(peer->read_round, m->read_round);
     if (m->read_round >= core->fort_round_min) {
-        peer->fort_epoch = raft__max(peer->fort_epoch, m->support_epoch);
+        peer->fort_epoch = max_u64(peer->fort_epoch, m->support_epoch);
     }
 }
 

@@ -13,7 +13,7 @@ static uint64_t raft_farthest_ns(const struct raft_core *core) {
         const struct raft_progress *peer = &core->peers[i];
         if (!raft__counts(peer) || MUTANT(DISTANCE_IGNORED)) { continue; }
         uint64_t distance_ns = support_distance_ns(core->config.support, peer->node);
-        farthest_ns = raft__max(farthest_ns, distance_ns);
+        farthest_ns = max_u64(farthest_ns, distance_ns);
     }
     return farthest_ns;
 }

@@ -83,7 +83,7 @@ static uint64_t raft_quorum_half(const struct raft_core *core, enum raft_quantit
 uint64_t raft__quorum_of(const struct raft_core *core, enum raft_quantity quantity) {
     uint64_t value = raft_quorum_half(core, quantity, false);
     if (!raft__is_joint(core)) { return value; }
-    return raft__min(value, raft_quorum_half(core, quantity, true));
+    return min_u64(value, raft_quorum_half(core, quantity, true));
 }
 
 static enum raft_vote raft_votes_half(const struct raft_core *core, bool older) {

@@ -31,7 +31,7 @@ enum status raft__on_read(struct raft_core *core, uint64_t token) {
         raft_reads_start(core, token);
     } else {
         MARK("raft.read.gathers");
-        reads->gather_token = reads->gathering ? raft__max(reads->gather_token, token) : token;
+        reads->gather_token = reads->gathering ? max_u64(reads->gather_token, token) : token;
         reads->gathering = true;
     }
     return STATUS_OK;
@@ -65,7 +65,7 @@ void raft__reads_fail(struct raft_core *core) {
     struct raft_reads *reads = &core->reads;
     if (reads->inflight) {
         uint64_t token = reads->inflight_token;
-        if (reads->gathering) { token = raft__max(token, reads->gather_token); }
+        if (reads->gathering) { token = max_u64(token, reads->gather_token); }
         raft_reads_answer(core, token, false);
     }
     *reads = (struct raft_reads){0};

@@ -118,7 +118,7 @@ void raft__advance_commit(struct raft_core *core) {
 }
 
 void raft__announce(struct raft_core *core) {
-    uint64_t index = raft__min(core->commit, core->log.durable);
+    uint64_t index = min_u64(core->commit, core->log.durable);
     if (index <= core->announced) { return; }
     core->announced = index;
     raft__emit(core, RAFT_ACTION_COMMIT)->u.commit_index = index;

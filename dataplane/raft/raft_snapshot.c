@@ -33,7 +33,7 @@ void raft__snapshot_begin(struct raft_core *core, struct raft_progress *peer) {
     action->u.snapshot.node = peer->node;
     action->u.snapshot.incarnation = peer->incarnation;
     action->u.snapshot.min_index =
-        raft__max(core->log.trim_index, peer->wants ? peer->wanted_index : 0);
+        max_u64(core->log.trim_index, peer->wants ? peer->wanted_index : 0);
 }
 
 enum status raft__on_snapshot_sent(struct raft_core *core, const struct raft_event *event) {
@@ -50,9 +50,9 @@ enum status raft__on_snapshot_sent(struct raft_core *core, const struct raft_eve
         return STATUS_OK;
     }
     peer->wants = false;
-    peer->heard_ns = raft__max(core->now_ns, 1);
+    peer->heard_ns = max_u64(core->now_ns, 1);
     peer->backoff = 0;
-    peer->match = raft__max(peer->match, index);
+    peer->match = max_u64(peer->match, index);
     if (peer->state == RAFT_SNAPSHOT || peer->next <= peer->match) {
         raft__progress_enter(peer, RAFT_PROBE, peer->match + 1);
     }
@@ -87,8 +87,8 @@ static enum status raft_offer_to_whole(struct raft_core *core, const struct raft
             if (!m->keeps_state) { core->health = RAFT_HOLLOW; }
             return STATUS_OK;
         }
-        core->commit = raft__max(core->commit, m->index);
-        core->verified = raft__max(core->verified, m->index);
+        core->commit = max_u64(core->commit, m->index);
+        core->verified = max_u64(core->verified, m->index);
         if (m->index > core->log.durable) { return STATUS_FAILED_PRECONDITION; }
     }
     MARK("raft.snapshot.known");
@@ -144,8 +144,7 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
     ASSERT(core->role == RAFT_FOLLOWER);
     if (raft_log_goes_on(core, index, term)) {
         MARK("raft.snapshot.log_goes_on");
-        core->cover_sequence =
-            raft__max(core->cover_sequence, raft__log_pending(&core->log, index));
+        core->cover_sequence = max_u64(core->cover_sequence, raft__log_pending(&core->log, index));
         raft__log_covered(&core->log, index);
     } else if (index <= core->commit && core->health != RAFT_DAMAGED) {
         // It contradicts what is committed here.
@@ -153,10 +152,10 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
     } else {
         raft_log_anew(core, index, term);
     }
-    core->commit = raft__max(core->commit, index);
-    core->announced = raft__max(core->announced, index);
-    core->applied = raft__max(core->applied, index);
-    core->verified = raft__max(core->verified, index);
+    core->commit = max_u64(core->commit, index);
+    core->announced = max_u64(core->announced, index);
+    core->applied = max_u64(core->applied, index);
+    core->verified = max_u64(core->verified, index);
     core->health = RAFT_WHOLE;
     core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
     raft__configs_installed(core, index, membership);
@@ -168,11 +167,11 @@ static void raft_hollow_tell(struct raft_core *core) {
     const struct raft_progress *leader = raft__progress(core, core->leader);
     if (leader == NULL || !node_id_equal(core->leader, core->term_leader)) { return; }
     struct raft_message reply = raft__message(core, RAFT_APPEND_REPLY, leader);
-    reply.index = raft__min(core->verified, core->log.durable);
+    reply.index = min_u64(core->verified, core->log.durable);
     reply.commit = core->verified;
     reply.wants_snapshot = true;
     reply.wanted_index = raft__wanted_index(core);
-    raft__send(core, &reply, raft__max(raft__hard_state_pending(core), raft__cover_pending(core)));
+    raft__send(core, &reply, max_u64(raft__hard_state_pending(core), raft__cover_pending(core)));
 }
 
 enum status raft__on_hollowed(struct raft_core *core) {

@@ -29,7 +29,7 @@ static bool raft_look_worried(struct raft_core *core) {
 static uint64_t raft_give_up_ns(const struct raft_core *core) {
     ASSERT(core->worried_since_ns != UINT64_MAX);
     uint64_t heard_ns = raft__quorum_of(core, RAFT_QUANTITY_HEARD);
-    return raft__add(raft__max(core->worried_since_ns, heard_ns), raft__patience_ns(core));
+    return raft__add(max_u64(core->worried_since_ns, heard_ns), raft__patience_ns(core));
 }
 
 static bool raft_wants_fortification(const struct raft_core *core,
@@ -73,9 +73,9 @@ static uint64_t raft_due_ns(const struct raft_core *core, const struct raft_prog
     uint32_t shift = worried || present ? 0 : peer->backoff;
     uint64_t patience_ns = support_distance_ns(core->config.support, peer->node);
     if (worried || patience_ns < core->config.resend_ns) { patience_ns = core->config.resend_ns; }
-    uint64_t rarest_ns = raft__max(patience_ns, core->config.resend_ns << RAFT_BACKOFF_MAX);
-    uint64_t interval_ns = raft__min(patience_ns << shift, rarest_ns);
-    return raft__add(raft__max(peer->sent_ns, peer->heard_ns), interval_ns);
+    uint64_t rarest_ns = max_u64(patience_ns, core->config.resend_ns << RAFT_BACKOFF_MAX);
+    uint64_t interval_ns = min_u64(patience_ns << shift, rarest_ns);
+    return raft__add(max_u64(peer->sent_ns, peer->heard_ns), interval_ns);
 }
 
 // Silence resends nothing, it asks: an empty append, which arrives behind all that was sent, since
@@ -117,14 +117,14 @@ uint64_t raft__leader_deadline(struct raft_core *core) {
     bool gives_up = worried && !MUTANT(NO_CHECK_QUORUM);
     uint64_t deadline_ns = gives_up ? raft_give_up_ns(core) : UINT64_MAX;
     if (core->transfer.target.v != 0) {
-        deadline_ns = raft__min(deadline_ns, core->transfer.deadline_ns);
+        deadline_ns = min_u64(deadline_ns, core->transfer.deadline_ns);
     }
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
         if (!raft_is_waiting(core, peer, worried)) { continue; }
-        deadline_ns = raft__min(deadline_ns, raft_due_ns(core, peer, worried));
+        deadline_ns = min_u64(deadline_ns, raft_due_ns(core, peer, worried));
     }
-    return raft__max(deadline_ns, core->now_ns);
+    return max_u64(deadline_ns, core->now_ns);
 }
 
 // A reluctant replica campaigns only after the others have failed for many time-outs: their logs

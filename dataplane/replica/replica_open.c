@@ -43,15 +43,7 @@ struct recovery {
 // Reads the term of an entry at or above the trim point; 0 = it cannot be read.
 static uint64_t term_of(const struct recovery *self, uint64_t index) {
     if (index == self->bounds.trim_index) { return self->bounds.trim_term; }
-    const struct log_store *log = self->replica->table->config.log;
-    struct log_entry entry = {0};
-    uint32_t count = 0;
-    enum status st = log->read(log->ctx, self->replica->descriptor.id, index, index + 1, 1,
-                               UINT64_MAX, &entry, &count);
-    if (st != STATUS_OK || count != 1) { return 0; }
-    uint64_t term = entry.term;
-    log_entry_unref(&entry);
-    return term;
+    return replica__stored_term(self->replica, index);
 }
 
 // The log begins anew after the base, as it was to when the crash came. The snapshot is durable, so

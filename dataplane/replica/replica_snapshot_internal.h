@@ -212,3 +212,5 @@ uint64_t replica__snapshots_receive_deadline(const struct replica_table *table);
 // The replica goes.
 void replica__snapshots_forget(struct replica *self);
 const struct replica_incoming *replica__incoming_of(const struct replica *self);
+// Like replica__term_at, but always reads the log store (replica_trim.c).
+uint64_t replica__stored_term(const struct replica *self, uint64_t index);

@@ -13,10 +13,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
-uint64_t replica__term_at(const struct replica *self, uint64_t index) {
-    if (index == self->trim) { return self->trim_term; }
-    const struct log_entry *cached = raft_entry(self->raft, index);
-    if (cached != NULL) { return cached->term; }
+uint64_t replica__stored_term(const struct replica *self, uint64_t index) {
     struct log_entry entry = {0};
     uint32_t count = 0;
     const struct log_store *log = self->table->config.log;
@@ -26,6 +23,13 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index) {
     uint64_t term = entry.term;
     log_entry_unref(&entry);
     return term;
+}
+
+uint64_t replica__term_at(const struct replica *self, uint64_t index) {
+    if (index == self->trim) { return self->trim_term; }
+    const struct log_entry *cached = raft_entry(self->raft, index);
+    if (cached != NULL) { return cached->term; }
+    return replica__stored_term(self, index);
 }
 
 // A receiver goes on by the log where its snapshot ends.

@@ -139,12 +139,7 @@ static void remove_entry(struct shard_map *self, struct shard_map_entry *entry) 
 }
 
 static void insert_range(struct shard_map *self, struct shard_map_entry *entry) {
-    if (self->range_count == self->range_capacity) {
-        self->range_capacity =
-            self->range_capacity > 0 ? self->range_capacity * 2 : RANGES_CAPACITY_MIN;
-        self->ranges = (struct shard_map_entry **)mem_realloc(
-            self->ranges, self->range_capacity * sizeof(self->ranges[0]));
-    }
+    ARRAY_RESERVE(self->ranges, self->range_count, self->range_capacity, RANGES_CAPACITY_MIN);
     const size_t at = starts_up_to(self, bytes_slice(entry->descriptor.start));
     memmove(&self->ranges[at + 1], &self->ranges[at],
             (self->range_count - at) * sizeof(self->ranges[0]));

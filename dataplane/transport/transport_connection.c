@@ -10,6 +10,7 @@
 // Writing: at most one write is with libuv. What gathers meanwhile stays in the queue, where it can
 // still be batched or thrown out. uv_try_write comes first: usually the kernel takes everything and
 // no callback is needed.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -43,11 +44,7 @@ static void on_timeout(struct transport_timer *timer) {
 }
 
 static void add_connection(struct transport *self, struct transport_connection *conn) {
-    if (self->connections_count == self->connections_capacity) {
-        self->connections_capacity = self->connections_capacity * 2 + 16;
-        self->connections = mem_realloc(
-            self->connections, self->connections_capacity * sizeof(struct transport_connection *));
-    }
+    ARRAY_RESERVE(self->connections, self->connections_count, self->connections_capacity, 16);
     conn->place = self->connections_count;
     self->connections[self->connections_count++] = conn;
     self->connections_alive++;

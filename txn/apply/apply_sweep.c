@@ -7,12 +7,9 @@
 #include "txn/apply/apply_sweep.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
-
-#include <string.h>
 
 enum {
     SWEEPS_PER_PERIOD = 4,

@@ -5,8 +5,6 @@
 #include "api/cli/base/moment.h"
 #include "dataplane/base/system_time.h"
 
-#include <string.h>
-
 static const struct args_option ttl_option = LIFETIME_TTL_OPTION("");
 
 static struct lifetime from_ttl(uint64_t us) {
