@@ -61,8 +61,7 @@ void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, si
         table_cell(&table, "%s", grant->by[0] != '\0' ? grant->by : "-");
         table_cell(&table, "%s", text_format_timestamp(grant->at, text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 json_t *access_show_token_json(const Lightcone__V1__Token *token) {

@@ -60,10 +60,7 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "to",
-     .kind = ARGS_TEXT,
-     .placeholder = "DIR",
-     .help = "backup destination: a directory (created if missing) or s3://BUCKET/PREFIX"},
+    BACKUP_TO_OPTION,
     {.name = "all",
      .kind = ARGS_FLAG,
      .help = "back up every keyspace at one timestamp, along with cluster settings, grants and "
@@ -80,7 +77,7 @@ static const struct args_option options[] = {
      .unit = UNITS_BYTES,
      .bare_unit = UNITS_BYTES,
      .help = "target size of each backup file; --resume continues after the last complete file",
-     .fallback = "64MB",
+     .fallback = BACKUP_OBJECT_SIZE_TEXT,
      .number_min = 1000,
      .number_max = 4000000000},
     {.name = "compress", .kind = ARGS_FLAG, .help = "compress the rows with zstd"},

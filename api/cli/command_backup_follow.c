@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { OBJECT_SIZE = 64000000, PAUSE_S_MAX = 10 };
+enum { PAUSE_S_MAX = 10 };
 
 struct following {
     struct backup_follow follow;
@@ -82,7 +82,7 @@ static enum status take_backup(struct following *self, const struct backup_shelf
                                         .resume = resume,
                                         .compress = args_flag(&cli->args, "compress"),
                                         .rate = args_number(&cli->args, "rate"),
-                                        .object_size = OBJECT_SIZE,
+                                        .object_size = BACKUP_OBJECT_SIZE,
                                         .pin = self->log.pin,
                                         .timestamp = self->follow.base};
     struct backup_manifest backup = {0};
@@ -193,10 +193,7 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "to",
-     .kind = ARGS_TEXT,
-     .placeholder = "DIR",
-     .help = "backup destination: a directory (created if missing) or s3://BUCKET/PREFIX"},
+    BACKUP_TO_OPTION,
     {.name = "interval",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",

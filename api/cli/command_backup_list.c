@@ -33,8 +33,7 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf, const
         table_cell(&table, "%s",
                    reaches[i] > it->timestamp ? text_format_timestamp(reaches[i], text) : "-");
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
     for (size_t i = json_array_size(clusters); i > 0; i--) {
         const json_t *it = json_array_get(clusters, i - 1);
         (void)fprintf(cli->out, "%s: the whole cluster at %s%s\n", backup_json_text(it, "id"),

@@ -152,8 +152,7 @@ static void print_table(struct cli *cli, const struct bench *bench) {
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
     add_row(&table, "put", result, &result->put);
     add_row(&table, "get", result, &result->get);
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
     (void)fprintf(cli->out,
                   "\n%" PRIu32 " in flight, values of %s, %s mode; longest pause "
                   "%s\n",

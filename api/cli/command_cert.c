@@ -112,8 +112,7 @@ static void print_table(struct job *job) {
         table_cell_bytes(&table, slice_from_string(info->source));
         table_cell_bytes(&table, hosts.size > 0 ? buf_slice(&hosts) : SLICE_LITERAL("-"));
     }
-    table_print(&table, job->cli->out, cli_style(job->cli));
-    table_deinit(&table);
+    cli_print_table(job->cli, &table);
     buf_deinit(&hosts);
     if (job->next.size > 0 && !job->cli->quiet) {
         (void)fprintf(job->cli->out, "\nnext: %s\n", text_string(&job->next));

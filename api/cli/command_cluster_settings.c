@@ -36,8 +36,7 @@ static void print_table(struct cli *cli, const void *message) {
         table_cell(&table, "%s", convert(setting->name, setting->default_value, true, text));
         table_cell(&table, "%s", setting->help);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_json(struct cli *cli, const void *message) {

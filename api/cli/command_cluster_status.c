@@ -28,8 +28,8 @@ static void print_versions(struct table *table,
                                  i > 0 ? ", " : "", item->node, item->cluster_version);
         }
     }
-    table_cell(table, "cluster version");
-    table_cell(table, "%" PRIu32 " (supported: %s)", status->cluster_version, list);
+    TABLE_FIELD(table, "cluster version", "%" PRIu32 " (supported: %s)", status->cluster_version,
+                list);
 }
 
 enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_NS = 200000000 };
@@ -130,8 +130,7 @@ static void print_ids(struct table *table, const char *title, const char *noun, 
 
 static void print_verdict(struct table *table, const json_t *object) {
     const json_t *findings = json_object_get(object, "findings");
-    table_cell(table, "health");
-    table_cell(table, "%s", findings_verdict(findings));
+    TABLE_FIELD(table, "health", "%s", findings_verdict(findings));
     for (size_t i = 0; i < json_array_size(findings); i++) {
         const json_t *finding = json_array_get(findings, i);
         table_cell(table, "%s", json_string_value(json_object_get(finding, "severity")));
@@ -145,23 +144,19 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, 2);
-    table_cell(&table, "cluster");
-    table_cell(&table, "%s", json_string_value(json_object_get(object, "cluster_id")));
+    TABLE_FIELD(&table, "cluster", "%s", json_string_value(json_object_get(object, "cluster_id")));
     print_verdict(&table, object);
-    table_cell(&table, "nodes live");
-    table_cell(&table, "%" PRIu32 " of %" PRIu32, status->node_live_count, status->node_count);
+    TABLE_FIELD(&table, "nodes live", "%" PRIu32 " of %" PRIu32, status->node_live_count,
+                status->node_count);
     print_ids(&table, "unreachable", "node", json_object_get(object, "away"),
               status->node_count - status->node_live_count);
-    table_cell(&table, "keyspaces");
-    table_cell(&table, "%" PRIu32, status->keyspace_count);
-    table_cell(&table, "shards");
-    table_cell(&table, "%" PRIu64, status->shard_count);
+    TABLE_FIELD(&table, "keyspaces", "%" PRIu32, status->keyspace_count);
+    TABLE_FIELD(&table, "shards", "%" PRIu64, status->shard_count);
     print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
               status->shard_leaderless_count);
     print_ids(&table, "under-replicated", "shard", json_object_get(object, "incomplete"), 0);
     for (size_t i = 0; i < status->n_remarks; i++) {
-        table_cell(&table, "note");
-        table_cell(&table, "%s", status->remarks[i]);
+        TABLE_FIELD(&table, "note", "%s", status->remarks[i]);
     }
     table_cell(&table, "catalog");
     if (status->catalog_leader != 0) {
@@ -171,10 +166,9 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
         table_cell(&table, "version %" PRIu64 ", leader unknown", status->catalog_version);
     }
     if (status->cluster_version != 0) { print_versions(&table, status); }
-    table_cell(&table, "time");
-    table_cell(&table, "%s", text_format_timestamp(status->hlc, text));
-    table_cell(&table, "answered by");
-    table_cell(&table, "node %" PRIu32 ", version %s", status->served_by, status->version);
+    TABLE_FIELD(&table, "time", "%s", text_format_timestamp(status->hlc, text));
+    TABLE_FIELD(&table, "answered by", "node %" PRIu32 ", version %s", status->served_by,
+                status->version);
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
 }

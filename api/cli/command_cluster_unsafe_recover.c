@@ -92,8 +92,7 @@ static void print_keyspaces(struct cli *cli,
         table_cell(&table, "%zu", remains->n_lost_shards);
         table_cell(&table, "%s", time_text(remains->complete_until, text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *plan) {

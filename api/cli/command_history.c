@@ -88,8 +88,7 @@ static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse
     for (size_t i = 0; i < history->n_versions; i++) {
         print_row(&table, history->versions[i], ends);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 // --- JSON

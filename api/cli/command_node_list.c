@@ -43,8 +43,7 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
             table_cell(&table, "-");
         }
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static enum cli_exit run_list(struct cli *cli) {

@@ -33,8 +33,7 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *
         table_cell(&table, "%s",
                    units_format_duration(link->support_duration_ms * UINT64_C(1000000), text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *show) {
@@ -43,12 +42,10 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, 2);
-    table_cell(&table, "node");
-    table_cell(&table, "%" PRIu32 ", version %s, up %s", node->id, show->version,
-               units_format_duration(show->uptime_ms * 1000000, text));
-    table_cell(&table, "state");
-    table_cell(&table, "%s%s", admin_json_node_state(node->state),
-               show->disk_healthy != 0 ? "" : ", disk too slow to sync");
+    TABLE_FIELD(&table, "node", "%" PRIu32 ", version %s, up %s", node->id, show->version,
+                units_format_duration(show->uptime_ms * 1000000, text));
+    TABLE_FIELD(&table, "state", "%s%s", admin_json_node_state(node->state),
+                show->disk_healthy != 0 ? "" : ", disk too slow to sync");
     table_cell(&table, "disk");
     char worst[TEXT_SIZE];
     table_cell(&table, "%s, last sync %s, longest %s%s", show->disk_state,
@@ -58,32 +55,26 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     if (show->disk_free_bytes + show->disk_reserve_bytes > 0) {  // an older node does not tell
         char reserve[TEXT_SIZE];
         char stores[TEXT_SIZE];
-        table_cell(&table, "space");
-        table_cell(&table, "%s free, reserve %s, stores %s",
-                   units_format_size(show->disk_free_bytes, text),
-                   units_format_size(show->disk_reserve_bytes, reserve),
-                   units_format_size(show->store_bytes, stores));
+        TABLE_FIELD(&table, "space", "%s free, reserve %s, stores %s",
+                    units_format_size(show->disk_free_bytes, text),
+                    units_format_size(show->disk_reserve_bytes, reserve),
+                    units_format_size(show->store_bytes, stores));
     }
     if (show->write_state[0] != '\0') {  // an older node does not tell
-        table_cell(&table, "writes");
-        table_cell(&table, "%s, compaction backlog %" PRIu32 " %%", show->write_state,
-                   show->debt_percent);
+        TABLE_FIELD(&table, "writes", "%s, compaction backlog %" PRIu32 " %%", show->write_state,
+                    show->debt_percent);
     }
-    table_cell(&table, "clock");
-    table_cell(&table, "%s", admin_json_skew_state(show->skew_state));
-    table_cell(&table, "location");
-    table_cell(&table, "%s / %s (%.2f, %.2f)", node->region, node->zone,
-               node->latitude_microdegrees / 1e6, node->longitude_microdegrees / 1e6);
-    table_cell(&table, "addresses");
-    table_cell(&table, "clients %s, peers %s", node->rpc_address, node->peer_address);
-    table_cell(&table, "replicas");
-    table_cell(&table, "%" PRIu64 ", leading %" PRIu64, show->replica_count, show->leader_count);
+    TABLE_FIELD(&table, "clock", "%s", admin_json_skew_state(show->skew_state));
+    TABLE_FIELD(&table, "location", "%s / %s (%.2f, %.2f)", node->region, node->zone,
+                node->latitude_microdegrees / 1e6, node->longitude_microdegrees / 1e6);
+    TABLE_FIELD(&table, "addresses", "clients %s, peers %s", node->rpc_address, node->peer_address);
+    TABLE_FIELD(&table, "replicas", "%" PRIu64 ", leading %" PRIu64, show->replica_count,
+                show->leader_count);
     table_cell(&table, "calls");
     table_cell(&table,
                "%" PRIu64 " in flight, %" PRIu64 " total, %" PRIu64 " rejected due to overload",
                show->calls_in_flight, show->calls_total, show->overloaded_total);
-    table_cell(&table, "time");
-    table_cell(&table, "%s", text_format_timestamp(show->hlc, text));
+    TABLE_FIELD(&table, "time", "%s", text_format_timestamp(show->hlc, text));
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
     if (show->n_peers > 0) {

@@ -22,8 +22,7 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     char high[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, 2);
-    table_cell(&table, "clock");
-    table_cell(&table, "%s: %s", admin_json_skew_state(skew->state), skew->reason);
+    TABLE_FIELD(&table, "clock", "%s: %s", admin_json_skew_state(skew->state), skew->reason);
     table_cell(&table, "majority");
     if (skew->majority != 0) {
         table_cell(&table, "%" PRIu32 " of %" PRIu32 " nodes, within %s to %s of this node",
@@ -44,10 +43,8 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     } else {
         table_cell(&table, "unknown");
     }
-    table_cell(&table, "coordinates");
-    table_cell(&table, "%s", skew->may_coordinate != 0 ? "yes" : "no");
-    table_cell(&table, "time");
-    table_cell(&table, "%s", time_state(skew));
+    TABLE_FIELD(&table, "coordinates", "%s", skew->may_coordinate != 0 ? "yes" : "no");
+    TABLE_FIELD(&table, "time", "%s", time_state(skew));
     table_cell(&table, "kernel");
     if (skew->kernel_known != 0) {
         table_cell(&table, "%ssynchronized, offset %s, error %s, at most %s",
@@ -58,12 +55,10 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     } else {
         table_cell(&table, "unknown: adjtimex is not permitted");
     }
-    table_cell(&table, "mark");
-    table_cell(&table, "%s", text_format_timestamp(skew->clock_mark, text));
+    TABLE_FIELD(&table, "mark", "%s", text_format_timestamp(skew->clock_mark, text));
     if (skew->dev_offset_ms != 0) {
-        table_cell(&table, "shifted");
-        table_cell(&table, "%s, by `dev skew`",
-                   text_format_offset(skew->dev_offset_ms * 1000, text));
+        TABLE_FIELD(&table, "shifted", "%s, by `dev skew`",
+                    text_format_offset(skew->dev_offset_ms * 1000, text));
     }
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -96,8 +91,7 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeSkewResponse *
         }
         table_cell(&table, "%" PRIu64, peer->physics_violations);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static json_t *peer_json(const Lightcone__V1__SkewPeer *peer) {

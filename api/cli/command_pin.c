@@ -66,8 +66,7 @@ static void print_table(struct cli *cli, const struct pins *pins) {
         table_cell(&table, "%" PRIu32, it->shards);
         table_cell(&table, "%s", it->pin.owner);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static enum cli_exit release(struct cli *cli, const struct session *session,

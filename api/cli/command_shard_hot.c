@@ -121,8 +121,7 @@ static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
         text_addf(&key, "%s", sum->first->key_is_cut ? "..." : "");
         table_cell_bytes(&table, buf_slice(&key));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
     buf_deinit(&key);
 }
 

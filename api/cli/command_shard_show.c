@@ -149,12 +149,11 @@ static void print_shard(struct cli *cli, const struct showing *self) {
     struct admin_json_range range = admin_json_range_of(shard);
     struct table table;
     table_init(&table, columns, 2);
-    table_cell(&table, "shard");
-    table_cell(&table, "%" PRIu64 " of keyspace %" PRIu32, shard->id, range.keyspace);
+    TABLE_FIELD(&table, "shard", "%" PRIu64 " of keyspace %" PRIu32, shard->id, range.keyspace);
     add_key(&table, "start", range.start, range.start.size == 0);
     add_key(&table, "end", range.end, range.unbounded);
-    table_cell(&table, "epochs");
-    table_cell(&table, "range %" PRIu64 ", members %" PRIu64, shard->epoch, shard->config_epoch);
+    TABLE_FIELD(&table, "epochs", "range %" PRIu64 ", members %" PRIu64, shard->epoch,
+                shard->config_epoch);
     add_leader(&table, self);
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);
@@ -216,8 +215,7 @@ static void print_members(struct cli *cli, const struct showing *self) {
             table_cell(&table, "-");
         }
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
     print_operation(cli, self);
 }
 
@@ -264,8 +262,7 @@ static void print_replicas(struct cli *cli, const struct showing *self) {
     for (size_t i = 0; i < self->show->n_replicas; i++) {
         add_replica(&table, self->show->replicas[i]);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_times(struct cli *cli, const struct showing *self) {
@@ -289,8 +286,7 @@ static void print_times(struct cli *cli, const struct showing *self) {
         table_cell(&table, "%s", hold_text(replica->closed_hold));
         table_cell(&table, "%s", text_format_timestamp(replica->ceiling, text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_tables(struct cli *cli, const struct showing *self) {

@@ -64,8 +64,7 @@ static void print_table(struct cli *cli, const struct splits *self) {
                    it->was_border ? "already split"
                                   : units_format_duration(it->paused_us * 1000, text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_json(struct cli *cli, const struct splits *self) {

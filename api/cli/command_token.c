@@ -140,8 +140,7 @@ static void print_table(struct cli *cli, const void *message) {
         table_cell(&table, "%s", token->by[0] != '\0' ? token->by : "-");
         table_cell(&table, "%s", text_format_timestamp(token->at, text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static void print_json(struct cli *cli, const void *message) {

@@ -133,8 +133,7 @@ static void print_held(struct listing *self) {
         }
     }
     (void)fputc('\n', self->cli->out);
-    table_print(&table, self->cli->out, cli_style(self->cli));
-    table_deinit(&table);
+    cli_print_table(self->cli, &table);
     buf_deinit(&key);
 }
 

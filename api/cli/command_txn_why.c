@@ -360,8 +360,7 @@ static void print_waiters(const struct why *self) {
         }
     }
     (void)fputc('\n', self->cli->out);
-    table_print(&table, self->cli->out, cli_style(self->cli));
-    table_deinit(&table);
+    cli_print_table(self->cli, &table);
 }
 
 static void print_text(const struct why *self) {

@@ -30,8 +30,7 @@ static void print_table(struct cli *cli, const void *message) {
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, 2);
-    table_cell(&table, "user");
-    table_cell(&table, "%s", me->user[0] != '\0' ? me->user : "-");
+    TABLE_FIELD(&table, "user", "%s", me->user[0] != '\0' ? me->user : "-");
     table_cell(&table, "credential");
     if (me->token != NULL) {
         table_cell(&table, "token %" PRIu64 ", expires: %s", me->token->id,
@@ -40,11 +39,12 @@ static void print_table(struct cli *cli, const void *message) {
     } else {
         table_cell(&table, "%s", plain ? "not required: the node does not use TLS" : me->proof);
     }
-    table_cell(&table, "role");
-    table_cell(&table, "%s", role != NULL ? role : me->n_grants > 0 ? "as granted" : "none");
+    TABLE_FIELD(&table, "role", "%s",
+                role != NULL       ? role
+                : me->n_grants > 0 ? "as granted"
+                                   : "none");
     if (!plain && strcmp(me->auth, "log") == 0) {
-        table_cell(&table, "auth");
-        table_cell(&table, "log: unauthorized requests are logged but allowed");
+        TABLE_FIELD(&table, "auth", "log: unauthorized requests are logged but allowed");
     }
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);

@@ -311,8 +311,7 @@ static void print_table(struct cli *cli, const struct dev_cluster *cluster,
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         add_row(&table, &cluster->nodes[i], &sights[i]);
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {

@@ -106,8 +106,7 @@ static void print_trips(struct cli *cli, const struct trip *trips, uint32_t coun
         }
     }
     (void)fputc('\n', cli->out);
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 void dev_trips_print(struct cli *cli, const struct dev_cluster *cluster,

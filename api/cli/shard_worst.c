@@ -149,8 +149,7 @@ static void print_rows(struct cli *cli, const struct row *rows, size_t count,
         }
         table_cell_bytes(&table, trouble_text(row, &text));
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
     buf_deinit(&text);
 }
 

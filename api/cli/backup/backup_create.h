@@ -12,6 +12,16 @@
     "if `lightcone cluster status` shows a lost shard, back up the other keyspaces one by one; " \
     "restore this one with --replace --swap, or delete it"
 
+#define BACKUP_TO_OPTION                                                                     \
+    {                                                                                        \
+        .name = "to", .kind = ARGS_TEXT, .placeholder = "DIR",                               \
+        .help = "backup destination: a directory (created if missing) or s3://BUCKET/PREFIX" \
+    }
+
+// The default size of a backup's files.
+#define BACKUP_OBJECT_SIZE      64000000
+#define BACKUP_OBJECT_SIZE_TEXT "64MB"
+
 struct backup_create {
     const struct session *session;  // of the keyspace
     const struct backup_shelf *shelf;

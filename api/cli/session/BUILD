@@ -36,5 +36,6 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
+        "//txn/command",
     ],
 )

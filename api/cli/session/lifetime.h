@@ -10,6 +10,7 @@
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
 #include "api/client/lightcone.h"
+#include "txn/command/command_expiry.h"
 
 struct lifetime {
     enum { LIFETIME_DEFAULT, LIFETIME_FOR, LIFETIME_UNTIL } kind;
@@ -37,7 +38,8 @@ void lifetime_add_field(const struct cli *cli, struct buf *line, const struct lc
 #define LIFETIME_TTL_OPTION(text)                                                              \
     {                                                                                          \
         .name = "ttl", .kind = ARGS_NUMBER, .placeholder = "DURATION|never", .unit = UNITS_US, \
-        .word = "never", .number_min = 1000, .number_max = 3660 * ARGS_DAY_US, .help = (text)  \
+        .word = "never", .number_min = 1000, .number_max = COMMAND_TTL_MS_MAX * 1000,          \
+        .help = (text)                                                                         \
     }
 #define LIFETIME_VERBOSE_OPTION                                            \
     {                                                                      \
