@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /// <reference types="node" />
 
-/** A key or a value. Text is sent as UTF-8. */
+/** A key or value. Strings are sent as UTF-8. */
 export type Data = string | Uint8Array;
 
 export interface CallOptions {
-  /** How long the call keeps trying; for a stream, without progress. `Infinity` is for ever. */
+  /** Time limit including retries; streams reset it on progress. `Infinity` = no limit. */
   timeoutMs?: number;
   /** A W3C trace context. A malformed one is not sent. */
   traceparent?: string;
 }
 
 export interface ReadOptions extends CallOptions {
-  /** Reads the state at this timestamp instead of the newest. */
+  /** Reads as of this timestamp (default: latest). */
   at?: bigint;
 }
 
 export interface CommitOptions extends CallOptions {
   when?: Iterable<Condition>;
-  /** 16 bytes that make the call idempotent for 24 hours: a repeat is told the first outcome. */
+  /** A 16-byte idempotency key. For 24 hours, retries return the original outcome. */
   txnId?: Uint8Array;
 }
 
-/** When a key ends. With neither, the keyspace's default counts. `ttlMs: Infinity` and `expiresAt: 0n` mean never, whatever the default. */
+/** When a key expires (default: the keyspace's TTL). `ttlMs: Infinity` or `expiresAt: 0n` disables expiry. */
 export type Expiry =
-  | { /** Counts from the commit's timestamp. */ ttlMs?: number; expiresAt?: undefined }
-  | { ttlMs?: undefined; /** A time, or a timestamp of the cluster. */ expiresAt?: Date | bigint };
+  | { /** Measured from the commit timestamp. */ ttlMs?: number; expiresAt?: undefined }
+  | { ttlMs?: undefined; /** A Date or a cluster timestamp. */ expiresAt?: Date | bigint };
 
 export interface Row {
   readonly key: Buffer;
@@ -34,51 +34,51 @@ export interface Row {
   readonly expiresAt: bigint;
 }
 
-/** A row that is also the pair of key and value. */
+/** A row that is also a [key, value] tuple. */
 export type ScannedRow = [key: Buffer, value: Buffer] & Row;
 
-/** Returns the time of a timestamp; undefined for 0n, the end of a key that never ends. */
+/** Converts a timestamp to a Date. Returns undefined for 0n (no expiry). */
 export function timeOf(timestamp: bigint): Date | undefined;
 
 export interface LockOptions extends CallOptions {
-  /** How long the lock outlives an owner that has died: 100 ms to 24 hours, 15 s by default. */
+  /** Time from the last renewal to expiry: 100 ms to 24 hours, default 15 s. */
   ttlMs?: number;
-  /** LockBusy is thrown after so long. 0 tries once; the default is for ever. */
+  /** Time to wait before throwing LockBusy (default: forever). 0 tries once. */
   waitMs?: number;
-  /** Ends the wait. It does nothing to a lock that was taken. */
+  /** Cancels the wait. Has no effect on an acquired lock. */
   signal?: AbortSignal;
 }
 
 /**
- * A lock that was taken. Timers keep it, and the process alive, until `release`.
- * It can be lost between any two statements. Only `condition` in a commit, or `token` at another receiver, keeps a late write out.
+ * An acquired lock. Timers renew it and keep the process alive until `release`.
+ * It can be lost at any time. To prevent stale writes, add `condition` to commits or have external systems check `token`.
  */
 export interface Lock {
   readonly key: Buffer;
   /** 32 hex digits. */
   readonly owner: string;
-  /** Of the key: the owner, and after `campaign` a space and the text. */
+  /** The key's value: `owner`, plus a space and the text for `campaign`. */
   readonly value: Buffer;
-  /** The fencing token: larger than that of each owner before. */
+  /** The fencing token, greater than any previous owner's. */
   readonly token: bigint;
-  /** Holds in a commit while the key is this owner's. */
+  /** A commit condition: this owner holds the lock. */
   readonly condition: Condition;
-  /** Neither lost nor given back. It asks no node. */
+  /** True until lost or released. Checked locally. */
   readonly held: boolean;
   /** Aborts when the lock is lost; its reason says why. */
   readonly lost: AbortSignal;
-  /** Gives the lock back. Returns false if it had ended before, or no node answered: then it ends by its ttl. */
+  /** Releases the lock. Returns false if it was already gone, or if the call failed and it is left to expire. */
   release(): Promise<boolean>;
 }
 
 export interface Leader {
   readonly owner: string;
   readonly text: string;
-  /** A timestamp, which moves on while the leader lives. */
+  /** A timestamp that advances with each renewal. */
   readonly expiresAt: bigint;
 }
 
-/** The commit fails with ConditionFailed if the counter would leave them. */
+/** Counter bounds. A commit that would exceed them throws ConditionFailed. */
 export interface Bounds {
   min?: number | bigint;
   max?: number | bigint;
@@ -86,69 +86,69 @@ export interface Bounds {
 
 export interface EmitOptions {
   headers?: Record<string, string>;
-  /** Until then neither this effect nor a later one of its key is delivered. */
+  /** Delays this message, and later ones with its key, until this time. */
   notBefore?: Date;
 }
 
 export interface ConnectOptions {
   timeoutMs?: number;
-  /** `DIR` or `prefer:DIR`, a folder of certificates for TLS. It goes before the URL's `tls`, and that before $LIGHTCONE_CERTS. */
+  /** The TLS certificate directory, as `DIR` or `prefer:DIR`. Defaults to the URL's `tls`, then $LIGHTCONE_CERTS. */
   certs?: string;
-  /** Names the user if the folder has only ca.crt. It goes before $LIGHTCONE_TOKEN. */
+  /** Authenticates the user if the directory has only ca.crt. Default: $LIGHTCONE_TOKEN. */
   token?: string;
 }
 
-/** Opens the keyspace of `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]`, or of $LIGHTCONE_URL. The first call dials. */
+/** Opens `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]` (default: $LIGHTCONE_URL). Connects on first use. */
 export function connect(url?: string, options?: ConnectOptions): Promise<Database>;
 
-/** A keyspace of a cluster. Writes return the timestamp of their commit. */
+/** A handle to a keyspace. Writes return their commit timestamp. */
 export interface Database {
   readonly keyspace: string;
   get(key: Data, options?: ReadOptions): Promise<Buffer | undefined>;
-  /** Returns the values of up to 1000 keys at one snapshot. */
+  /** Reads up to 1000 keys from a single snapshot. */
   getMany(keys: readonly Data[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
-  /** Acts as `get`, and also tells when the key ends. */
+  /** Like `get`, but includes the expiry time. */
   getRow(key: Data, options?: ReadOptions): Promise<Row | undefined>;
   getRows(keys: readonly Data[], options?: ReadOptions): Promise<(Row | undefined)[]>;
-  /** Yields keys and values in the order of the keys, at one snapshot. */
+  /** Yields rows in key order from a single snapshot. */
   scan(prefix?: Data, options?: ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
   put(key: Data, value: Data, options?: Expiry & CallOptions): Promise<bigint>;
   delete(key: Data, options?: CallOptions): Promise<bigint>;
-  /** Adds to a counter, which reads as decimal text. Returns the commit's timestamp, not the sum. */
+  /** Increments a counter, which is read as decimal text. Returns the commit timestamp, not the sum. */
   add(key: Data, amount: number | bigint, options?: Bounds & CallOptions): Promise<bigint>;
-  /** Applies all mutations if all conditions hold, once. */
+  /** Applies the mutations atomically, once, if all conditions hold. */
   commit(mutations: Iterable<Mutation>, options?: CommitOptions): Promise<bigint>;
   /**
-   * Runs the function and commits its writes if all conditions hold, once. Returns its result; an error of its own commits nothing.
-   * The function runs again after a conflict or a lost node, so it should change nothing but the transaction.
+   * Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
+   * The function is retried after a conflict or node failure, so it should have no side effects.
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition> }): Promise<Result>;
-  /** Ends the doubt of an UnknownOutcome. Returns the commit's timestamp, or undefined: it was not applied, and never will be. */
+  /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
   settle(txnId: Uint8Array, key: Data, options?: CallOptions): Promise<bigint | undefined>;
-  /** Yields the effects of a topic, each at least once. Answer each one: at most `room` (16) are without an answer. */
+  /** Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit (default 16). */
   consume(topic: string, options?: CallOptions & { room?: number }): AsyncGenerator<Effect, void, undefined>;
-  /** Shows the changes under a prefix: from the watch's start on, or those above the timestamp `after`. */
+  /** Streams changes to keys with a prefix, later than timestamp `after` (default: when the watch starts). */
   watch(prefix?: Data, options?: CallOptions & { after?: bigint }): Watch;
-  /** Takes a lock, and keeps it in the background. */
+  /** Acquires a lock and renews it in the background. */
   lock(key: Data, options?: LockOptions): Promise<Lock>;
-  /** Acts as `lock`, and shows others a text, such as the leader's address. */
+  /** Like `lock`, but publishes `text`, such as the leader's address. */
   campaign(key: Data, text: string, options?: LockOptions): Promise<Lock>;
-  /** Returns the leader of an election, or the holder of a lock. */
+  /** Returns the election's leader or the lock's holder, if any. */
   leader(key: Data, options?: CallOptions): Promise<Leader | undefined>;
-  /** Yields what `leader` returns, now and after each change. It may skip a leader that stayed only for a moment. */
+  /** Yields the result of `leader` now and after each change. Short-lived leaders may be skipped. */
   observe(key: Data, options?: CallOptions & { signal?: AbortSignal }): AsyncGenerator<Leader | undefined, void, undefined>;
-  /** Closes the connections. Loops over `consume`, `watch` and `observe` end, locks are lost, and other calls under way fail. */
+  /** Closes all connections. `consume`, `watch` and `observe` loops stop, locks are lost, and other pending calls fail. */
   close(): void;
 }
 
 /**
- * One try of `transact`. Reads show one snapshot with the transaction's own writes over it.
- * Writes travel with the next read or the commit, so that is where a refused one fails.
+ * One attempt of `transact`. Reads see a single snapshot plus the transaction's own writes.
+ * Writes are buffered, so their errors surface at the next read or the commit.
  */
 export interface Transaction {
-  /** `lightcone trace` takes it in hex. */
+  /** Pass it to `lightcone trace` in hex. */
   readonly id: Buffer;
-  /** Of the commit, once its writes are committed. */
+  /** The commit timestamp, set after the writes commit. */
   readonly timestamp: bigint | undefined;
   get(key: Data): Promise<Buffer | undefined>;
   getMany(keys: readonly Data[]): Promise<(Buffer | undefined)[]>;
@@ -163,8 +163,8 @@ export interface Transaction {
 }
 
 /**
- * One delivery. It keeps its place in the consumer's room until `done`, `later` or `refuse` is called.
- * An answer that is lost with its node, or given after the loop has ended, makes the effect come again.
+ * An outbox message. It counts toward the prefetch limit until you call `done`, `later` or `refuse`.
+ * It is redelivered if the acknowledgment is lost in a node failure or sent after the loop exits.
  */
 export interface Effect {
   readonly topic: string;
@@ -173,36 +173,36 @@ export interface Effect {
   readonly headers: Record<string, string>;
   /** An idempotency key. */
   readonly id: string;
-  /** Grows among the effects of one key. */
+  /** Increases with each message of a key. */
   readonly position: string;
   readonly timestamp: bigint;
   readonly tries: number;
-  /** Removes the effect. The next one of its key follows. */
+  /** Acknowledges and removes the message, unblocking its key. */
   done(): void;
-  /** Asks for the effect again after a time; without one, after a time that doubles with each try. */
+  /** Requests redelivery after a delay (default: exponential backoff). */
   later(ms?: number): void;
-  /** Acts as `later`, but makes a dead letter after the topic's number of refusals. */
+  /** Like `later`, but dead-letters the message at the topic's rejection limit. */
   refuse(reason: string): void;
-  /** Starts the topic's visibility time anew. */
+  /** Restarts the visibility timeout. */
   working(): void;
 }
 
 export interface Change {
   readonly key: Buffer;
-  /** Undefined: the key was deleted. */
+  /** Undefined if the key was deleted. */
   readonly value: Buffer | undefined;
   readonly timestamp: bigint;
-  /** A timestamp; 0n = never. No change comes when it passes. */
+  /** A timestamp; 0n = never. Expiry produces no event. */
   readonly expiresAt: bigint;
 }
 
-/** Serves one loop, over itself or over `batches()`, and ends with it. */
+/** A change stream. Iterate it or `batches()` once; it then closes. */
 export interface Watch extends AsyncIterable<Change> {
-  /** Begins now instead of with the loop. Returns the timestamp above which changes are shown. */
+  /** Starts the watch before iteration. Returns the timestamp after which changes are delivered. */
   start(): Promise<bigint>;
-  /** Yields the changes of whole commits, or none, with the timestamp up to which all have come. */
+  /** Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete. */
   batches(): AsyncGenerator<[changes: Change[], resolved: bigint], void, undefined>;
-  /** Ends a watch that no loop is waiting on. `Database.close` also ends those. */
+  /** Closes the watch. To interrupt a blocked loop, use `Database.close`. */
   close(): Promise<void>;
 }
 
@@ -213,63 +213,63 @@ export interface Condition { readonly [kind]: 'condition' }
 export function put(key: Data, value: Data, expiry?: Expiry): Mutation;
 declare function remove(key: Data): Mutation;
 export { remove as delete };
-/** Adds to a counter, without a conflict with others that do. */
+/** Increments a counter. Concurrent increments do not conflict. */
 export function add(key: Data, amount: number | bigint, bounds?: Bounds): Mutation;
-/** Adds an effect to a topic. The effects of one key are delivered in order. */
+/** Adds an outbox message to a topic. Delivery is ordered per key. */
 export function emit(topic: string, key: Data, payload?: Data, options?: EmitOptions): Mutation;
-/** Removes an effect. The commit fails if it is gone, so work that is committed with it is done once. */
+/** Removes an outbox message. The commit fails if it is already gone, so its writes apply exactly once. */
 export function consume(effect: Effect): Mutation;
 export function exists(key: Data): Condition;
 export function absent(key: Data): Condition;
 export function equals(key: Data, value: Data): Condition;
 
-/** The base of all errors. Unless it is an UnknownOutcome, the call has written nothing. */
+/** Base class of all errors. Except for UnknownOutcome, the call wrote nothing. */
 export class LightconeError extends Error {
   /** As in `ErrorDetail.status`. */
   readonly status: string;
-  /** Of the node that was asked last. */
+  /** The last node contacted. */
   readonly address: string;
   readonly key: Buffer;
   readonly txnId: Buffer;
-  /** Of the request, when a node has refused it. */
+  /** The request field that the node rejected. */
   readonly field: string;
-  /** The bound that was passed. */
+  /** The limit that was exceeded. */
   readonly limit: number;
   readonly retryAfterMs: number;
-  /** A node has said so, and neither gRPC nor this package. */
+  /** Reported by a node, not by gRPC or this package. */
   readonly fromNode: boolean;
 }
-/** The URL or the request is wrong. */
+/** The URL or request is invalid. */
 export class InvalidArgument extends LightconeError {}
 /** The keyspace or the topic does not exist. */
 export class NotFound extends LightconeError {}
-/** The certificate or token is missing or refused, or no node has one that the client trusts. */
+/** The certificate or token is missing or rejected, or no node's certificate is trusted. */
 export class Unauthenticated extends LightconeError {}
-/** The user has no grant for the call. */
+/** No grant permits this call. */
 export class PermissionDenied extends LightconeError {}
-/** A condition does not hold, a counter would leave its bounds, or an effect is consumed already. */
+/** A condition is false, a counter would exceed its bounds, or an outbox message was already consumed. */
 export class ConditionFailed extends LightconeError {}
-/** Another owner held the lock until the wait was over. */
+/** Timed out waiting for another owner's lock. */
 export class LockBusy extends ConditionFailed {}
-/** Other transactions were in the way until the timeout. */
+/** Transaction conflicts persisted until the timeout. */
 export class AbortedRetry extends LightconeError {}
-/** No node could serve the call until the timeout. */
+/** No node could serve the call before the timeout. */
 export class Unavailable extends LightconeError {}
-/** Nodes were silent, or the call was slow, until the timeout. */
+/** The call timed out because it was slow or no node responded. */
 export class DeadlineExceeded extends LightconeError {}
-/** The node had too much in flight until the timeout. */
+/** The node remained overloaded until the timeout. */
 export class Overloaded extends LightconeError {}
-/** A bound was reached, such as the size of a topic. */
+/** A limit was reached, such as a topic's size. */
 export class ResourceExhausted extends LightconeError {}
-/** A disk was full until the timeout. */
+/** A disk remained full until the timeout. */
 export class NoSpace extends LightconeError {}
-/** A timestamp lay too far ahead of the nodes' clocks until the timeout. */
+/** A timestamp was still too far ahead of the nodes' clocks at the timeout. */
 export class ClockAhead extends LightconeError {}
-/** The cluster, a key or the transaction is not in the state that the call needs. */
+/** The cluster, key or transaction is in the wrong state for this call. */
 export class FailedPrecondition extends LightconeError {}
-/** The cluster or this package cannot do that. */
+/** The cluster or this client lacks the feature. */
 export class NotSupported extends LightconeError {}
-/** The database was closed, or the transaction's id was settled as aborted. */
+/** The database was closed, or `settle` aborted the transaction. */
 export class Cancelled extends LightconeError {}
-/** The commit may have been applied. `settle(error.txnId, error.key)` tells, once nodes answer. */
+/** The commit may have been applied. Call `settle(error.txnId, error.key)` to find out. */
 export class UnknownOutcome extends LightconeError {}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The client of Lightcone, a sharded transactional key-value database. `connect` is the way in."""
+"""Client for Lightcone, a sharded transactional key-value database. Start with `connect`."""
 from .database import Database, connect
 from .effects import Effect
 from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deliveries of a topic's effects, and the answers to them."""
+"""Outbox message delivery and acknowledgment."""
 import contextlib
 import math
 import sys
@@ -13,9 +13,9 @@ from .errors import LightconeError
 
 
 class Effect:
-    """One delivery. It keeps its place in the consumer's room until `done`, `later` or `refuse` is called, by any thread.
+    """An outbox message. It counts toward the prefetch limit until any thread calls `done`, `later` or `refuse`.
 
-    An answer that is lost with its node, or given after the loop has ended, makes the effect come again.
+    It is redelivered if the acknowledgment is lost in a node failure or sent after the loop exits.
     """
 
     def __init__(self, topic: str, delivery: pb.WaitingEffect, send: Callable[[pb.Answer], None]) -> None:
@@ -24,7 +24,7 @@ class Effect:
         self.payload = delivery.effect.payload
         self.headers: dict[str, str] = dict(delivery.effect.headers)
         self.id = delivery.id  # an idempotency key
-        self.position = delivery.position  # grows among the effects of one key
+        self.position = delivery.position  # increases with each message of a key
         self.timestamp = delivery.timestamp
         self.tries = delivery.tries
         self._send = send
@@ -37,19 +37,19 @@ class Effect:
         self._send(answer)
 
     def done(self) -> None:
-        """Removes the effect. The next one of its key follows."""
+        """Acknowledges and removes the message, unblocking its key."""
         self._answer(pb.Answer(done=True))
 
     def later(self, seconds: float = 0) -> None:
-        """Asks for the effect again after a time; with 0 after one that doubles with each try."""
+        """Requests redelivery after a delay; 0 uses exponential backoff."""
         self._answer(pb.Answer(later_ms=math.ceil(seconds * 1000)))
 
     def refuse(self, reason: str) -> None:
-        """Acts as `later`, but makes a dead letter after the topic's number of refusals."""
+        """Like `later`, but dead-letters the message at the topic's rejection limit."""
         self._answer(pb.Answer(refused=reason[:256] or "refused"))
 
     def working(self) -> None:
-        """Starts the topic's visibility time anew."""
+        """Restarts the visibility timeout."""
         self._answer(pb.Answer(working=True))
 
 

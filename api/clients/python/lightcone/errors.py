@@ -1,30 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The errors, named after `ErrorDetail.status`."""
+"""Exceptions, named after `ErrorDetail.status`."""
 from . import lightcone_pb2 as pb
 
 
 class LightconeError(Exception):
-    """The base of all errors. Unless it is an UnknownOutcome, the call has written nothing."""
+    """Base class of all errors. Except for UnknownOutcome, the call wrote nothing."""
 
     status = "UNKNOWN"
 
     def __init__(self, message: str, *, address: str = "", key: bytes = b"", txn_id: bytes = b"") -> None:
         super().__init__(message)
         self.message = message
-        self.address = address  # of the node that was asked last
+        self.address = address  # the last node contacted
         self.key = key
         self.txn_id = txn_id
-        self.field = ""  # of the request, when a node has refused it
-        self.limit = 0  # the bound that was passed
+        self.field = ""  # the request field that the node rejected
+        self.limit = 0  # the limit that was exceeded
         self.retry_after_ms = 0
-        self.from_node = False  # a node has said so, and neither gRPC nor this package
+        self.from_node = False  # reported by a node, not by gRPC or this package
 
     def __str__(self) -> str:
         return f"{self.status}: {self.message}" + (f" (at {self.address})" if self.address else "")
 
 
 class InvalidArgument(LightconeError):
-    """The URL or the request is wrong."""
+    """The URL or request is invalid."""
     status = "INVALID_ARGUMENT"
 
 
@@ -34,76 +34,76 @@ class NotFound(LightconeError):
 
 
 class Unauthenticated(LightconeError):
-    """The certificate or token is missing or refused, or no node has one that the client trusts."""
+    """The certificate or token is missing or rejected, or no node's certificate is trusted."""
     status = "UNAUTHENTICATED"
 
 
 class PermissionDenied(LightconeError):
-    """The user has no grant for the call."""
+    """No grant permits this call."""
     status = "PERMISSION_DENIED"
 
 
 class ConditionFailed(LightconeError):
-    """A condition does not hold, a counter would leave its bounds, or an effect is consumed already."""
+    """A condition is false, a counter would exceed its bounds, or an outbox message was already consumed."""
     status = "CONDITION_FAILED"
 
 
 class LockBusy(ConditionFailed):
-    """Another owner held the lock until the wait was over."""
+    """Timed out waiting for another owner's lock."""
 
 
 class AbortedRetry(LightconeError):
-    """Other transactions were in the way until the timeout."""
+    """Transaction conflicts persisted until the timeout."""
     status = "ABORTED_RETRY"
 
 
 class Unavailable(LightconeError):
-    """No node could serve the call until the timeout."""
+    """No node could serve the call before the timeout."""
     status = "UNAVAILABLE"
 
 
 class DeadlineExceeded(LightconeError):
-    """Nodes were silent, or the call was slow, until the timeout."""
+    """The call timed out because it was slow or no node responded."""
     status = "DEADLINE_EXCEEDED"
 
 
 class Overloaded(LightconeError):
-    """The node had too much in flight until the timeout."""
+    """The node remained overloaded until the timeout."""
     status = "OVERLOADED"
 
 
 class ResourceExhausted(LightconeError):
-    """A bound was reached, such as the size of a topic."""
+    """A limit was reached, such as a topic's size."""
     status = "RESOURCE_EXHAUSTED"
 
 
 class NoSpace(LightconeError):
-    """A disk was full until the timeout."""
+    """A disk remained full until the timeout."""
     status = "NO_SPACE"
 
 
 class ClockAhead(LightconeError):
-    """A timestamp lay too far ahead of the nodes' clocks until the timeout."""
+    """A timestamp was still too far ahead of the nodes' clocks at the timeout."""
     status = "CLOCK_AHEAD"
 
 
 class FailedPrecondition(LightconeError):
-    """The cluster, a key or the transaction is not in the state that the call needs."""
+    """The cluster, key or transaction is in the wrong state for this call."""
     status = "FAILED_PRECONDITION"
 
 
 class NotSupported(LightconeError):
-    """The cluster or this package cannot do that."""
+    """The cluster or this client lacks the feature."""
     status = "NOT_SUPPORTED"
 
 
 class Cancelled(LightconeError):
-    """The database was closed, or the transaction's id was settled as aborted."""
+    """The database was closed, or `settle` aborted the transaction."""
     status = "CANCELLED"
 
 
 class UnknownOutcome(LightconeError):
-    """The commit may have been applied. `Database.settle(error.txn_id, error.key)` tells, once nodes answer."""
+    """The commit may have been applied. Call `Database.settle(error.txn_id, error.key)` to find out."""
     status = "UNKNOWN_OUTCOME"
 
 

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ends of keys as callers give them, and timestamps as times."""
+"""Conversions for TTLs, expiry times and timestamps."""
 import datetime
 import math
 
 from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
-End = int | datetime.datetime  # A number is a timestamp of the cluster.
+End = int | datetime.datetime  # A number is a cluster timestamp.
 
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 _MICROSECOND = datetime.timedelta(microseconds=1)
@@ -38,5 +38,5 @@ def to_end(end: End) -> int:
 
 
 def time_of(timestamp: int) -> datetime.datetime | None:
-    """Returns the time of a timestamp, in UTC; None for 0, the end of a key that never ends."""
+    """Converts a timestamp to a UTC datetime. Returns None for 0 (no expiry)."""
     return _EPOCH + (timestamp >> 12) * _MICROSECOND if timestamp else None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The holder of a lock or leader of an election, and waiting for another one."""
+"""Reads and watches a lock's holder or an election's leader."""
 import contextlib
 import math
 import re
@@ -19,7 +19,7 @@ _PAUSE_MAX = 2.0  # The cluster's clock may jump ahead, and end the key sooner.
 class Leader(NamedTuple):
     owner: str
     text: str
-    expires_at: int  # a timestamp, which moves on while the leader lives
+    expires_at: int  # a timestamp that advances with each renewal
 
 
 def named(key: bytes) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Locks: keys that end unless their owner keeps them. docs/how-to/locks.md has the protocol, which all clients share."""
+"""Locks: keys that expire unless renewed. All clients follow the protocol in docs/how-to/locks.md."""
 import math
 import os
 import threading
@@ -24,17 +24,17 @@ def _now() -> float:
 
 
 class Lock:
-    """A lock that was taken. A thread keeps it until `release`, or the end of a `with`. Threads may share it.
+    """An acquired lock, renewed in the background until `release` or the end of a `with` block. Thread-safe.
 
-    It can be lost between any two statements. Only `condition` in a commit, or `token` at another receiver, keeps a late write out.
+    It can be lost at any time. To prevent stale writes, add `condition` to commits or have external systems check `token`.
     """
 
     def __init__(self, call: Call, key: bytes, ttl: float, text: str | None) -> None:
         self.key = key
         self.owner = os.urandom(10).hex() + _MARK
-        self.value = (self.owner if text is None else f"{self.owner} {text}").encode()  # of the key
-        self.token = 0  # the fencing token: larger than that of each owner before
-        self.condition = mutations.equals(key, self.value)  # holds in a commit while the key is this owner's
+        self.value = (self.owner if text is None else f"{self.owner} {text}").encode()  # the key's value
+        self.token = 0  # fencing token, greater than any previous owner's
+        self.condition = mutations.equals(key, self.value)  # true while this owner holds the lock
         self.lost = threading.Event()
         self._call, self._ttl = call, ttl
         self._put = mutations.put(key, self.value, ttl=ttl)
@@ -53,14 +53,14 @@ class Lock:
 
     @property
     def held(self) -> bool:
-        """Tells whether the lock is neither lost nor given back. It asks no node."""
+        """True until the lock is lost or released. Checked locally."""
         with self._mutex:
             if self._left() <= 0:
                 self._lose()
             return not self._over.is_set()
 
     def release(self) -> bool:
-        """Gives the lock back. Returns False if it had ended before, or no node answered: then it ends by its ttl."""
+        """Releases the lock. Returns False if it was already gone, or if the call failed and it is left to expire."""
         with self._mutex:
             self._over.set()
         try:

@@ -20,9 +20,9 @@ def _int64(number: int, name: str) -> int:
 
 
 def put(key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End | None = None) -> pb.Mutation:
-    """The key ends `ttl` seconds after the commit, or at `expires_at`. With neither, the keyspace's default counts.
+    """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL).
 
-    `ttl=math.inf` and `expires_at=0` mean never, whatever the default.
+    `ttl=math.inf` or `expires_at=0` disables expiry.
     """
     key, value = to_bytes(key, "key"), to_bytes(value, "value")
     if ttl is None:
@@ -41,20 +41,20 @@ def delete(key: Data) -> pb.Mutation:
 
 
 def add(key: Data, amount: int, *, min: int | None = None, max: int | None = None) -> pb.Mutation:
-    """Adds to a counter, without a conflict with others that do. The commit fails if the counter would leave its bounds."""
+    """Increments a counter. Concurrent increments do not conflict. The commit fails if a bound would be exceeded."""
     low, high = (None if bound is None else pb.MergeBound(value=_int64(bound, "bound")) for bound in (min, max))
     return pb.Mutation(merge=pb.Merge(key=to_bytes(key, "key"), type=pb.MERGE_TYPE_COUNTER, amount=_int64(amount, "amount"), min=low, max=high))
 
 
 def emit(topic: str, key: Data, payload: Data = b"", *, headers: Mapping[str, str] | None = None,
          not_before: datetime.datetime | None = None) -> pb.Mutation:
-    """Adds an effect to a topic. The effects of one key are delivered in order."""
+    """Adds an outbox message to a topic. Delivery is ordered per key."""
     due = 0 if not_before is None else max(0, round(not_before.timestamp() * 1e6)) << 12
     return pb.Mutation(emit=pb.Effect(topic=topic, key=to_bytes(key, "key"), payload=to_bytes(payload, "payload"), headers=headers, not_before=due))
 
 
 def consume(effect: Effect) -> pb.Mutation:
-    """Removes an effect. The commit fails if it is gone, so work that is committed with it is done once."""
+    """Removes an outbox message. The commit fails if it is already gone, so its writes apply exactly once."""
     return pb.Mutation(consume=pb.EffectRef(topic=effect.topic, key=effect.key, position=effect.position))
 
 

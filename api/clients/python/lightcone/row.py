@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What reads and scans return of a key."""
+"""Rows returned by reads and scans."""
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -12,7 +12,7 @@ class _Pair(NamedTuple):
 
 
 class Row(_Pair):
-    """Unpacks and compares as the pair of key and value."""
+    """Unpacks and compares as a (key, value) tuple."""
     expires_at = 0  # a timestamp; 0 = never
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of a range at one snapshot, whichever nodes fail."""
+"""Range scans at a single snapshot, with failover."""
 import contextlib
 from collections.abc import Iterator
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Interactive transactions: one stream a try, and the loop that tries again."""
+"""Interactive transactions, one stream per attempt, and their retry loop."""
 import dataclasses
 import datetime
 import inspect
@@ -33,14 +33,14 @@ class _Tries:
 
 
 class Transaction:
-    """One try of `Database.transact`. Reads show one snapshot with the transaction's own writes over it.
+    """One attempt of `Database.transact`. Reads see a single snapshot plus the transaction's own writes.
 
-    Writes travel with the next read or the commit, so that is where a refused one raises its error.
+    Writes are buffered, so their errors surface at the next read or the commit.
     """
 
     def __init__(self, call: Call, tries: _Tries) -> None:
-        self.id = tries.txn_id  # `lightcone trace` takes it in hex.
-        self.timestamp: int | None = None  # of the commit, once its writes are committed
+        self.id = tries.txn_id  # Pass it to `lightcone trace` in hex.
+        self.timestamp: int | None = None  # commit timestamp, set after the writes commit
         self._call, self._tries = call, tries
         self._lock = threading.RLock()
         self._stream: wire.Stream | None = None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys and values as callers give them."""
+"""Conversion of keys and values to bytes."""
 from collections.abc import Iterable
 
 Data = str | bytes | bytearray | memoryview

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The changes of a range, each once and in the order of the commits, whichever nodes fail."""
+"""Change streams. Each change arrives once, in commit order, even across node failures."""
 import contextlib
 from collections.abc import Generator, Iterator
 from typing import NamedTuple
@@ -16,8 +16,8 @@ class _Triple(NamedTuple):
 
 
 class Change(_Triple):
-    """Unpacks and compares as key, value and timestamp."""
-    expires_at = 0  # a timestamp; 0 = never. No change comes when it passes.
+    """Unpacks and compares as (key, value, timestamp)."""
+    expires_at = 0  # a timestamp; 0 = never. Expiry produces no event.
 
 
 def _change_of(told: pb.Change) -> Change:
@@ -46,14 +46,14 @@ def _follow(call: Call, request: pb.WatchRequest) -> Generator[tuple[list[Change
 
 
 class Watch:
-    """Serves one loop, over itself or over `batches()`, and ends with it."""
+    """A change stream. Iterate it or `batches()` once; it then closes."""
 
     def __init__(self, call: Call, request: pb.WatchRequest) -> None:
         self._batches = _follow(call, request)
         self._start: int | None = None
 
     def start(self) -> int:
-        """Begins now instead of with the loop. Returns the timestamp above which changes are shown."""
+        """Starts the watch before iteration. Returns the timestamp after which changes are delivered."""
         if self._start is None:
             first = next(self._batches, None)  # The first message has no changes.
             if first is None:
@@ -62,7 +62,7 @@ class Watch:
         return self._start
 
     def batches(self) -> Iterator[tuple[list[Change], int]]:
-        """Yields the changes of whole commits, or none, with the timestamp up to which all have come."""
+        """Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete."""
         with contextlib.closing(self):
             for changes, resolved in self._batches:
                 if self._start is None:
@@ -74,5 +74,5 @@ class Watch:
             yield from changes
 
     def close(self) -> None:
-        """Ends a watch that no loop is waiting on. `Database.close` also ends those."""
+        """Closes the watch. To interrupt a blocked loop, use `Database.close`."""
         self._batches.close()
