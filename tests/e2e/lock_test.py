@@ -77,7 +77,7 @@ class LockTest(CommandCase):
     def test_the_manual(self):
         script = "".join(re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/locks.md").read_text()))
         self.assertRegex(self.sh(script, says="1 of 3 replicas").decode(),
-                         r"(?s)running with token \d{19}\nin five minutes or not at all\non one machine of many\n.*"
+                         r"(?s)running with token \d{19}\nacquired within five minutes\non one machine of many\n.*"
                          r"done[0-9a-f]{32}\t10.0.0.7:8080\n10.0.0.7:8080\n\Z")
         self.assertIsNone(get(self.node, "jobs", b"scheduler"))
 

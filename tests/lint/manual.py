@@ -9,6 +9,7 @@ from signposts import LINK, Finding
 
 PAGE_BYTES_MAX = 11_000
 VOCABULARY = "docs/internals/source-terms.md"  # explains these words
+GENERATED = "docs/reference/cli/"  # the page of a large command group is its index
 TERMS = {
     "anew": "again",
     "burdened": "under write pressure",
@@ -57,7 +58,7 @@ def links(root: str, page: str) -> set[str]:
 def structure(root: str, files: list[str]) -> Iterator[tuple[str, str]]:
     """Yields a page and its problem."""
     pages = {path: links(root, path) for path in files if path.startswith("docs/") and path.endswith(".md")}
-    indexed = {"docs/README.md"}.union(*(targets for page, targets in pages.items() if page.endswith("/README.md")))
+    indexed = {"docs/README.md"}.union(*(targets for page, targets in pages.items() if page.endswith("/README.md") or GENERATED in page))
     for page, targets in pages.items():
         if (size := os.path.getsize(os.path.join(root, page))) > PAGE_BYTES_MAX:
             yield page, f"{size} bytes, at most {PAGE_BYTES_MAX}: split it by topic"
