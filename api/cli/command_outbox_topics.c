@@ -78,6 +78,7 @@ static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *re
 static enum cli_exit run_alter(struct cli *cli) {
     Lightcone__V1__TopicAlterRequest request = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
     const uint64_t ms = args_number(&cli->args, "visibility") / 1000;
+    if (ms > UINT32_MAX) { return cli_usage(cli, "--visibility: expected 100ms to 12h"); }
     if (args_has(&cli->args, "visibility")) {
         request.set_visibility_ms_case = SETS(VISIBILITY_MS);
     }
@@ -85,7 +86,7 @@ static enum cli_exit run_alter(struct cli *cli) {
         request.set_refusals_max_case = SETS(REFUSALS_MAX);
     }
     if (args_has(&cli->args, "bytes-max")) { request.set_bytes_max_case = SETS(BYTES_MAX); }
-    request.visibility_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
+    request.visibility_ms = (uint32_t)ms;
     request.refusals_max = (uint32_t)args_number(&cli->args, "refusals-max");
     request.bytes_max = args_number(&cli->args, "bytes-max");
     return alter(cli, &request);

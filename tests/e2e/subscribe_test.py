@@ -113,6 +113,7 @@ class SubscribeTest(TopicCase):
             with self.assertRaisesRegex(grpc.RpcError, text):
                 Consumer(self, **more).take()
         self.assertIn("100 ms to 12 h", self.outbox("topics alter", "--visibility", "1ms", check=False).stderr)
+        self.assertEqual([self.outbox("topics alter", "--visibility", it, check=False).returncode for it in ("0s", "50d")], [1, 2])
         self.assertIn("20 hex", self.outbox("skip", "a", "7", check=False).stderr)
 
     def test_a_node_that_stops_or_is_cut_off_sends_its_consumers_on(self):

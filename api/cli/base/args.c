@@ -82,7 +82,9 @@ static enum status parse_quantity(const struct args_option *option, const char *
                                   struct err *err) {
     const struct units_range range = {option->unit, option->number_min, option->number_max,
                                       .needs_unit = true};
-    const struct units_range lenient = {UNITS_US, 1000, UINT64_MAX, .needs_unit = true};
+    // Less than a millisecond would reach the node as 0, which stands for the word.
+    const struct units_range lenient = {UNITS_US, option->word != NULL ? 1000 : 0, UINT64_MAX,
+                                        .needs_unit = true};
     char with_unit[UNITS_TEXT_SIZE];
     uint64_t bare = 0;
     if (option->bare_unit != UNITS_NONE && args_parse_number(text, &bare) == STATUS_OK) {

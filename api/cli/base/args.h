@@ -36,7 +36,7 @@ struct args_option {
     enum units_unit unit;       // of the range and of args_number
     enum units_unit bare_unit;  // of a number typed without a unit; UNITS_NONE rejects it
     const char *word;           // also accepted, and read as 0: "never"
-    bool node_checks_range;     // with UNITS_US: any value from 1ms passes; errors show the range
+    bool node_checks_range;     // with UNITS_US: the range only appears in error messages
 };
 
 #define ARGS_SECOND_US UINT64_C(1000000)
