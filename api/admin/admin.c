@@ -139,6 +139,11 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
     rpc_fail(call->call, &error);
 }
 
+bool admin__failed(struct admin_call *call, enum status st, const struct err *err) {
+    if (st != STATUS_OK) { admin__fail(call, st, NULL, err->message); }
+    return st != STATUS_OK;
+}
+
 void admin__not_found(struct admin_call *call, const char *field, const char *what) {
     struct err err = {0};
     const enum status st = node_core_not_found(admin__core(call), what, &err);

@@ -40,10 +40,7 @@ void admin__access_change(struct admin_call *call, enum status st, struct err *e
     if (st == STATUS_OK) {
         st = catalog_access_change_check(node_core_catalog(admin__core(call)), &self->command, err);
     }
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err->message);
-        return;
-    }
+    if (admin__failed(call, st, err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     catalog_access_change_encode(&w, &self->command);

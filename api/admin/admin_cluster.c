@@ -103,8 +103,7 @@ static void add_spoken(struct admin_call *call, const struct catalog *catalog,
     for (uint32_t i = 0; i < count; i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
         if (is_gone(catalog, i)) { continue; }
-        Lightcone__V1__SpokenVersion *item = admin__alloc(call, sizeof(*item));
-        lightcone__v1__spoken_version__init(item);
+        Lightcone__V1__SpokenVersion *item = ADMIN_NEW(call, spoken_version);
         item->node = node.v;
         item->cluster_version = admin__spoken_version(call, node);
         response->spoken_versions[response->n_spoken_versions++] = item;
@@ -122,8 +121,7 @@ static void fill_incomplete(struct admin_call *call, struct node_core *core,
             replica_table_find(node_core_table(core), catalog_shard_at(catalog, i)->id);
         const uint32_t count = replica == NULL ? 0 : replica_incomplete(replica, nodes);
         for (uint32_t n = 0; n < count && response->n_incomplete < INCOMPLETE_MAX; n++) {
-            Lightcone__V1__IncompleteReplica *out = admin__alloc(call, sizeof(*out));
-            lightcone__v1__incomplete_replica__init(out);
+            Lightcone__V1__IncompleteReplica *out = ADMIN_NEW(call, incomplete_replica);
             out->shard = replica_shard(replica).v;
             out->node = nodes[n].v;
             response->incomplete[response->n_incomplete++] = out;
@@ -138,8 +136,7 @@ struct findings {
 
 static void add_finding(void *ctx, const struct node_finding *finding) {
     const struct findings *self = ctx;
-    Lightcone__V1__HealthFinding *out = admin__alloc(self->call, sizeof(*out));
-    lightcone__v1__health_finding__init(out);
+    Lightcone__V1__HealthFinding *out = ADMIN_NEW(self->call, health_finding);
     out->check = admin__text(self->call, finding->check);
     out->severity = admin__text(self->call, finding->severity);
     out->text = admin__text(self->call, finding->text);
@@ -277,8 +274,7 @@ static bool is_blocked(const struct admin *admin, uint32_t node) {
 
 static Lightcone__V1__PeerLink *link_of(struct admin_call *call, const struct support_peer *peer) {
     struct node_core *core = admin__core(call);
-    Lightcone__V1__PeerLink *link = admin__alloc(call, sizeof(*link));
-    lightcone__v1__peer_link__init(link);
+    Lightcone__V1__PeerLink *link = ADMIN_NEW(call, peer_link);
     uint64_t now = loop_monotonic_ns();
     uint64_t until = support_held_until(node_core_support(core), peer->node, peer->held_epoch);
     struct transport_peer_stats stats = {0};

@@ -15,6 +15,12 @@ void *admin__alloc(struct admin_call *call, size_t size) {
     return memory;
 }
 
+void *admin__new(struct admin_call *call, const ProtobufCMessageDescriptor *type) {
+    void *message = admin__alloc(call, type->sizeof_message);
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
 char *admin__text(struct admin_call *call, const char *text) {
     size_t size = strlen(text) + 1;
     char *copy = admin__alloc(call, size);
@@ -69,8 +75,7 @@ static Lightcone__V1__NodeState node_state(enum catalog_node_state state) {
 }
 
 Lightcone__V1__Node *admin__node(struct admin_call *call, const struct catalog_node *node) {
-    Lightcone__V1__Node *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__node__init(out);
+    Lightcone__V1__Node *out = ADMIN_NEW(call, node);
     out->id = node->id.v;
     out->peer_address = admin__text(call, node->peer_address);
     out->rpc_address = admin__text(call, node->rpc_address);
@@ -85,8 +90,7 @@ Lightcone__V1__Node *admin__node(struct admin_call *call, const struct catalog_n
 
 Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace) {
-    Lightcone__V1__Keyspace *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__keyspace__init(out);
+    Lightcone__V1__Keyspace *out = ADMIN_NEW(call, keyspace);
     out->id = keyspace->id;
     out->name = admin__text(call, keyspace->name);
     out->replicas = keyspace->replicas;
@@ -113,8 +117,7 @@ static Lightcone__V1__ReplicaRole replica_role(enum shard_role role) {
 
 Lightcone__V1__ShardReplica *admin__replica(struct admin_call *call,
                                             const struct shard_replica *replica) {
-    Lightcone__V1__ShardReplica *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__shard_replica__init(out);
+    Lightcone__V1__ShardReplica *out = ADMIN_NEW(call, shard_replica);
     out->node = replica->node.v;
     out->role = replica_role(replica->role);
     out->incarnation = replica->incarnation;
@@ -123,8 +126,7 @@ Lightcone__V1__ShardReplica *admin__replica(struct admin_call *call,
 }
 
 Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_descriptor *shard) {
-    Lightcone__V1__Shard *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__shard__init(out);
+    Lightcone__V1__Shard *out = ADMIN_NEW(call, shard);
     out->id = shard->id.v;
     out->start = bytes_field(call, shard->start);
     out->end = bytes_field(call, shard->end);

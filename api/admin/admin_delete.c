@@ -19,8 +19,7 @@ struct retiring {
 Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace) {
     if (!catalog_keyspace_is_deleted(keyspace)) { return NULL; }
-    Lightcone__V1__Deletion *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__deletion__init(out);
+    Lightcone__V1__Deletion *out = ADMIN_NEW(call, deletion);
     out->since = keyspace->deletion.since.v;
     out->by = admin__text(call, keyspace->deletion.by);
     out->left_ms = node_core_left_ms(admin__core(call), keyspace);
@@ -117,10 +116,7 @@ static void retire(struct admin_call *call, enum catalog_retire_step step, const
     self->event = event;
     self->command.step = step;
     const enum status st = make_command(call, self, &err);
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     catalog_retire_encode(&w, &self->command);

@@ -8,8 +8,7 @@
 static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct catalog_grant *grant) {
     const struct catalog_keyspace *keyspace =
         catalog_keyspace_by_id(node_core_catalog(admin__core(call)), grant->keyspace);
-    Lightcone__V1__Grant *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__grant__init(out);
+    Lightcone__V1__Grant *out = ADMIN_NEW(call, grant);
     out->id = grant->id;
     out->user = admin__text(call, grant->user);
     out->role = (Lightcone__V1__Role)grant->role;

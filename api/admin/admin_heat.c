@@ -18,8 +18,7 @@ static void add_sample(void *ctx, const struct heat_sample *sample, double per_s
     if (shard == NULL || (self->keyspace != 0 && admin__shard_keyspace(shard) != self->keyspace)) {
         return;
     }
-    Lightcone__V1__HeatSample *out = admin__alloc(self->call, sizeof(*out));
-    lightcone__v1__heat_sample__init(out);
+    Lightcone__V1__HeatSample *out = ADMIN_NEW(self->call, heat_sample);
     out->shard = sample->shard.v;
     out->keyspace_id = admin__shard_keyspace(shard);
     out->writes = sample->writes;

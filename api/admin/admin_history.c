@@ -76,8 +76,7 @@ static Lightcone__V1__ResponseHeader *header_of(struct admin_call *call,
 
 static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
                                              const struct command_version_row *row) {
-    Lightcone__V1__KeyVersion *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__key_version__init(out);
+    Lightcone__V1__KeyVersion *out = ADMIN_NEW(call, key_version);
     out->kind = kind_of(row->kind);
     out->timestamp = row->ts.v;
     out->prepared = row->prepared.v;
@@ -130,10 +129,7 @@ void admin__key_history(struct admin_call *call) {
             request->value_size_max == 0 ? HISTORY_VALUE_DEFAULT : request->value_size_max};
     struct err err;
     const enum status st = command_versions_check(&versions, &err);
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_versions_encode(&w, &versions);

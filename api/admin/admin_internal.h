@@ -57,6 +57,8 @@ struct admin {
 // Answers with a packed message.
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response);
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message);
+// Fails the call unless st is OK, and returns whether it did.
+bool admin__failed(struct admin_call *call, enum status st, const struct err *err);
 // Fails the call because the catalogue lacks what `field` names; see node_core_not_found.
 void admin__not_found(struct admin_call *call, const char *field, const char *what);
 // Sends the command that call->payload holds to the catalogue.
@@ -81,6 +83,9 @@ struct node_core *admin__core(const struct admin_call *call);
 
 // Conversions; memory comes from the call's arena.
 void *admin__alloc(struct admin_call *call, size_t size);
+// Returns an initialized message, such as ADMIN_NEW(call, shard_replica).
+#define ADMIN_NEW(call, type) admin__new(call, &lightcone__v1__##type##__descriptor)
+void *admin__new(struct admin_call *call, const ProtobufCMessageDescriptor *type);
 char *admin__text(struct admin_call *call, const char *text);
 void admin__add_warning(struct admin_call *call, char ***warnings, size_t *count, const char *text);
 // Copies a text of the request into an array. INVALID_ARGUMENT: it is too long, or not printable.

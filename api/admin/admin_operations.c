@@ -46,8 +46,7 @@ static bool add_difference(void *ctx, const struct operations_difference *differ
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     self->list->more = self->list->n_operations == OPERATIONS_MAX;
     if (self->list->more) { return false; }
-    Lightcone__V1__Operation *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__operation__init(out);
+    Lightcone__V1__Operation *out = ADMIN_NEW(call, operation);
     out->subject = admin__text(call, SUBJECTS[difference->subject]);
     out->id = difference->id;
     out->cause = admin__text(call, difference->cause);
@@ -236,10 +235,7 @@ static void change_nodes(struct admin_call *call) {
     struct err err;
     if (operations == NULL) { return; }
     const enum status st = make_order(call, operations, &order, &err);
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     const struct operations_listener listener = listener_of(call);
     const struct answer *answer = listener.ctx;
     call->progress = listener.ctx;

@@ -131,8 +131,7 @@ static void find_steps(struct admin_call *call, const struct shard_descriptor *s
 
 static Lightcone__V1__ShardPlan *plan_of(struct admin_call *call,
                                          const struct shard_descriptor *shard) {
-    Lightcone__V1__ShardPlan *plan = admin__alloc(call, sizeof(*plan));
-    lightcone__v1__shard_plan__init(plan);
+    Lightcone__V1__ShardPlan *plan = ADMIN_NEW(call, shard_plan);
     plan->steps = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->steps));
     plan->blockers = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->blockers));
     find_steps(call, shard, plan);

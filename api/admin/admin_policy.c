@@ -15,8 +15,7 @@ enum { RETENTION_MS_MIN = 10000 };
 Lightcone__V1__Policy *admin__policy(struct admin_call *call,
                                      const struct catalog_keyspace *keyspace) {
     const struct catalog_policy *policy = &keyspace->policy;
-    Lightcone__V1__Policy *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__policy__init(out);
+    Lightcone__V1__Policy *out = ADMIN_NEW(call, policy);
     out->voters = catalog_keyspace_voters(keyspace);
     out->survive = admin__text(call, catalog_survive_name(policy->survive));
     out->regions = admin__text(call, policy->allowed[0] != '\0' ? policy->allowed : ANY);
@@ -107,9 +106,6 @@ void admin__keyspace_alter(struct admin_call *call) {
     if (st == STATUS_OK) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);
     }
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     admin__alter(call, &command, reply);
 }

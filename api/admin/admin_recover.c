@@ -15,8 +15,7 @@ struct recovering {
 
 static Lightcone__V1__ShardRecovery *recovery_of(struct admin_call *call,
                                                  const struct shard_recovery *recovery) {
-    Lightcone__V1__ShardRecovery *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__shard_recovery__init(out);
+    Lightcone__V1__ShardRecovery *out = ADMIN_NEW(call, shard_recovery);
     out->survivor = recovery->survivor.v;
     out->last_term = recovery->last_term;
     out->last_index = recovery->last_index;
@@ -44,8 +43,7 @@ static void reply(struct admin_call *call) {
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct node_remains *remains = &plan->remains[i];
         if (remains->incarnation == 0) { continue; }
-        Lightcone__V1__ShardRemains *out = admin__alloc(call, sizeof(*out));
-        lightcone__v1__shard_remains__init(out);
+        Lightcone__V1__ShardRemains *out = ADMIN_NEW(call, shard_remains);
         out->node = remains->node.v;
         out->health = admin__health(remains->health);
         out->last_term = remains->last_term;

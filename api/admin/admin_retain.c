@@ -8,8 +8,7 @@ static void add_pins(struct admin_call *call, const struct command_held *held,
                      Lightcone__V1__ShardRetainResponse *out) {
     out->pins = admin__alloc(call, held->pin_count * sizeof(Lightcone__V1__Pin *));
     for (uint32_t i = 0; i < held->pin_count; i++) {
-        Lightcone__V1__Pin *pin = admin__alloc(call, sizeof(*pin));
-        lightcone__v1__pin__init(pin);
+        Lightcone__V1__Pin *pin = ADMIN_NEW(call, pin);
         pin->id = held->pins[i].id;
         pin->at = held->pins[i].at.v;
         pin->until = held->pins[i].until.v;
@@ -26,8 +25,7 @@ static void add_fences(struct admin_call *call, const struct command_fence *fenc
     out->fences = admin__alloc(call, out->n_fences * sizeof(Lightcone__V1__FenceInterval *));
     for (size_t i = 0; i < out->n_fences; i++) {
         const struct command_gap gap = i < fence->gap_count ? fence->gaps[i] : open;
-        out->fences[i] = admin__alloc(call, sizeof(*out->fences[i]));
-        lightcone__v1__fence_interval__init(out->fences[i]);
+        out->fences[i] = ADMIN_NEW(call, fence_interval);
         out->fences[i]->after = gap.after.v;
         out->fences[i]->before = gap.before.v;
     }
@@ -105,10 +103,7 @@ void admin__shard_retain(struct admin_call *call) {
         return;
     }
     const enum status st = take_order(request, &order, &err);
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
                              CLUSTER_VERSION_BACKUP_RECORDS) {
         admin__fail(call, STATUS_FAILED_PRECONDITION, "effects",

@@ -9,8 +9,7 @@ static Lightcone__V1__Setting *setting_of(struct admin_call *call, enum catalog_
     const struct catalog_key_info *info = catalog_key_info(key);
     const uint64_t value = catalog_setting(node_core_catalog(admin__core(call)), key);
     char text[CATALOG_VALUE_TEXT_SIZE];
-    Lightcone__V1__Setting *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__setting__init(out);
+    Lightcone__V1__Setting *out = ADMIN_NEW(call, setting);
     out->name = admin__text(call, info->name);
     out->value = admin__text(call, catalog_key_format(key, value, text));
     out->default_value = admin__text(call, catalog_key_format(key, info->fallback, text));
@@ -50,10 +49,7 @@ void admin__cluster_settings(struct admin_call *call) {
     if (st == STATUS_OK) {
         st = catalog_set_check(node_core_catalog(admin__core(call)), &command, &err);
     }
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     catalog_set_encode(&w, &command);

@@ -100,8 +100,7 @@ static void fill_whole(Lightcone__V1__ReplicaStatus *out, const struct replica_f
 
 static Lightcone__V1__ReplicaStatus *status_of(struct admin_call *call, uint32_t node,
                                                const struct node_replica_status *item) {
-    Lightcone__V1__ReplicaStatus *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__replica_status__init(out);
+    Lightcone__V1__ReplicaStatus *out = ADMIN_NEW(call, replica_status);
     out->node = node;
     if (item == NULL) { return out; }
     const struct replica_frontiers *f = &item->frontiers;
@@ -132,15 +131,13 @@ static Lightcone__V1__ReplicaStatus *status_of(struct admin_call *call, uint32_t
 static Lightcone__V1__ShardMembers *members_of(struct admin_call *call,
                                                const struct node_members_status *members) {
     if (members->leader.v == 0) { return NULL; }
-    Lightcone__V1__ShardMembers *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__shard_members__init(out);
+    Lightcone__V1__ShardMembers *out = ADMIN_NEW(call, shard_members);
     out->leader = members->leader.v;
     out->config_epoch = members->config_epoch;
     out->committed_epoch = members->committed_epoch;
     out->members = admin__alloc(call, members->count * sizeof(*out->members));
     for (uint32_t i = 0; i < members->count; i++) {
-        Lightcone__V1__ShardMember *member = admin__alloc(call, sizeof(*member));
-        lightcone__v1__shard_member__init(member);
+        Lightcone__V1__ShardMember *member = ADMIN_NEW(call, shard_member);
         member->replica = admin__replica(call, &members->members[i]);
         member->match = members->matches[i];
         member->lag = members->last > member->match ? members->last - member->match : 0;

@@ -31,8 +31,7 @@ Lightcone__V1__SkewState admin__skew_state(const struct node_core *core) {
 
 static Lightcone__V1__SkewPeer *peer_of(struct admin_call *call, const struct hlc_skew *skew,
                                         const struct hlc_skew_peer *peer) {
-    Lightcone__V1__SkewPeer *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__skew_peer__init(out);
+    Lightcone__V1__SkewPeer *out = ADMIN_NEW(call, skew_peer);
     const uint64_t now_ns = loop_monotonic_ns();
     struct hlc_skew_sample best;
     out->node = peer->node;

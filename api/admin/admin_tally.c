@@ -17,8 +17,7 @@ static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *n
                                           struct command_tally *from) {
     const uint64_t wall_us = node_core_wall_us(admin__core(call));
     const uint64_t oldest_us = hlc_wall_us(from->oldest);
-    Lightcone__V1__TopicTally *to = admin__alloc(call, sizeof(*to));
-    lightcone__v1__topic_tally__init(to);
+    Lightcone__V1__TopicTally *to = ADMIN_NEW(call, topic_tally);
     to->topic = admin__text(call, name);
     to->effects = from->sums[COMMAND_SUM_EFFECTS];
     to->bytes = from->sums[COMMAND_SUM_BYTES];

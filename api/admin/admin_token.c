@@ -19,8 +19,7 @@
 enum { TOKEN_TEXT_SIZE = 32 + CATALOG_SECRET_DIGITS };
 
 Lightcone__V1__Token *admin__token(struct admin_call *call, const struct catalog_token *token) {
-    Lightcone__V1__Token *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__token__init(out);
+    Lightcone__V1__Token *out = ADMIN_NEW(call, token);
     out->id = token->id;
     out->user = admin__text(call, token->user);
     out->expires = token->expires.v;

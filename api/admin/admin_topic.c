@@ -7,8 +7,7 @@ static Lightcone__V1__Topic *topic_of(struct admin_call *call,
                                       const struct catalog_keyspace *keyspace, const char *name) {
     const struct command_topic *settings =
         &keyspace->settings[catalog_topic(keyspace, slice_from_string(name)) - 1];
-    Lightcone__V1__Topic *topic = admin__alloc(call, sizeof(*topic));
-    lightcone__v1__topic__init(topic);
+    Lightcone__V1__Topic *topic = ADMIN_NEW(call, topic);
     topic->keyspace = admin__text(call, keyspace->name);
     topic->name = admin__text(call, name);
     topic->paused = settings->paused;
@@ -65,10 +64,7 @@ void admin__topic_create(struct admin_call *call) {
     struct err err;
     const enum status st =
         catalog_create_topic_check(node_core_catalog(admin__core(call)), &command, &err);
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, err.message);
-        return;
-    }
+    if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     catalog_create_topic_encode(&w, &command);

@@ -48,8 +48,7 @@ static bool add_event(void *ctx, const struct trace_event *event) {
     Lightcone__V1__TxnTraceResponse *response = &self->response;
     response->more = response->n_events == TRACE_EVENTS_MAX;
     if (response->more) { return false; }
-    Lightcone__V1__TraceEvent *out = admin__alloc(self->call, sizeof(*out));
-    lightcone__v1__trace_event__init(out);
+    Lightcone__V1__TraceEvent *out = ADMIN_NEW(self->call, trace_event);
     out->at = event->at.v;
     out->kind = (Lightcone__V1__TraceKind)event->kind;
     out->what = (Lightcone__V1__TraceWhat)event->what;

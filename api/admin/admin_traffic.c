@@ -14,8 +14,7 @@ static uint64_t *buckets(struct admin_call *call, enum metric_name name, const c
 }
 
 Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call) {
-    Lightcone__V1__NodeTraffic *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__node_traffic__init(out);
+    Lightcone__V1__NodeTraffic *out = ADMIN_NEW(call, node_traffic);
     out->n_read_buckets = METRIC_BUCKET_COUNT;
     out->read_buckets = buckets(call, METRIC_rpc_duration_seconds, "Data.Read");
     out->n_commit_buckets = METRIC_BUCKET_COUNT;

@@ -78,8 +78,7 @@ static void add_lock(struct locks *self, Lightcone__V1__LockMode mode, struct sl
                      struct slice end) {
     self->out->lock_count++;
     if (self->out->n_locks == self->max) { return; }
-    Lightcone__V1__LockedSpan *span = admin__alloc(self->call, sizeof(*span));
-    lightcone__v1__locked_span__init(span);
+    Lightcone__V1__LockedSpan *span = ADMIN_NEW(self->call, locked_span);
     span->mode = mode;
     span->start = key_of(self->call, start);
     span->end = key_of(self->call, end);
@@ -124,8 +123,7 @@ static void add_part(struct locks *self, struct slice part, bool writes) {
 
 Lightcone__V1__TxnWaiter *admin__txn_waiter(struct admin_call *call,
                                             const struct waitroom_waiter *waiter) {
-    Lightcone__V1__TxnWaiter *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__txn_waiter__init(out);
+    Lightcone__V1__TxnWaiter *out = ADMIN_NEW(call, txn_waiter);
     if (!txn_id_is_zero(waiter->txn)) { out->txn_id = admin__txn_id(call, waiter->txn); }
     out->shard = waiter->shard.v;
     out->holder = admin__txn_id(call, waiter->holder);
@@ -158,8 +156,7 @@ static uint64_t age_us(struct admin_call *call, struct hlc_ts since) {
 Lightcone__V1__TxnHolder *admin__txn_holder(struct admin_call *call, struct shard_id shard,
                                             const struct lock_holder *holder,
                                             struct admin_txn_shown shown) {
-    Lightcone__V1__TxnHolder *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__txn_holder__init(out);
+    Lightcone__V1__TxnHolder *out = ADMIN_NEW(call, txn_holder);
     out->txn_id = admin__txn_id(call, holder->txn);
     out->attempt = holder->attempt.number;
     out->attempt_tag = holder->attempt.tag;
@@ -258,8 +255,7 @@ static Lightcone__V1__TxnPhase phase_of(const struct gateway_view *view) {
 
 Lightcone__V1__TxnDriven *admin__txn_driven(struct admin_call *call,
                                             const struct gateway_view *view) {
-    Lightcone__V1__TxnDriven *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__txn_driven__init(out);
+    Lightcone__V1__TxnDriven *out = ADMIN_NEW(call, txn_driven);
     out->txn_id = admin__txn_id(call, view->txn);
     out->attempt = view->attempt.number;
     out->attempt_tag = view->attempt.tag;
@@ -291,8 +287,7 @@ static bool add_driven(void *ctx, const struct gateway_view *view) {
 
 Lightcone__V1__TxnHeldKey *admin__txn_held(struct admin_call *call,
                                            const struct participant_claim_view *held) {
-    Lightcone__V1__TxnHeldKey *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__txn_held_key__init(out);
+    Lightcone__V1__TxnHeldKey *out = ADMIN_NEW(call, txn_held_key);
     out->txn_id = admin__txn_id(call, held->txn);
     out->key = key_of(call, held->key);
     out->shard = held->shard.v;

@@ -33,8 +33,7 @@ static Lightcone__V1__TxnParticipant *participant_of(struct why *self, struct sl
     struct admin_call *call = self->call;
     const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
     const struct shard_descriptor *shard = shard_map_find(map, anchor);
-    Lightcone__V1__TxnParticipant *out = admin__alloc(call, sizeof(*out));
-    lightcone__v1__txn_participant__init(out);
+    Lightcone__V1__TxnParticipant *out = ADMIN_NEW(call, txn_participant);
     out->anchor = (ProtobufCBinaryData){anchor.size, admin__alloc(call, anchor.size)};
     memcpy(out->anchor.data, anchor.data, anchor.size);
     if (shard == NULL) { return out; }
@@ -154,8 +153,7 @@ static void look_at(struct why *self, struct shard_id shard) {
     apply_txn_look(node_core_apply(core), shard, self->txn, &view);
     const bool kept = apply_outcome(node_core_apply(core), shard, self->txn, &outcome) == STATUS_OK;
     if (view.state == COMMAND_TXN_PREPARED || (view.state == COMMAND_TXN_NONE && !kept)) { return; }
-    Lightcone__V1__TxnRecord *record = admin__alloc(self->call, sizeof(*record));
-    lightcone__v1__txn_record__init(record);
+    Lightcone__V1__TxnRecord *record = ADMIN_NEW(self->call, txn_record);
     record->shard = shard.v;
     record->state = admin__txn_state(view.state);
     record->attempt = view.attempt.number;
