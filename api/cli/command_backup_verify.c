@@ -143,9 +143,8 @@ static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shel
         (void)backup_origin_ambiguous(&verdicts.first);
         exit = cli_fail_err(cli, &verdicts.first, "lightcone backup list DIR");
     } else if (verdicts.newest == NULL && !args_flag(&cli->args, "clean")) {
-        exit = cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND,
-                                                 .message = "no matching finished backup",
-                                                 .hint = "lightcone backup list DIR"});
+        exit = cli_fail_text(cli, STATUS_NOT_FOUND, "no matching finished backup",
+                             "lightcone backup list DIR");
     } else if (verdicts.newest != NULL && args_flag(&cli->args, "live")) {
         exit = compare_live(cli, verdicts.newest);
     }

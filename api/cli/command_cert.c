@@ -220,8 +220,7 @@ static enum cli_exit run_retire(struct job *job) {
     text_add_string(&job->next, "remove unused directories and reissue the other certificates:");
     (void)add_reissue(job, &job->list, "");
     const enum cli_exit exit =
-        cli_fail(job->cli, &(struct cli_error){st, .message = text_string(&message),
-                                               .hint = text_string(&job->next)});
+        cli_fail_text(job->cli, st, text_string(&message), text_string(&job->next));
     buf_deinit(&message);
     return end(job, exit);
 }

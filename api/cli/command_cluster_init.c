@@ -54,13 +54,12 @@ static enum cli_exit run_init(struct cli *cli) {
     if (request.replicas == 0 && response->replicas == 1) {
         cli_warn(cli, "the catalog has only one replica: losing this node loses the cluster");
     }
-    json_t *missing = json_array();
+    json_t *missing = cli_json_array(object, "missing");
     for (size_t i = 0; i < response->n_missing; i++) {
         (void)json_array_append_new(missing, json_string(response->missing[i]));
         cli_warn(cli, "initialized, but the member at %s has not responded yet",
                  response->missing[i]);
     }
-    (void)json_object_set_new(object, "missing", missing);
     lightcone__v1__cluster_init_response__free_unpacked(response, NULL);
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, object);

@@ -188,26 +188,23 @@ static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     cli_json_u64(object, "served_by", status->served_by);
     cli_json_string(object, "version", status->version);
     cli_json_u64(object, "cluster_version", status->cluster_version);
-    json_t *away = json_array();
-    json_t *leaderless = json_array();
+    json_t *away = cli_json_array(object, "away");
+    json_t *leaderless = cli_json_array(object, "leaderless");
     for (size_t i = 0; i < status->n_away; i++) {
         (void)json_array_append_new(away, json_integer(status->away[i]));
     }
     for (size_t i = 0; i < status->n_leaderless; i++) {
         (void)json_array_append_new(leaderless, json_integer((json_int_t)status->leaderless[i]));
     }
-    (void)json_object_set_new(object, "away", away);
-    (void)json_object_set_new(object, "leaderless", leaderless);
     (void)json_object_set_new(object, "remarks",
                               admin_json_strings(status->remarks, status->n_remarks));
-    json_t *spoken = json_array();
+    json_t *spoken = cli_json_array(object, "spoken_versions");
     for (size_t i = 0; i < status->n_spoken_versions; i++) {
         json_t *item = json_object();
         cli_json_u64(item, "node", status->spoken_versions[i]->node);
         cli_json_u64(item, "cluster_version", status->spoken_versions[i]->cluster_version);
         (void)json_array_append_new(spoken, item);
     }
-    (void)json_object_set_new(object, "spoken_versions", spoken);
     return object;
 }
 
@@ -322,15 +319,14 @@ static enum cli_exit run_status(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_incref(object));
     } else if (status->initialized == 0) {
-        exit = cli_fail(cli, &(struct cli_error){
-                                 .status = STATUS_FAILED_PRECONDITION,
-                                 .message = "the node is running but has not joined a cluster yet",
-                                 .hint = "lightcone cluster init, once the nodes are up"});
+        exit = cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "the node is running but has not joined a cluster yet",
+                             "lightcone cluster init, once the nodes are up");
     } else {
         print_status(cli, status, object);
     }
     if (exit == CLI_OK && fault != NULL && args_flag(&cli->args, "check")) {
-        exit = cli_fail(cli, &(struct cli_error){STATUS_UNAVAILABLE, .message = fault});
+        exit = cli_fail_text(cli, STATUS_UNAVAILABLE, fault, NULL);
     }
     json_decref(object);
     lightcone__v1__cluster_status_response__free_unpacked(status, NULL);

@@ -199,9 +199,8 @@ static enum cli_exit run(struct cli *cli) {
         protobuf_c_message_free_unpacked(message, NULL);
         if (done) { return CLI_OK; }
     } while (progress_now_ns() < end_ns);
-    return cli_fail(cli, &(struct cli_error){
-                             STATUS_DEADLINE_EXCEEDED, .message = "the node is still recovering",
-                             .hint = "check its log; run the same command to keep waiting"});
+    return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, "the node is still recovering",
+                         "check its log; run the same command to keep waiting");
 }
 
 static const struct args_option options[] = {

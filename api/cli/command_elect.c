@@ -41,7 +41,7 @@ static enum cli_exit show_leader(struct cli *cli, const struct session *session,
         return cli_fail_err(cli, &err, NULL);
     }
     if (holder.found) { return print(cli, &holder); }
-    return cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND, .message = "there is no leader"});
+    return cli_fail_text(cli, STATUS_NOT_FOUND, "there is no leader", NULL);
 }
 
 static enum cli_exit observe(struct cli *cli, const struct session *session, struct slice key) {

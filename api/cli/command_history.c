@@ -124,11 +124,10 @@ static json_t *header_json(const Lightcone__V1__ResponseHeader *header) {
 
 static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
     json_t *object = json_object();
-    json_t *versions = json_array();
+    json_t *versions = cli_json_array(object, "versions");
     for (size_t i = 0; i < history->n_versions; i++) {
         (void)json_array_append_new(versions, version_json(history->versions[i]));
     }
-    (void)json_object_set_new(object, "versions", versions);
     cli_json_bool(object, "more", history->more != 0);
     (void)json_object_set_new(object, "header", header_json(history->header));
     cli_print_json(cli, object);

@@ -64,8 +64,7 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
     const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
     if (!is_as_asked(request, response->keyspace)) {
         exit =
-            cli_fail(cli, &(struct cli_error){STATUS_NOT_SUPPORTED,
-                                              .message = "the node is running an older release"});
+            cli_fail_text(cli, STATUS_NOT_SUPPORTED, "the node is running an older release", NULL);
     } else {
         exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
     }

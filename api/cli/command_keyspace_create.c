@@ -192,11 +192,9 @@ static enum status check_version(const struct session *session, uint64_t ttl_ms,
 static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy *policy,
                                    const Lightcone__V1__KeyspaceCreateResponse *response) {
     if (!policy_includes(response->keyspace->policy, policy)) {
-        return cli_fail(
-            cli, &(struct cli_error){
-                     STATUS_NOT_SUPPORTED,
-                     .message = "created without the policy: the node is running an older release",
-                     .hint = "lightcone keyspace alter"});
+        return cli_fail_text(cli, STATUS_NOT_SUPPORTED,
+                             "created without the policy: the node is running an older release",
+                             "lightcone keyspace alter");
     }
     return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
 }

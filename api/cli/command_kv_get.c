@@ -97,10 +97,8 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     }
     read_options_note(cli, session, &result->certificate);
     if (!result->rows[0].found) {
-        return cli_fail(cli,
-                        &(struct cli_error){.status = STATUS_NOT_FOUND,
-                                            .message = "the key has no value",
-                                            .hint = "lightcone kv scan lists the existing keys"});
+        return cli_fail_text(cli, STATUS_NOT_FOUND, "the key has no value",
+                             "lightcone kv scan lists the existing keys");
     }
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));

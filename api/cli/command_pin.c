@@ -81,8 +81,8 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
         (cli->format == CLI_JSON ? print_json : print_table)(cli, &one);
         return CLI_OK;
     }
-    return cli_fail(cli, &(struct cli_error){STATUS_NOT_FOUND, .message = "no shard has this pin",
-                                             .hint = "lightcone pin list KEYSPACE"});
+    return cli_fail_text(cli, STATUS_NOT_FOUND, "no shard has this pin",
+                         "lightcone pin list KEYSPACE");
 }
 
 // Lists the pins, or releases the one with that id.

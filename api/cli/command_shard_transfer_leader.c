@@ -86,11 +86,9 @@ enum cli_exit shard_order_transfer(struct cli *cli, uint64_t shard, uint32_t tar
     if (transfer(session.client, shard, target, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list; lightcone node list");
     } else if (!wait_for(cli, session.client, shard, target)) {
-        exit = cli_fail(cli,
-                        &(struct cli_error){
-                            .status = STATUS_DEADLINE_EXCEEDED,
-                            .message = "the transfer was requested but did not complete in time",
-                            .hint = "check the leader with lightcone shard show, then try again"});
+        exit = cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED,
+                             "the transfer was requested but did not complete in time",
+                             "check the leader with lightcone shard show, then try again");
     } else {
         exit = report(cli, shard, target);
     }

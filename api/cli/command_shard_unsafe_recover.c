@@ -140,10 +140,9 @@ static bool has_recovered(const struct recovering *self, const struct item *item
 static enum cli_exit confirm(struct recovering *self) {
     struct cli *cli = self->cli;
     if (strcmp(args_text(&cli->args, "confirm"), self->token) != 0) {
-        return cli_fail(cli,
-                        &(struct cli_error){STATUS_FAILED_PRECONDITION,
-                                            .message = "the token does not match the current plan",
-                                            .hint = "omit --confirm to review the plan again"});
+        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "the token does not match the current plan",
+                             "omit --confirm to review the plan again");
     }
     for (size_t i = 0; i < self->count; i++) {
         if (self->items[i].plan != NULL) { ask(self, &self->items[i]); }
@@ -153,12 +152,9 @@ static enum cli_exit confirm(struct recovering *self) {
     for (size_t i = 0; i < self->count; i++) {
         while (self->items[i].plan != NULL && !has_recovered(self, &self->items[i])) {
             if (progress_now_ns() >= end_ns) {
-                return cli_fail(
-                    cli,
-                    &(struct cli_error){
-                        STATUS_DEADLINE_EXCEEDED,
-                        .message = "a surviving replica has not reported yet",
-                        .hint = "the operation continues in the background: lightcone op list"});
+                return cli_fail_text(
+                    cli, STATUS_DEADLINE_EXCEEDED, "a surviving replica has not reported yet",
+                    "the operation continues in the background: lightcone op list");
             }
             (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
         }

@@ -36,7 +36,7 @@ struct shell {
 };
 
 static enum cli_exit complain(struct shell *self, enum status st, const char *message) {
-    return cli_fail(self->cli, &(struct cli_error){.status = st, .message = message});
+    return cli_fail_text(self->cli, st, message, NULL);
 }
 
 // --- Keyspaces

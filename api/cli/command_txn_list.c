@@ -164,9 +164,9 @@ static void print_table(struct listing *self, size_t shown) {
 
 static void print_json(struct listing *self, size_t shown) {
     json_t *object = json_object();
-    json_t *transactions = json_array();
-    json_t *driven = json_array();
-    json_t *held = json_array();
+    json_t *transactions = cli_json_array(object, "transactions");
+    json_t *driven = cli_json_array(object, "driven");
+    json_t *held = cli_json_array(object, "held");
     for (size_t i = 0; i < shown; i++) {
         (void)json_array_append_new(
             transactions,
@@ -182,9 +182,6 @@ static void print_json(struct listing *self, size_t shown) {
                 held, txn_show_held_json(&self->names, answer->node, answer->held[k]));
         }
     }
-    (void)json_object_set_new(object, "transactions", transactions);
-    (void)json_object_set_new(object, "driven", driven);
-    (void)json_object_set_new(object, "held", held);
     cli_json_u64(object, "held_count", self->held);
     cli_json_u64(object, "prepared_count", self->holders);
     cli_json_u64(object, "waiting_count", self->waiting);

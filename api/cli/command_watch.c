@@ -64,8 +64,7 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
 static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
     print(ctx, "row", &(struct lc_change){.row = *row});
     if (interrupt_came()) {
-        return cli_fail(ctx,
-                        &(struct cli_error){STATUS_CANCELLED, .message = "the scan is incomplete"});
+        return cli_fail_text(ctx, STATUS_CANCELLED, "the scan is incomplete", NULL);
     }
     return cli_written(ctx);
 }
@@ -120,8 +119,7 @@ static enum cli_exit follow(struct watching *self) {
         cli_warn(self->cli, "to resume: --after %s", text_format_timestamp(self->resolved, time));
     }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
-    return cli_fail(self->cli,
-                    &(struct cli_error){STATUS_CANCELLED, .message = "interrupted before --until"});
+    return cli_fail_text(self->cli, STATUS_CANCELLED, "interrupted before --until", NULL);
 }
 
 static enum cli_exit run(struct cli *cli) {

@@ -120,9 +120,8 @@ static enum cli_exit refused(struct cli *cli, const struct session *session,
     if (write->shows_value) { add_current_value(session, write->mutation.key, &message); }
     text_add(&message, slice_make("", 1));
     const enum cli_exit exit =
-        cli_fail(cli, &(struct cli_error){.status = STATUS_CONDITION_FAILED,
-                                          .message = (const char *)message.data,
-                                          .hint = "nothing was changed; lightcone kv get"});
+        cli_fail_text(cli, STATUS_CONDITION_FAILED, (const char *)message.data,
+                      "nothing was changed; lightcone kv get");
     buf_deinit(&message);
     return exit;
 }

@@ -353,8 +353,7 @@ static enum cli_exit conclude(struct run *self) {
                                       : "the restore had been aborted; the abort is now complete";
     }
     if (surprise != NULL) {
-        return cli_fail(self->cli,
-                        &(struct cli_error){STATUS_FAILED_PRECONDITION, .message = surprise});
+        return cli_fail_text(self->cli, STATUS_FAILED_PRECONDITION, surprise, NULL);
     }
     backup_report_print(self->cli, self->order, &self->restore.plan, &self->report);
     return CLI_OK;

@@ -44,7 +44,7 @@ enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *
             state == FINISHED
                 ? "another process has finished this restore"
                 : "another process has ended this restore, or deleted its staging keyspace";
-        return cli_fail(cli, &(struct cli_error){err->status, .message = message});
+        return cli_fail_text(cli, err->status, message, NULL);
     }
     if (state == RESUMABLE && !staging->sealed) { return backup_report_failure(cli, order, err); }
     struct buf hint;

@@ -122,10 +122,14 @@ enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error) {
     return error->status == STATUS_OK ? CLI_FAILED : cli_exit_of(error->status);
 }
 
+enum cli_exit cli_fail_text(struct cli *cli, enum status st, const char *message,
+                            const char *hint) {
+    return cli_fail(cli, &(struct cli_error){st, .message = message, .hint = hint});
+}
+
 enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *hint) {
     ASSERT(err->status != STATUS_OK);
-    return cli_fail(
-        cli, &(struct cli_error){.status = err->status, .message = err->message, .hint = hint});
+    return cli_fail_text(cli, err->status, err->message, hint);
 }
 
 enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
@@ -142,8 +146,7 @@ enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
                        cli->command->verb == NULL ? "" : " ",
                        cli->command->verb == NULL ? "" : cli->command->verb);
     }
-    (void)cli_fail(cli, &(struct cli_error){
-                            .status = STATUS_INVALID_ARGUMENT, .message = message, .hint = hint});
+    (void)cli_fail_text(cli, STATUS_INVALID_ARGUMENT, message, hint);
     return CLI_USAGE;
 }
 
@@ -225,6 +228,12 @@ void cli_json_string(json_t *object, const char *name, const char *text) {
 
 void cli_json_bool(json_t *object, const char *name, bool v) {
     (void)json_object_set_new(object, name, json_boolean(v));
+}
+
+json_t *cli_json_array(json_t *object, const char *name) {
+    json_t *array = json_array();
+    (void)json_object_set_new(object, name, array);
+    return array;
 }
 
 void cli_json_bytes(json_t *object, const char *name, struct slice bytes) {

@@ -82,6 +82,7 @@ struct cli_error {
 
 // Reports on err (a JSON object with --format json) and returns the exit code that fits.
 enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error);
+enum cli_exit cli_fail_text(struct cli *cli, enum status st, const char *message, const char *hint);
 // The same from a status and its err.
 enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *hint);
 // A wrong line: reports with a pointer to the help; CLI_USAGE.
@@ -118,6 +119,8 @@ void cli_json_u64(json_t *object, const char *name, uint64_t v);
 // NULL is null.
 void cli_json_string(json_t *object, const char *name, const char *text);
 void cli_json_bool(json_t *object, const char *name, bool v);
+// Adds an empty array, which the object owns, and returns it.
+json_t *cli_json_array(json_t *object, const char *name);
 // "name" when the bytes are text, else "name_base64".
 void cli_json_bytes(json_t *object, const char *name, struct slice bytes);
 // "name" as a decimal string (64 bits do not fit a double), "name_text" as a time.

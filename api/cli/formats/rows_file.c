@@ -64,5 +64,5 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
                              const char *hint) {
     char message[PATH_MAX + ERR_MESSAGE_SIZE];
     (void)snprintf(message, sizeof(message), "%s%s: %s", self->lead, self->path, err->message);
-    return cli_fail(cli, &(struct cli_error){err->status, .message = message, .hint = hint});
+    return cli_fail_text(cli, err->status, message, hint);
 }

@@ -206,13 +206,12 @@ json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace
         (void)json_array_append_new(replicas, admin_json_replica(shard->replicas[i]));
     }
     (void)json_object_set_new(object, "replicas", replicas);
-    json_t *targets = json_array();
+    json_t *targets = cli_json_array(object, "targets");
     for (size_t i = 0; i < shard->n_targets; i++) {
         (void)json_array_append_new(
             targets, json_pack("{s:I,s:s}", "node", (json_int_t)shard->targets[i]->node, "role",
                                admin_json_replica_role(shard->targets[i]->role)));
     }
-    (void)json_object_set_new(object, "targets", targets);
     return object;
 }
 

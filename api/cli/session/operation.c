@@ -115,13 +115,11 @@ enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest
         if (st == STATUS_FAILED_PRECONDITION) {
             const char *hint =
                 "the new policy remains in effect; change it with lightcone keyspace alter";
-            return cli_fail(cli, &(struct cli_error){st, .message = why, .hint = hint});
+            return cli_fail_text(cli, st, why, hint);
         }
         if (progress_now_ns() >= end_ns) {
-            return cli_fail(
-                cli, &(struct cli_error){
-                         STATUS_DEADLINE_EXCEEDED, .message = why,
-                         .hint = "the operation continues in the background: lightcone op list"});
+            return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, why,
+                                 "the operation continues in the background: lightcone op list");
         }
         if (strcmp(why, told) != 0) { cli_warn(cli, "waiting: %s", why); }
         memcpy(told, why, sizeof(told));
@@ -159,8 +157,7 @@ static enum cli_exit check_end(struct cli *cli, const Lightcone__V1__NodeChangeR
             (drain && node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED)) {
             continue;
         }
-        exit = cli_fail(
-            cli, &(struct cli_error){STATUS_CANCELLED, .message = "the operation was canceled"});
+        exit = cli_fail_text(cli, STATUS_CANCELLED, "the operation was canceled", NULL);
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return exit;

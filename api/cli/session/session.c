@@ -148,10 +148,8 @@ static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
                        status->n_away >= status->node_live_count;
     lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
     if (initialized) { return CLI_OK; }
-    return cli_fail(cli,
-                    &(struct cli_error){.status = STATUS_FAILED_PRECONDITION,
-                                        .message = "the node has not joined a cluster yet",
-                                        .hint = "lightcone cluster init, once the nodes are up"});
+    return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, "the node has not joined a cluster yet",
+                         "lightcone cluster init, once the nodes are up");
 }
 
 static enum cli_exit connect_failed(struct cli *cli, const struct session_addresses *addresses,
@@ -160,13 +158,10 @@ static enum cli_exit connect_failed(struct cli *cli, const struct session_addres
     char message[ERR_MESSAGE_SIZE + 128];
     (void)snprintf(message, sizeof(message), "%.100s%s: %s", addresses->items[0],
                    addresses->count > 1 ? " and others" : "", err->message);
-    return cli_fail(
-        cli,
-        &(struct cli_error){
-            .status = err->status,
-            .message = message,
-            .hint = "check --address, and that the node is running and the cluster is initialized: "
-                    "lightcone cluster status; lightcone dev status"});
+    return cli_fail_text(
+        cli, err->status, message,
+        "check --address, and that the node is running and the cluster is initialized: "
+        "lightcone cluster status; lightcone dev status");
 }
 
 static enum cli_exit keyspace_failed(struct cli *cli, const struct session *session,

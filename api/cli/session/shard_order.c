@@ -161,12 +161,9 @@ static void tell_step(struct cli *cli, const Lightcone__V1__ShardMembers *member
 }
 
 static enum cli_exit wait_failed(struct cli *cli, const char *message) {
-    return cli_fail(
-        cli, &(struct cli_error){
-                 .status = STATUS_DEADLINE_EXCEEDED,
-                 .message = message,
-                 .hint = "the operation continues in the background; see lightcone shard show "
-                         "for progress"});
+    return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, message,
+                         "the operation continues in the background; see lightcone shard show "
+                         "for progress");
 }
 
 enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
@@ -184,13 +181,11 @@ enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
             lightcone__v1__shard_show_response__free_unpacked(show, NULL);
             if (ended && reached) { return CLI_OK; }
             if (ended) {
-                return cli_fail(
-                    cli,
-                    &(struct cli_error){
-                        .status = STATUS_FAILED_PRECONDITION,
-                        .message = "the operation finished with different members than requested",
-                        .hint = "it was canceled, or reverted to satisfy --survive; see lightcone "
-                                "shard show"});
+                return cli_fail_text(
+                    cli, STATUS_FAILED_PRECONDITION,
+                    "the operation finished with different members than requested",
+                    "it was canceled, or reverted to satisfy --survive; see lightcone "
+                    "shard show");
             }
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = ORDER_POLL_MS * 1000000L}, NULL);
