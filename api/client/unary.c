@@ -35,14 +35,18 @@ static void lc_unary_free(struct lc_unary *unary) {
     mem_free(unary);
 }
 
-static void lc_unary_start(struct lc_unary *unary) {
+// Releases the mutex while the call starts.
+static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
     const grpc_op ops[] = {LC_OP_OPEN,
                            LC_OP_SEND(unary->out),
                            LC_OP_CLOSE,
                            LC_OP_HEADERS(&unary->ending),
                            LC_OP_RECEIVE(&unary->in),
                            LC_OP_STATUS(&unary->ending)};
+    (void)pthread_mutex_unlock(&self->mu);
     lc__start_batch(unary->call, ops, 6, &unary->tag);
+    lc__started(self);
+    (void)pthread_mutex_lock(&self->mu);
 }
 
 void lc__unary_send(struct lc_node *node, struct lc_request *request, uint64_t now_ns) {
@@ -59,10 +63,7 @@ void lc__unary_send(struct lc_node *node, struct lc_request *request, uint64_t n
     unary->out = lc__byte_buffer(buf_slice(&request->body));
     request->unary = unary;
     request->handed = true;
-    (void)pthread_mutex_unlock(&self->mu);
-    lc_unary_start(unary);
-    lc__started(self);
-    (void)pthread_mutex_lock(&self->mu);
+    lc_unary_start(self, unary);
 }
 
 static void lc_unary_failed(struct lc_unary *unary, struct lc_request *request) {
@@ -133,10 +134,7 @@ void lc__health_ask(struct lc_node *node, uint64_t now_ns) {
         lc_unary_make(node, LC_ROUTE_HEALTH, LC_EVENT_HEALTH, now_ns + LC_HEALTH_TIMEOUT_NS);
     unary->out = lc__byte_buffer(SLICE_EMPTY);
     node->probed_ns = now_ns;
-    (void)pthread_mutex_unlock(&self->mu);
-    lc_unary_start(unary);
-    lc__started(self);
-    (void)pthread_mutex_lock(&self->mu);
+    lc_unary_start(self, unary);
 }
 
 void lc__on_health(struct lc_unary *unary) {
@@ -170,10 +168,7 @@ void lc__map_ask(struct lc_client *self, uint64_t now_ns) {
     self->map_asked = true;
     self->map_wanted = false;
     self->map_at_ns = now_ns;
-    (void)pthread_mutex_unlock(&self->mu);
-    lc_unary_start(unary);
-    lc__started(self);
-    (void)pthread_mutex_lock(&self->mu);
+    lc_unary_start(self, unary);
 }
 
 void lc__on_map(struct lc_unary *unary) {
