@@ -19,9 +19,10 @@ enum { WRONG_TOKEN_RETRY_MS = 1000 };
 
 static const struct access_fault PLAIN_TOKEN = {
     STATUS_UNAUTHENTICATED, "token_in_plain", "unauthenticated",
-    "this node has no TLS, and takes no token: revoke one that was sent over a network"};
+    "this node has no TLS, so it does not accept tokens; revoke the token if it was sent over a "
+    "network"};
 static const struct access_fault FLOOD = {STATUS_OVERLOADED, "wrong_token", "tokens",
-                                          "too many wrong tokens, and this one is wrong, too"};
+                                          "invalid token; too many failed attempts"};
 
 struct access_table *access__table(struct access *self) {
     (void)pthread_mutex_lock(&self->mu);
@@ -131,7 +132,7 @@ static bool keeps(void *ctx, struct rpc_call *call, struct rpc_error *out) {
     if (fault == NULL) { return true; }
     *out = error_of(fault);
     if (fault->status == STATUS_PERMISSION_DENIED) {
-        out->message = SLICE_LITERAL("the user no longer has the grant that this stream needs");
+        out->message = SLICE_LITERAL("the user no longer has the grant required for this stream");
     }
     return false;
 }

@@ -19,13 +19,14 @@ static const char TOKEN_START[] = "lc_";
 #define UNKNOWN(reason, text) \
     { STATUS_UNAUTHENTICATED, reason, "unauthenticated", text }
 static const struct access_fault ANONYMOUS =
-    UNKNOWN("anonymous", "the call has neither a client certificate nor a token");
+    UNKNOWN("anonymous", "a client certificate or a token is required");
 static const struct access_fault FOREIGN =
-    UNKNOWN("foreign_certificate", "the client certificate names no user or node of this cluster");
+    UNKNOWN("foreign_certificate",
+            "the client certificate does not identify a user or node of this cluster");
 static const struct access_fault EXPIRED = UNKNOWN("token_expired", "the token has expired");
 static const struct access_fault REVOKED = UNKNOWN("token_revoked", "the token was revoked");
 const struct access_fault ACCESS__WRONG_TOKEN =
-    UNKNOWN("wrong_token", "the token is wrong, or was revoked");
+    UNKNOWN("wrong_token", "the token is invalid or was revoked");
 const struct access_fault ACCESS__TOO_EARLY = {STATUS_UNAVAILABLE,
                                                .text = "the node does not know the grants yet"};
 

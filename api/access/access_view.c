@@ -11,15 +11,15 @@
     { STATUS_PERMISSION_DENIED, reason, "denied", text }
 static const struct access_fault NO_DATA = DENIED("no_grant", "has no grant to read or write");
 static const struct access_fault NO_OPERATOR =
-    DENIED("needs_operator", "needs the role operator for this call");
+    DENIED("needs_operator", "needs the operator role for this call");
 static const struct access_fault NO_ADMIN =
-    DENIED("needs_admin", "needs the role admin for this call");
+    DENIED("needs_admin", "needs the admin role for this call");
 static const struct access_fault NO_KEYSPACE =
     DENIED("no_grant", "has no grant on this keyspace, or there is no such keyspace");
 static const struct access_fault NO_USE[ACCESS_USE_COUNT] = {
     DENIED("needs_reader", "may not read"), DENIED("needs_writer", "may not write")};
 static const struct access_fault WITHDRAWN =
-    DENIED("grant_removed", "no longer has the grant that this stream needs");
+    DENIED("grant_removed", "no longer has the grant required for this stream");
 static const struct access_fault DELETED = {STATUS_NOT_FOUND, .text = "the keyspace was deleted"};
 
 void access_view_open(struct access_view *self, struct rpc_call *call) {
@@ -118,7 +118,7 @@ enum status access_need_keyspace(const struct access_view *self, uint32_t keyspa
     if (only_logs(self) && self->pass->method->level == ACCESS_DATA) { return STATUS_OK; }
     // Clients keep ids, and ask for the name again when they hear that one is gone.
     if (self->fault == NULL && keyspace != 0 && keyspace_name(self, keyspace) == NULL) {
-        return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace");
+        return err_set(err, STATUS_NOT_FOUND, "no such keyspace");
     }
     const struct access_fault *fault = self->fault != NULL ? self->fault : &NO_KEYSPACE;
     if (!access__refuses(self, fault, &(struct access_span){.keyspace = keyspace})) {

@@ -107,7 +107,7 @@ static void write_line(struct audit *self, const char *event, const struct line 
     if (written > 0) { self->is_torn = (size_t)written < size; }
     if (written == (ssize_t)size) { return; }
     LOG_ERROR("access.audit_lost", LOG_U64("line", self->number), LOG_STR("file", self->path),
-              LOG_STR("reason", written < 0 ? strerror(errno) : "the line was written in part"));
+              LOG_STR("reason", written < 0 ? strerror(errno) : "partial write"));
 }
 
 void audit_change(struct audit *self, const struct audit_call *call, const char *target,

@@ -144,9 +144,11 @@ bool admin__failed(struct admin_call *call, enum status st, const struct err *er
     return st != STATUS_OK;
 }
 
-void admin__not_found(struct admin_call *call, const char *field, const char *what) {
+void admin__not_found(struct admin_call *call, const char *field, const char *what,
+                      const char *name) {
     struct err err = {0};
-    const enum status st = node_core_not_found(admin__core(call), what, &err);
+    const enum status st =
+        node_core_not_found(admin__core(call), what, slice_from_string(name), &err);
     admin__fail(call, st, st == STATUS_NOT_FOUND ? field : NULL, err.message);
 }
 
@@ -210,7 +212,7 @@ void admin__go_on(struct admin_call *call, void (*next)(struct admin_call *call)
     call->finish = next;
     call->task.run = on_next_turn;
     if (loop_post(node_loop(call->admin->node), &call->task) != STATUS_OK) {
-        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's mailbox is full");
+        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's request queue is full");
     }
 }
 
@@ -283,13 +285,13 @@ static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
                                               request.size, request.data);
     if (call->request == NULL) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "request",
-                    "the request is no valid protobuf message of its type");
+                    "the request is not a valid protobuf message of the expected type");
         return;
     }
     call->task.run = on_loop;
     enum status st = loop_post(node_loop(call->admin->node), &call->task);
     if (st != STATUS_OK) {
-        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's mailbox is full");
+        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's request queue is full");
     }
 }
 

@@ -24,7 +24,7 @@ static void changed(struct router_call *router, const struct router_result *resu
     struct catalog_result decoded;
     if (catalog_result_decode(result->payload, &decoded) != STATUS_OK ||
         catalog_receipt_decode(decoded.detail, &self->receipt) != STATUS_OK) {
-        admin__fail(call, STATUS_UNKNOWN_OUTCOME, NULL, "the catalogue's answer does not decode");
+        admin__fail(call, STATUS_UNKNOWN_OUTCOME, NULL, "cannot decode the catalog's response");
         return;
     }
     call->version = self->receipt.version;
@@ -66,7 +66,8 @@ uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count) {
 enum status admin__access_user(const char *text, char out[CATALOG_USER_SIZE], struct err *err) {
     if (!tls_word_is_valid(slice_from_string(text))) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "user: a name has 1 to %d letters, digits and ._-@", CATALOG_USER_SIZE - 1);
+                       "user: must be 1 to %d characters (letters, digits and ._-@)",
+                       CATALOG_USER_SIZE - 1);
     }
     return admin__take_text("user", text, out, CATALOG_USER_SIZE, err);
 }

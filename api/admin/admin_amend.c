@@ -57,7 +57,7 @@ static void ask(struct admin_call *call) {
     if (w.status == STATUS_OK) {
         admin__read(call, COMMAND_ACTS, first->key, told);
     } else {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
     }
 }
 
@@ -86,21 +86,22 @@ void admin__outbox_amend(struct admin_call *call) {
     const uint32_t kind = (uint32_t)request->amendment - 1;
     if (keyspace == NULL) { return; }
     if (kind >= sizeof(kinds) / sizeof(kinds[0])) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "it is SKIP, BACK, DROP or BURY");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "must be SKIP, BACK, DROP or BURY");
         return;
     }
     if (kinds[kind] == COMMAND_BURY &&
         catalog_cluster_version(node_core_catalog(admin__core(call))) < CLUSTER_VERSION_BURY) {
         admin__fail(call, STATUS_FAILED_PRECONDITION, "amendment",
-                    "BURY needs cluster version 11: run `lightcone cluster upgrade`");
+                    "BURY requires cluster version 11: run `lightcone cluster upgrade`");
         return;
     }
     if (strlen(request->reason) > COMMAND_REASON_SIZE_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "reason", "it is too long");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "reason", "too long");
         return;
     }
     if (request->n_effects > EFFECTS_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "effects", "at most 1000 effects a call");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "effects",
+                    "at most 1000 outbox messages are allowed per call");
         return;
     }
     struct amend *self = call->progress = admin__alloc(call, sizeof(*self));

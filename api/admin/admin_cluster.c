@@ -308,7 +308,7 @@ void admin__node_show(struct admin_call *call) {
     struct node_core *core = admin__core(call);
     const struct catalog_node *self = node_self(call->admin->node);
     if (request->node != 0 && request->node != self->id.v) {
-        admin__fail(call, STATUS_NOT_FOUND, "node", "ask that node at its own address");
+        admin__fail(call, STATUS_NOT_FOUND, "node", "send this request directly to that node");
         return;
     }
     struct tally tally = {0};
@@ -356,7 +356,7 @@ void admin__dev_block(struct admin_call *call) {
     struct admin *admin = call->admin;
     if (!admin->dev) {
         admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
-                    "only nodes started with `dev: true` can be cut off");
+                    "only nodes started with `dev: true` can be partitioned");
         return;
     }
     if (request->n_nodes > SUPPORT_PEERS_MAX) {

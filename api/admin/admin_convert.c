@@ -10,7 +10,7 @@
 void *admin__alloc(struct admin_call *call, size_t size) {
     ProtobufCAllocator *allocator = rpc_call_allocator(call->call);
     void *memory = allocator->alloc(allocator->allocator_data, size == 0 ? 1 : size);
-    if (memory == NULL) { FATAL("an administrative answer does not fit into its arena"); }
+    if (memory == NULL) { FATAL("an admin response does not fit in its arena"); }
     memset(memory, 0, size);
     return memory;
 }
@@ -32,8 +32,8 @@ enum status admin__take_text(const char *field, const char *text, char *out, siz
                              struct err *err) {
     for (size_t i = 0; text[i] != '\0'; i++) {
         if (i + 1 == size || text[i] < ' ' || text[i] > '~') {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: at most %zu bytes of printable ASCII",
-                           field, size - 1);
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "%s: must be at most %zu bytes of printable ASCII", field, size - 1);
         }
     }
     memcpy(out, text, strlen(text) + 1);

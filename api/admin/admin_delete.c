@@ -69,7 +69,7 @@ static enum status find(struct admin_call *call, bool deleted, const struct cata
                        request->keyspace);
     }
     return err_set(err, STATUS_NOT_FOUND,
-                   other_kind ? "keyspace \"%.64s\" is deleted already"
+                   other_kind ? "keyspace \"%.64s\" has been deleted already"
                               : "there is no keyspace \"%.64s\"",
                    request->keyspace);
 }
@@ -81,7 +81,8 @@ static void reply(struct admin_call *call) {
     LOG_INFO(self->event, LOG_U64("keyspace", self->command.keyspace),
              LOG_STR("by", self->command.deletion.by));
     if (catalog_version(catalog) < call->version) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL, "done, but this node has not heard so yet");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "the change was committed, but has not reached this node yet");
         return;
     }
     Lightcone__V1__KeyspaceRetireResponse response = LIGHTCONE__V1__KEYSPACE_RETIRE_RESPONSE__INIT;

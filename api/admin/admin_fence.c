@@ -79,20 +79,22 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
     const uint32_t version =
         out->goal == FENCE_FLOOR ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_FENCE;
     if (catalog_cluster_version(catalog) < version) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "this needs cluster version %u: run `lightcone cluster upgrade`", version);
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "%s requires cluster version %u: run `lightcone cluster upgrade`",
+            out->goal == FENCE_FLOOR ? "raising the GC threshold" : "an in-place restore", version);
     }
     if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
     // An id from the future would supersede every later restore.
     if (request->restore == 0 || request->restore >= catalog_keyspace_next(catalog)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "restore: give the id of the staging keyspace");
+                       "restore: must be the id of the staging keyspace");
     }
     if ((request->run == 0 && out->goal != FENCE_RAISE) || request->run > INT64_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "run: give the one that FENCE returned");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "run: must be the value returned by FENCE");
     }
     if (request->note.len > COMMAND_NOTE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "note: it has at most %d bytes",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "note: must be at most %d bytes",
                        COMMAND_NOTE_SIZE_MAX);
     }
     const bool aborts = request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_ABORT;

@@ -55,22 +55,25 @@ static enum status take_scope(struct admin_call *call, struct catalog_grant *out
     const int role = (int)request->role;
     if (role < CATALOG_ROLE_READER || role >= CATALOG_ROLE_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: it is reader, writer, operator or admin");
+                       "role: must be reader, writer, operator or admin");
     }
     out->role = (enum catalog_role)role;
     if (out->role >= CATALOG_ROLE_OPERATOR) {
         if (request->keyspace[0] == '\0' && request->prefix.len == 0) { return STATUS_OK; }
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: %s holds for the whole cluster, and takes no keyspace or prefix",
-                       catalog_role_name(out->role));
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "role: %s applies to the whole cluster and cannot be limited to a keyspace or prefix",
+            catalog_role_name(out->role));
     }
     if (request->keyspace[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "keyspace: a %s needs one, or '*' for all",
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "keyspace: required for the %s role; use '*' for all keyspaces",
                        catalog_role_name(out->role));
     }
     if (request->prefix.len > CATALOG_PREFIX_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "prefix: %zu bytes, at most %d",
-                       request->prefix.len, CATALOG_PREFIX_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "prefix: too long (%zu bytes; at most %d allowed)", request->prefix.len,
+                       CATALOG_PREFIX_SIZE_MAX);
     }
     out->prefix_size = (uint32_t)request->prefix.len;
     if (out->prefix_size > 0) { memcpy(out->prefix, request->prefix.data, out->prefix_size); }

@@ -105,7 +105,7 @@ static void told(struct router_call *router, const struct router_result *result)
         if (st == STATUS_OK) { response.versions[response.n_versions++] = version_of(call, &row); }
     }
     if (st != STATUS_OK) {
-        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+        admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
         return;
     }
     response.more = more;
@@ -134,7 +134,7 @@ void admin__key_history(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     command_versions_encode(&w, &versions);
     if (w.status != STATUS_OK) {
-        admin__fail(call, STATUS_RESOURCE_EXHAUSTED, NULL, "no memory for the request");
+        admin__fail(call, STATUS_RESOURCE_EXHAUSTED, NULL, "out of memory for the request");
         return;
     }
     admin__read(call, COMMAND_VERSIONS, key, told);

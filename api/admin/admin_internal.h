@@ -60,7 +60,8 @@ void admin__fail(struct admin_call *call, enum status st, const char *field, con
 // Fails the call unless st is OK, and returns whether it did.
 bool admin__failed(struct admin_call *call, enum status st, const struct err *err);
 // Fails the call because the catalogue lacks what `field` names; see node_core_not_found.
-void admin__not_found(struct admin_call *call, const char *field, const char *what);
+void admin__not_found(struct admin_call *call, const char *field, const char *what,
+                      const char *name);
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));

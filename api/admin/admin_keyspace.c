@@ -29,7 +29,7 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
     const struct catalog_keyspace *keyspace = keyspace_here(call);
     if (keyspace == NULL) {
         admin__fail(call, STATUS_UNAVAILABLE, "keyspace",
-                    "created, but this node has not heard of it from the catalogue yet");
+                    "created, but the change has not reached this node yet");
         return;
     }
     Lightcone__V1__KeyspaceCreateResponse response = LIGHTCONE__V1__KEYSPACE_CREATE_RESPONSE__INIT;
@@ -38,7 +38,7 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
         admin__keyspace_warnings(call, keyspace, request->policy != NULL, &response.n_warnings);
     if (marked != NULL && marked->skipped > 0) {
         admin__add_warning(call, &response.warnings, &response.n_warnings,
-                           "a shard did not answer: reads there from before now "
+                           "a shard did not respond, so reads from it at earlier timestamps will "
                            "return no rows instead of an error");
     }
     admin__reply(call, &response.base);
@@ -141,7 +141,7 @@ static void send_creation(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_create_keyspace_encode(&w, command);
     if (w.status != STATUS_OK) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys take more than 1 MiB");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "splits", "the split keys exceed 1 MiB");
         return;
     }
     call->created =
@@ -182,8 +182,9 @@ void admin__keyspace_create(struct admin_call *call) {
     }
     if (request->n_splits > 0 && request->shard_count > 0 &&
         request->shard_count != request->n_splits + 1) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "shard_count",
-                    "the splits make another number of shards; give one of the two");
+        admin__fail(
+            call, STATUS_INVALID_ARGUMENT, "shard_count",
+            "does not match the number of split keys; specify either a shard count or split keys");
         return;
     }
     for (size_t i = 0; i < name.size; i++) {
@@ -207,7 +208,7 @@ void admin__keyspace_create(struct admin_call *call) {
     }
     if (!has_room_for(call, &command)) {
         admin__fail(call, STATUS_RESOURCE_EXHAUSTED, "splits",
-                    "the split keys of all keyspaces together take more than 8 MiB");
+                    "the split keys of all keyspaces exceed 8 MiB in total");
         return;
     }
     call->progress = memcpy(admin__alloc(call, sizeof(command)), &command, sizeof(command));
@@ -235,14 +236,14 @@ const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const
     const struct catalog_keyspace *keyspace =
         name[0] == '\0' ? catalog_keyspace_shown(catalog, id)
                         : catalog_keyspace_by_name(catalog, slice_from_string(name));
-    if (keyspace == NULL) { admin__not_found(call, "keyspace", "keyspace"); }
+    if (keyspace == NULL) { admin__not_found(call, "keyspace", "keyspace", name); }
     return keyspace;
 }
 
 bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinaryData key,
                      const char *field, struct slice *out) {
     if (key.len > SHARD_USER_KEY_SIZE_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, field, "a key has at most 4096 bytes");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, field, "a key must be at most 4096 bytes");
         return false;
     }
     uint8_t *full = admin__alloc(call, SHARD_KEYSPACE_PREFIX_SIZE + key.len);

@@ -78,8 +78,9 @@ static struct operations_listener listener_of(struct admin_call *call) {
 static const struct operations *operations_of(struct admin_call *call) {
     const struct operations *operations = node_core_operations(admin__core(call));
     if (operations == NULL) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
-                    "this needs version 6 of the cluster: run `lightcone cluster upgrade`");
+        admin__fail(
+            call, STATUS_FAILED_PRECONDITION, NULL,
+            "the placement controller requires cluster version 6: run `lightcone cluster upgrade`");
     }
     return operations;
 }
@@ -119,7 +120,7 @@ static bool find_subject(struct admin_call *call, enum operations_subject *out, 
         (*out)--;
     }
     if (*out == OPERATIONS_ALL && request->subject[0] != '\0') {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "subject", "it is node, keyspace or shard");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "subject", "must be node, keyspace or shard");
         return false;
     }
     if (*out == OPERATIONS_KEYSPACE) {
@@ -186,12 +187,12 @@ static enum status make_order(struct admin_call *call, const struct operations *
     const Lightcone__V1__NodeChangeRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     if (request->n_nodes == 0 || request->n_nodes > CATALOG_NODES_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "nodes: 1 to %d are needed",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "nodes: expected 1 to %d nodes",
                        CATALOG_NODES_MAX);
     }
     if (request->action < LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DRAIN ||
         request->action > LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_CANCEL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "action: it is none that this node knows");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "action: unknown value");
     }
     const enum status st = admin__access_by(call, request->by, out->by, err);
     if (st != STATUS_OK) { return st; }
@@ -210,7 +211,8 @@ static enum status make_order(struct admin_call *call, const struct operations *
         }
         const uint32_t boot = to == CATALOG_NODE_DRAINED ? operations_boot(operations, id) : 0;
         if (to == CATALOG_NODE_DRAINED && boot == 0) {
-            return err_set(err, STATUS_FAILED_PRECONDITION, "node %" PRIu32 " is silent", id.v);
+            return err_set(err, STATUS_FAILED_PRECONDITION, "node %" PRIu32 " is unreachable",
+                           id.v);
         }
         out->items[out->count] = (struct catalog_state_item){id, node->state, to, boot};
     }

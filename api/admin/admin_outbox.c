@@ -30,7 +30,7 @@ static void reply(struct admin_call *call) {
         proto_put_bytes(&self->w, 2, slice_make(resume, COMMAND_POSITION_SIZE + key.size));
     }
     if (self->w.status != STATUS_OK) {
-        admin__fail(call, self->w.status, NULL, "no memory for the answer");
+        admin__fail(call, self->w.status, NULL, "out of memory for the response");
         return;
     }
     rpc_reply(call->call, buf_slice(&call->answer));
@@ -69,7 +69,7 @@ static void told(struct router_call *router, const struct router_result *result)
     if (call == NULL) { return; }
     const struct show *self = call->progress;
     if (take_page(call, result->payload) != STATUS_OK) {
-        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+        admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
     } else if (self->next.from.key.size == 0 || is_full(self) ||
                loop_monotonic_ns() > self->until_ns) {
         reply(call);
@@ -86,7 +86,7 @@ static void ask(struct admin_call *call) {
     if (command_outbox_check(&self->next, &err) != STATUS_OK) {
         admin__fail(call, err.status, NULL, err.message);
     } else if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
     } else {
         admin__read(call, COMMAND_OUTBOX, self->next.from.key, told);
     }
@@ -102,7 +102,8 @@ static bool take_range(struct admin_call *call, uint32_t keyspace, struct show *
         start = (ProtobufCBinaryData){resume.len - COMMAND_POSITION_SIZE,
                                       resume.data + COMMAND_POSITION_SIZE};
     } else if (resume.len > 0) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume", "no answer has this value");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume",
+                    "invalid value: no answer from the server contained it");
         return false;
     }
     if (!admin__full_key(call, keyspace, start, "start", &self->next.from.key)) { return false; }

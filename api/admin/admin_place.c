@@ -54,7 +54,7 @@ static void check_newcomers(struct admin_call *call, const struct shard_descript
         const bool alive = is_alive(&call->status, node);
         if (alive && !operations_is_full(&health)) { continue; }
         add_text(call, plan->blockers, &plan->n_blockers,
-                 "node %" PRIu32 " %s, and cannot be given a replica", node.v,
+                 "node %" PRIu32 " %s and cannot receive a replica", node.v,
                  alive ? "has a full disk" : "does not answer");
     }
 }
@@ -77,11 +77,12 @@ static void check_margin(struct admin_call *call, const struct shard_descriptor 
     plan->alive_after = after.alive;
     if (shard_margin(before) < 0) {
         add_text(call, plan->blockers, &plan->n_blockers,
-                 "%" PRIu32 " of %" PRIu32 " voters are alive, no majority: nothing can be changed",
+                 "only %" PRIu32 " of %" PRIu32
+                 " voters are alive; membership cannot change without a quorum",
                  plan->alive_before, plan->voters_before);
     } else if (shard_margin(after) < 0) {
         add_text(call, plan->blockers, &plan->n_blockers,
-                 "it would leave no majority alive: %" PRIu32 " of %" PRIu32 " voters",
+                 "the change would leave no majority alive (%" PRIu32 " of %" PRIu32 " voters)",
                  plan->alive_after, plan->voters_after);
     } else if (shard_margin_is_impaired(before, after)) {
         add_text(call, plan->blockers, &plan->n_blockers,
@@ -89,8 +90,8 @@ static void check_margin(struct admin_call *call, const struct shard_descriptor 
                  after.voters);
     } else if (!shard_margin_allows(before, after)) {
         add_text(call, plan->blockers, &plan->n_blockers,
-                 "%" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
-                 " are: less could fail afterwards",
+                 "the change would reduce fault tolerance: %" PRIu32 " of %" PRIu32
+                 " voters would be alive, compared with %" PRIu32 " of %" PRIu32 " now",
                  plan->alive_after, plan->voters_after, plan->alive_before, plan->voters_before);
     }
 }
@@ -99,7 +100,7 @@ static const char *verb_of(const struct shard_replica *held, const struct shard_
     if (held == NULL) { return NULL; }
     if (target == NULL) { return "remove"; }
     if (target->role == held->role) { return NULL; }
-    return target->role == SHARD_VOTER ? "let vote" : "make a learner of";
+    return target->role == SHARD_VOTER ? "promote" : "demote";
 }
 
 static void find_steps(struct admin_call *call, const struct shard_descriptor *shard,
@@ -113,7 +114,7 @@ static void find_steps(struct admin_call *call, const struct shard_descriptor *s
         bool votes = target->role == SHARD_VOTER;
         add_text(call, plan->steps, &plan->n_steps,
                  "add node %" PRIu32 " as learner and let it catch up%s", target->node.v,
-                 votes ? ", then let it vote" : "");
+                 votes ? ", then promote it to voter" : "");
         voters_change = voters_change || votes;
     }
     for (uint32_t i = 0; i < shard->replica_count; i++) {
@@ -125,8 +126,8 @@ static void find_steps(struct admin_call *call, const struct shard_descriptor *s
         add_text(call, plan->steps, &plan->n_steps, "%s node %" PRIu32, verb, held->node.v);
     }
     add_text(call, plan->steps, &plan->n_steps,
-             voters_change ? "roles change together, in one joint configuration"
-                           : "the voters stay as they are");
+             voters_change ? "all roles change atomically, in one joint configuration"
+                           : "the voters do not change");
 }
 
 static Lightcone__V1__ShardPlan *plan_of(struct admin_call *call,
@@ -163,7 +164,7 @@ static void reply_cancelled(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-// The catalogue's sentences begin with the field they are about: "targets[1].node: node 9 ...".
+// A catalog result has no separate field name. Every release encodes it as "FIELD: message".
 static void refuse(struct admin_call *call, enum status st, struct slice text) {
     char field[PLAN_TEXT_SIZE];
     size_t size = 0;
@@ -248,7 +249,8 @@ static bool take_targets(struct admin_call *call, const uint32_t *nodes, size_t 
     struct catalog_place_shard *place = &call->place;
     if (count > SHARD_REPLICAS_MAX - place->target_count) {
         char text[PLAN_TEXT_SIZE];
-        (void)snprintf(text, sizeof(text), "at most %d voters and learners together",
+        (void)snprintf(text, sizeof(text),
+                       "a shard can have at most %d voters and learners in total",
                        SHARD_REPLICAS_MAX);
         admin__fail(call, STATUS_INVALID_ARGUMENT, "targets", text);
         return false;
@@ -292,7 +294,7 @@ void admin__shard_cancel(struct admin_call *call) {
     call->place.shard = cancel.shard;
     const struct shard_descriptor *shard = shard_here(call);
     if (shard == NULL) {
-        admin__not_found(call, "shard", "shard");
+        admin__not_found(call, "shard", "shard", "");
         return;
     }
     call->version = shard->map_version;

@@ -26,17 +26,17 @@ Lightcone__V1__Policy *admin__policy(struct admin_call *call,
 enum status admin__take_policy(const Lightcone__V1__Policy *given,
                                struct catalog_alter_keyspace *out, struct err *err) {
     struct catalog_policy *policy = &out->policy;
-    if (given == NULL) { return err_set(err, STATUS_INVALID_ARGUMENT, "policy: it is missing"); }
+    if (given == NULL) { return err_set(err, STATUS_INVALID_ARGUMENT, "policy: required"); }
     if (strlen(given->regions) >= CATALOG_REGIONS_SIZE ||
         strlen(given->leaders) >= CATALOG_REGIONS_SIZE) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a list of regions has at most %d bytes",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a list of regions must be at most %d bytes",
                        CATALOG_REGIONS_SIZE - 1);
     }
     policy->voters = given->voters;
     while (given->survive[0] != '\0' &&
            strcmp(given->survive, catalog_survive_name(policy->survive)) != 0) {
         if (++policy->survive < CATALOG_SURVIVE_COUNT) { continue; }
-        return err_set(err, STATUS_INVALID_ARGUMENT, "survive: it is auto, node, zone or region");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "survive: must be auto, node, zone or region");
     }
     (void)snprintf(policy->allowed, sizeof(policy->allowed), "%s",
                    strcmp(given->regions, ANY) != 0 ? given->regions : "");
@@ -54,12 +54,13 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     if (request->retention_ms != 0 &&
         (request->keep_all || request->retention_ms < RETENTION_MS_MIN)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "retention: it is 10 s or more, or for ever");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "retention: must be at least 10 s, or forever");
     }
     out->retention_ms = request->retention_ms;
     if (request->retention_ms != 0 || request->keep_all) { out->sets |= CATALOG_ALTER_RETENTION; }
     if (request->ttl_ms != 0 && request->no_ttl) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: give ttl_ms or no_ttl, not both");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: set either ttl_ms or no_ttl, not both");
     }
     out->ttl_ms = request->ttl_ms;
     if (request->ttl_ms != 0 || request->no_ttl) { out->sets |= CATALOG_ALTER_TTL; }
@@ -78,7 +79,8 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
 static void reply(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "altered, but the change has not reached this node yet");
         return;
     }
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", admin__altered(call));

@@ -95,7 +95,8 @@ static bool is_stored(struct admin_call *call) {
 static void on_stored(struct admin_call *call) {
     const struct err *result = node_store_rebuild_result(call->admin->node);
     if (result == NULL) {
-        admin__fail(call, STATUS_DEADLINE_EXCEEDED, NULL, "the disk has not stored the order yet");
+        admin__fail(call, STATUS_DEADLINE_EXCEEDED, NULL,
+                    "the recovery request has not been written to disk yet");
     } else if (result->status != STATUS_OK) {
         admin__fail(call, result->status, NULL, result->message);
     } else {
@@ -108,7 +109,7 @@ static enum status confirm(struct admin_call *call, struct catalog_rebuild *orde
     const Lightcone__V1__ClusterUnsafeRecoverRequest *request = (const void *)call->request;
     if (request->confirm != order->token) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "this is not the token of the current plan: read the plan again");
+                       "this is not the token of the current plan; review the plan again");
     }
     const enum status st =
         admin__sign_recovery(call, request->by, request->reason, &order->recovery, err);

@@ -12,7 +12,7 @@ static void exported(struct router_call *router, const struct router_result *res
     struct command_export_page page;
     if (call == NULL) { return; }
     if (command_export_page_decode(result->payload, &page) != STATUS_OK) {
-        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+        admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
         return;
     }
     Lightcone__V1__RecordExportResponse response = LIGHTCONE__V1__RECORD_EXPORT_RESPONSE__INIT;
@@ -30,19 +30,21 @@ void admin__record_export(struct admin_call *call) {
     struct slice key;
     if (admin__keyspace_of(call, "", request->keyspace_id) == NULL) { return; }
     if (request->at == 0 || request->at == HLC_MAX.v || request->at < request->after) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "at", "expected a timestamp, not below `after`");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "at",
+                    "expected a timestamp no earlier than `after`");
         return;
     }
     if (command_export_place_decode(slice_make(request->resume.data, request->resume.len),
                                     &export.place) != STATUS_OK) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume", "no response has this value");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "resume",
+                    "must be a value from a previous response");
         return;
     }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_export_encode(&w, &export);
     if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
     } else if (admin__full_key(call, request->keyspace_id, binary(export.place.shard), "resume",
                                &key)) {
         admin__read(call, COMMAND_EXPORT, key, exported);
@@ -72,9 +74,9 @@ void admin__record_import(struct admin_call *call) {
     if (w.status != STATUS_OK ||
         command_import_decode(buf_slice(&call->payload), &import) != STATUS_OK) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "records",
-                    "expected up to 4096 records of a state at `at`, in less than 1 MiB");
+                    "expected at most 4096 records as of `at`, totaling less than 1 MiB");
     } else if (import.topic_max > keyspace->topic_count) {
-        admin__not_found(call, "records", "topic");
+        admin__not_found(call, "records", "topic", "");
     } else {
         admin__read(call, COMMAND_IMPORT, key, imported);
     }

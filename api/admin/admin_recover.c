@@ -66,7 +66,8 @@ static void reply_ordered(struct admin_call *call) {
 enum status admin__sign_recovery(struct admin_call *call, const char *by, const char *reason,
                                  struct shard_recovery *recovery, struct err *err) {
     if (reason[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "reason: it is needed for the record");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "reason: required; it is recorded with the recovery");
     }
     const enum status st = admin__access_by(call, by, recovery->by, err);
     if (st != STATUS_OK) { return st; }
@@ -78,7 +79,7 @@ static enum status confirm(struct recovering *self, struct err *err) {
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
     struct shard_recovery *recovery = &self->plan.order.recovery;
     if (request->confirm != self->plan.token) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "the plan is another now: read it again");
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the plan has changed; review it again");
     }
     const enum status st = admin__sign_recovery(call, request->by, request->reason, recovery, err);
     if (st != STATUS_OK) { return st; }
@@ -107,7 +108,7 @@ static void planned(struct node_recover_call *plan, enum status st, const char *
 bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
                       struct catalog_gone *out) {
     if (count > CATALOG_NODES_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes are allowed");
         return false;
     }
     for (out->count = 0; out->count < count; out->count++) {

@@ -36,7 +36,7 @@ static const struct catalog_keyspace *keyspace_of(struct admin_call *call) {
     const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace =
         catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id);
-    if (keyspace == NULL) { admin__not_found(call, "keyspace_id", "keyspace"); }
+    if (keyspace == NULL) { admin__not_found(call, "keyspace_id", "keyspace", ""); }
     return keyspace;
 }
 
@@ -71,7 +71,7 @@ static void on_answer(struct router_call *router, const struct router_result *re
     if (command_space_decode(result->payload, &space) == STATUS_OK) {
         reply(call, &space, result->certificate.timestamp);
     } else {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL, "the shard's answer does not decode");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "cannot decode the shard's response");
     }
     command_held_deinit(&space.held);
 }
@@ -82,10 +82,11 @@ static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
         request->release != 0 ? COMMAND_RETAIN_UNPIN : COMMAND_RETAIN_LOOK, .id = request->release};
     if (request->pin == NULL) { return STATUS_OK; }
     if (request->release != 0 || request->pin->id == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "pin: it needs an id, and excludes release");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "pin: requires an id and cannot be combined with release");
     }
     if (request->ttl_ms == 0 || request->ttl_ms > COMMAND_PIN_TTL_US_MAX / 1000) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: a pin lasts from 1 ms to 7 days");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: must be between 1 ms and 7 days");
     }
     *out = (struct command_retain){
         COMMAND_RETAIN_PIN, {request->pin->at}, request->pin->id, .ttl_us = request->ttl_ms * 1000};
@@ -106,8 +107,9 @@ void admin__shard_retain(struct admin_call *call) {
     if (admin__failed(call, st, &err)) { return; }
     if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
                              CLUSTER_VERSION_BACKUP_RECORDS) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, "effects",
-                    "this needs cluster version 11: run `lightcone cluster upgrade`");
+        admin__fail(
+            call, STATUS_FAILED_PRECONDITION, "effects",
+            "pinning outbox messages requires cluster version 11: run `lightcone cluster upgrade`");
         return;
     }
     struct codec_writer w;

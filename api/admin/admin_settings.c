@@ -19,7 +19,8 @@ static Lightcone__V1__Setting *setting_of(struct admin_call *call, enum catalog_
 
 static void reply(struct admin_call *call) {
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL, "set, but this node has not heard so yet");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "set, but the change has not reached this node yet");
         return;
     }
     Lightcone__V1__ClusterSettingsResponse response =

@@ -38,7 +38,7 @@ void admin__shard_list(struct admin_call *call) {
     }
     uint32_t limit = request->limit == 0 ? ADMIN_SHARDS_DEFAULT : request->limit;
     if (limit > ADMIN_SHARDS_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "limit", "at most 10000 shards a page");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "limit", "a page can hold at most 10000 shards");
         return;
     }
     struct catalog *catalog = node_core_catalog(admin__core(call));
@@ -180,7 +180,7 @@ static void shown(struct node_status_call *status, const struct node_replica_sta
     const struct shard_descriptor *shard =
         catalog_shard(node_core_catalog(admin__core(call)), status->shard);
     if (shard == NULL) {
-        admin__not_found(call, "shard", "shard");
+        admin__not_found(call, "shard", "shard", "");
         return;
     }
     Lightcone__V1__ShardShowResponse response = LIGHTCONE__V1__SHARD_SHOW_RESPONSE__INIT;
@@ -206,7 +206,7 @@ void admin__shard_show(struct admin_call *call) {
     const Lightcone__V1__ShardShowRequest *request = (const void *)call->request;
     call->status = (struct node_status_call){.shard = {request->shard}, .done = shown};
     if (node_core_shard_status(admin__core(call), &call->status) != STATUS_OK) {
-        admin__not_found(call, "shard", "shard");
+        admin__not_found(call, "shard", "shard", "");
     }
 }
 
@@ -223,11 +223,14 @@ static bool transfer_is_settled(struct admin_call *call) {
 }
 
 static const char *transfer_refusal(enum status st) {
-    if (st == STATUS_INVALID_ARGUMENT) { return "the node holds no voter of the shard"; }
+    if (st == STATUS_INVALID_ARGUMENT) { return "the node is not a voter of the shard"; }
     if (st == STATUS_FAILED_PRECONDITION) {
-        return "the node is not ready to lead: it does not answer, or its log lags (shard show)";
+        return "the node is not ready to lead: it is unreachable or its log is behind; see `shard "
+               "show`";
     }
-    if (st == STATUS_UNAVAILABLE) { return "another transfer of the shard is under way"; }
+    if (st == STATUS_UNAVAILABLE) {
+        return "another leadership transfer is in progress for this shard";
+    }
     return status_text(st);
 }
 
@@ -259,7 +262,7 @@ void admin__shard_transfer_leader(struct admin_call *call) {
     const Lightcone__V1__ShardTransferLeaderRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     if (catalog_shard(catalog, (struct shard_id){request->shard}) == NULL) {
-        admin__not_found(call, "shard", "shard");
+        admin__not_found(call, "shard", "shard", "");
         return;
     }
     if (transfer_is_settled(call)) {

@@ -66,7 +66,7 @@ void admin__node_skew(struct admin_call *call) {
     struct node_core *core = admin__core(call);
     const struct node_id self = node_self(call->admin->node)->id;
     if (request->node != 0 && request->node != self.v) {
-        admin__fail(call, STATUS_NOT_FOUND, "node", "ask that node at its own address");
+        admin__fail(call, STATUS_NOT_FOUND, "node", "send this request directly to that node");
         return;
     }
     const struct hlc_skew *skew = node_core_skew(core);
@@ -100,7 +100,7 @@ void admin__node_skew(struct admin_call *call) {
 void admin__node_trust_clock(struct admin_call *call) {
     const Lightcone__V1__NodeTrustClockRequest *request = (const void *)call->request;
     if (request->node != node_self(call->admin->node)->id.v) {
-        admin__fail(call, STATUS_NOT_FOUND, "node", "ask that node at its own address");
+        admin__fail(call, STATUS_NOT_FOUND, "node", "send this request directly to that node");
         return;
     }
     if (!node_core_clock_trust(admin__core(call))) {
@@ -120,7 +120,8 @@ void admin__dev_clock(struct admin_call *call) {
         return;
     }
     if (request->offset_ms > DEV_CLOCK_MS_MAX || request->offset_ms < -DEV_CLOCK_MS_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "offset_ms", "at most a day, 86400000 ms");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "offset_ms",
+                    "must be at most 1 day (86400000 ms)");
         return;
     }
     node_set_dev_clock(call->admin->node, request->offset_ms);

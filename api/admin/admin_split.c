@@ -54,7 +54,7 @@ static bool place_key(struct splitting *self, const struct shard_descriptor *sha
     }
     if (shard_id_equal(holder->id, shard->id)) { return true; }
     char text[ERR_MESSAGE_SIZE];
-    (void)snprintf(text, sizeof(text), "the key lies in shard %" PRIu64 ", not in %" PRIu64,
+    (void)snprintf(text, sizeof(text), "the key lies in shard %" PRIu64 ", not in shard %" PRIu64,
                    holder->id.v, shard->id.v);
     admin__fail(self->call, STATUS_INVALID_ARGUMENT, "key", text);
     return false;
@@ -70,12 +70,12 @@ void admin__shard_split(struct admin_call *call) {
     const Lightcone__V1__ShardSplitRequest *request = (const void *)call->request;
     const struct shard_descriptor *shard = shard_asked(call);
     if (shard == NULL) {
-        admin__not_found(call, "shard", "shard");
+        admin__not_found(call, "shard", "shard", "");
         return;
     }
     if (shard_descriptor_is_empty(shard)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "shard",
-                    "the catalogue holds no keys, and does not split");
+                    "the catalogue holds no user keys and cannot be split");
         return;
     }
     struct splitting *self = call->progress = admin__alloc(call, sizeof(*self));

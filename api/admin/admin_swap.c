@@ -138,7 +138,7 @@ static void on_sealed(struct admin_call *call, const struct fence_result *result
         char text[ERR_MESSAGE_SIZE];
         (void)snprintf(
             text, sizeof(text),
-            "%u shard%s of the replaced keyspace did not answer, and will be sealed on return",
+            "%u shard%s of the replaced keyspace did not respond and will be sealed once reachable",
             result->skipped, plural(result->skipped));
         warn(call->progress, text);
     }
@@ -186,8 +186,7 @@ static void copy_settings(struct admin_call *call) {
     const struct swap *self = call->progress;
     const struct catalog_keyspace *old = keyspace_of(call, self->command.replaced);
     if (old == NULL || !has_topic(call)) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL,
-                    "this node has not heard of a copied topic yet");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "a copied topic has not reached this node yet");
         return;
     }
     const struct catalog_alter_topic command = {self->command.keyspace, copied_topic(call),
@@ -236,8 +235,8 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
     const bool restored =
         slice_has_prefix(slice_from_string(request->keyspace), SLICE_LITERAL("restoring-"));
     if (renames && command->replaced != 0) {
-        warn(self, "pending outbox messages, transaction outcomes, locks and history "
-                   "stay behind in the replaced keyspace");
+        warn(self, "pending outbox messages, transaction outcomes, locks and history remain in the "
+                   "replaced keyspace");
         copy_topics(call);
     } else if (renames && (restored || request->replace)) {
         set_floor(self);

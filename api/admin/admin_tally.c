@@ -53,7 +53,7 @@ static void told(struct router_call *router, const struct router_result *result)
     struct tally *self = call->progress;
     struct slice *key = &self->next.from.key;
     if (command_tally_add(result->payload, self->topics, &self->next) != STATUS_OK) {
-        admin__fail(call, STATUS_CORRUPT, NULL, "the leader's answer does not decode");
+        admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
     } else if (key->size == 0) {
         reply(call);
     } else {
@@ -69,7 +69,7 @@ static void ask(struct admin_call *call) {
     if (w.status == STATUS_OK) {
         admin__read(call, COMMAND_TALLY, self->next.from.key, told);
     } else {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
     }
 }
 

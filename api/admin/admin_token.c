@@ -55,13 +55,15 @@ static enum status take_times(struct admin_call *call, struct catalog_token *out
     const Lightcone__V1__TokenCreateRequest *request = (const void *)call->request;
     const uint64_t now_us = node_core_wall_us(admin__core(call));
     if (request->ttl_ms > TTL_MAX_MS) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: it is 10 years at most");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: must be at most 10 years");
     }
     if (request->never_expires && request->ttl_ms != 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: a token that never expires has none");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "ttl: cannot be set for a token that never expires");
     }
     if (node_core_hlc(admin__core(call))->in_doubt && !request->never_expires) {
-        return err_set(err, STATUS_UNAVAILABLE, "no majority has confirmed this node's clock yet");
+        return err_set(err, STATUS_UNAVAILABLE,
+                       "this node's clock has not been confirmed by a quorum yet");
     }
     const uint64_t ttl_ms = request->ttl_ms != 0 ? request->ttl_ms : TTL_DEFAULT_MS;
     out->at = hlc_from_wall(now_us);
@@ -74,7 +76,7 @@ static enum status draw_secret(char *digits, struct catalog_token *out, struct e
     static const char hex[] = "0123456789abcdef";
     uint8_t bits[CATALOG_SECRET_DIGITS / 2];
     if (RAND_priv_bytes(bits, sizeof(bits)) != 1) {
-        return err_set(err, STATUS_IO, "the node's random generator has failed");
+        return err_set(err, STATUS_IO, "the node's random number generator failed");
     }
     for (size_t i = 0; i < sizeof(bits); i++) {
         digits[2 * i] = hex[bits[i] >> 4];

@@ -20,7 +20,7 @@ static Lightcone__V1__Topic *topic_of(struct admin_call *call,
 uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
                          const char *name) {
     const uint32_t id = catalog_topic(keyspace, slice_from_string(name));
-    if (id == 0) { admin__not_found(call, "topic", "topic"); }
+    if (id == 0) { admin__not_found(call, "topic", "topic", name); }
     return id;
 }
 
@@ -43,7 +43,7 @@ static void reply_created(struct admin_call *call) {
     const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
     if (version_here(call) == 0) {
         admin__fail(call, STATUS_UNAVAILABLE, "name",
-                    "created, but this node has not heard of it from the catalogue yet");
+                    "created, but the change has not reached this node yet");
         return;
     }
     Lightcone__V1__TopicCreateResponse response = LIGHTCONE__V1__TOPIC_CREATE_RESPONSE__INIT;
@@ -69,7 +69,7 @@ void admin__topic_create(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_create_topic_encode(&w, &command);
     if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
         return;
     }
     admin__propose(call, created);
@@ -102,7 +102,8 @@ void admin__topic_list(struct admin_call *call) {
 static void reply_altered(struct admin_call *call) {
     const Lightcone__V1__TopicAlterRequest *request = (const void *)call->request;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL, "altered, but this node has not heard so yet");
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "altered, but the change has not reached this node yet");
         return;
     }
     Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
@@ -141,7 +142,7 @@ void admin__topic_alter(struct admin_call *call) {
         STATUS_OK) {
         admin__fail(call, err.status, NULL, err.message);
     } else if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "no memory for the request");
+        admin__fail(call, w.status, NULL, "out of memory for the request");
     } else {
         admin__change(call, reply_altered);
     }

@@ -23,12 +23,13 @@ enum {
 
 bool admin__txn_id_of(struct admin_call *call, ProtobufCBinaryData id, struct txn_id *out) {
     if (id.len != sizeof(out->v)) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "txn_id", "a transaction id has 16 bytes");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "txn_id", "a transaction id must be 16 bytes");
         return false;
     }
     memcpy(out->v, id.data, sizeof(out->v));
     if (txn_id_is_zero(*out)) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "txn_id", "a transaction id is not all zero");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "txn_id",
+                    "a transaction id must not be all zeros");
         return false;
     }
     return true;
@@ -308,7 +309,7 @@ static bool add_held(void *ctx, const struct participant_claim_view *held) {
 
 bool admin__txn_is_asked_here(struct admin_call *call, uint32_t node) {
     if (node == 0 || node == node_self(call->admin->node)->id.v) { return true; }
-    admin__fail(call, STATUS_NOT_FOUND, "node", "ask that node at its own address");
+    admin__fail(call, STATUS_NOT_FOUND, "node", "send this request directly to that node");
     return false;
 }
 
@@ -317,7 +318,8 @@ void admin__txn_list(struct admin_call *call) {
     struct node_core *core = admin__core(call);
     if (!admin__txn_is_asked_here(call, request->node)) { return; }
     if (request->limit > LIST_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "limit", "at most 1000 transactions");
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "limit",
+                    "at most 1000 transactions can be listed");
         return;
     }
     const uint32_t limit = request->limit == 0 ? LIST_DEFAULT : request->limit;

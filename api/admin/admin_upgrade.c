@@ -43,25 +43,26 @@ static bool is_raised(struct admin_call *call) {
 
 // Which node stands in the way, and what to do about it.
 static void fail_by_node(struct admin_call *call, const struct node_upgrade_call *upgrade) {
-    char text[UPGRADE_TEXT_SIZE] = "nodes did not answer in time";
+    char text[UPGRADE_TEXT_SIZE] = "timed out waiting for the nodes to respond";
     for (uint32_t i = 0; i < upgrade->node_count; i++) {
         const struct node_upgrade_node *node = &upgrade->nodes[i];
         if (!node->lacks) { continue; }
         const struct transport_peer_stats peer = peer_of(call, node->id);
         if (peer.is_heard && peer.version < upgrade->version) {
             (void)snprintf(text, sizeof(text),
-                           "node %" PRIu32 " speaks version %" PRIu32 ", not %" PRIu32
+                           "node %" PRIu32 " supports cluster version %" PRIu32 ", not %" PRIu32
                            ": restart it with the new release, then upgrade",
                            node->id.v, peer.version, upgrade->version);
         } else if (upgrade->step == NODE_UPGRADE_PREPARE && node->spoken > 0) {
             (void)snprintf(text, sizeof(text),
-                           "node %" PRIu32 " has not written version %" PRIu32
-                           " down in time: look at its disk, then upgrade again",
+                           "node %" PRIu32 " did not persist cluster version %" PRIu32
+                           " in time: check its disk, then retry the upgrade",
                            node->id.v, upgrade->version);
         } else {
             (void)snprintf(text, sizeof(text),
-                           "node %" PRIu32 " does not answer: start it, or leave it out (--without "
-                           "%" PRIu32 ") if it is gone for good",
+                           "node %" PRIu32
+                           " is unreachable: start it, or exclude it (--without %" PRIu32
+                           ") if it is permanently lost",
                            node->id.v, node->id.v);
         }
         break;
@@ -95,7 +96,7 @@ void admin__cluster_upgrade(struct admin_call *call) {
             (void)snprintf(text, sizeof(text), "there is no node %" PRIu32, node.v);
         } else if (node_id_equal(node, node_self(call->admin->node)->id) ||
                    peer_of(call, node).is_heard) {
-            (void)snprintf(text, sizeof(text), "node %" PRIu32 " is alive: it cannot be left out",
+            (void)snprintf(text, sizeof(text), "node %" PRIu32 " is alive and cannot be excluded",
                            node.v);
         } else {
             continue;
@@ -109,6 +110,7 @@ void admin__cluster_upgrade(struct admin_call *call) {
                                          .without_count = (uint32_t)request->n_without,
                                          .done = upgraded}};
     if (node_core_upgrade(admin__core(call), &upgrade->call) != STATUS_OK) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL, "an upgrade is under way at this node");
+        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
+                    "an upgrade is already in progress on this node");
     }
 }

@@ -196,7 +196,7 @@ static void look_on(struct loop_task *task) {
         return;
     }
     if (loop_post(node_loop(call->admin->node), &call->task) != STATUS_OK) {
-        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's mailbox is full");
+        admin__fail(call, STATUS_OVERLOADED, NULL, "the node's request queue is full");
     }
 }
 

@@ -12,9 +12,10 @@
 
 enum status cert__check_word(const char *what, const char *word, struct err *err) {
     if (tls_word_is_valid(slice_from_string(word))) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "\"%.80s\": the name of a %s has 1 to 63 letters, digits and . _ - @", word,
-                   what);
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "\"%.80s\": the name of a %s must be 1 to 63 characters (letters, digits and . _ - @)",
+        word, what);
 }
 
 static enum status find_current(struct cert_ca *self, const char *dir, bool needs_key,
@@ -26,13 +27,14 @@ static enum status find_current(struct cert_ca *self, const char *dir, bool need
         // The folder of a node or client has no ca.key either, and must not get one.
         if (cert__exists(dir, "node.crt") || cert__exists(dir, "client.crt")) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "%.160s is the folder of a node or client, not that of the CA", dir);
+                           "%.160s is a node or client directory, not the CA directory", dir);
         }
         current = sk_X509_value(self->all, sk_X509_num(self->all) - 1);
     } else if (st != STATUS_OK) {
         return st;
     } else if (current == NULL) {
-        return err_set(err, STATUS_CORRUPT, "%.190s: belongs to no certificate in ca.crt", path);
+        return err_set(err, STATUS_CORRUPT, "%.190s: does not match any certificate in ca.crt",
+                       path);
     }
     self->current.certificate = X509_dup(current);
     ASSERT(self->current.certificate != NULL);
@@ -48,7 +50,8 @@ enum status cert__ca_open(struct cert_ca *self, const struct cert_request *reque
     if (st == STATUS_OK) { st = cert__lock(dir, &self->lock, err); }
     if (st == STATUS_OK) { st = cert__read_all(cert__path(dir, "ca.crt", path), &self->all, err); }
     if (st == STATUS_NOT_FOUND) {
-        return err_set(err, st, "%.160s holds no CA; `lightcone cert ca CLUSTER` makes one", dir);
+        return err_set(err, st,
+                       "%.160s contains no CA; create one with `lightcone cert ca CLUSTER`", dir);
     }
     if (st == STATUS_OK) { st = find_current(self, dir, needs_key, err); }
     if (st != STATUS_OK) { return st; }
@@ -56,12 +59,12 @@ enum status cert__ca_open(struct cert_ca *self, const struct cert_request *reque
     const char *cluster = self->info.name.cluster;
     if (!self->info.is_ca || cluster[0] == '\0') {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "%.160s: not a CA that names its cluster by a URI lightcone://CLUSTER",
+                       "%.160s: not a CA certificate with a URI of the form lightcone://CLUSTER",
                        path);
     }
     if (request->cluster != NULL && strcmp(request->cluster, cluster) != 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "%.90s is the CA of the cluster %s, not of %.63s", path, cluster,
+                       "%.90s is the CA of cluster %s, not of %.63s", path, cluster,
                        request->cluster);
     }
     return STATUS_OK;
@@ -89,7 +92,7 @@ enum status cert_ca_create(const struct cert_request *request, struct cert_list 
     if (st == STATUS_OK) { st = cert__lock(dir, &lock, err); }
     if (st != STATUS_OK) { return st; }
     if (cert__exists(dir, "ca.crt") || cert__exists(dir, "ca.key")) {
-        st = err_set(err, STATUS_ALREADY_EXISTS, "%.200s holds a CA already", dir);
+        st = err_set(err, STATUS_ALREADY_EXISTS, "%.200s already contains a CA", dir);
     } else {
         char path[PATH_MAX];
         struct cert_pair ca = make(request->cluster, request);

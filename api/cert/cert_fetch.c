@@ -33,7 +33,7 @@ static enum status resolve(const char *address, struct addrinfo **out, struct er
     if (colon == NULL || colon == address || colon - address >= NI_MAXHOST || number < 1 ||
         number > UINT16_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "\"%.120s\" is no folder, no file and no HOST:PORT", address);
+                       "\"%.120s\" is not a directory, a file or a HOST:PORT address", address);
     }
     const int bracket = address[0] == '[' && colon[-1] == ']';
     char host[NI_MAXHOST];
@@ -99,8 +99,8 @@ enum status cert_fetch(const char *address, int64_t now_s, uint32_t timeout_ms,
     if (sk_X509_num(chain) <= 0) {
         st = err_set(err, in_time ? STATUS_FAILED_PRECONDITION : STATUS_DEADLINE_EXCEEDED,
                      "%.160s %s", address,
-                     in_time ? "does not speak TLS; a node does so with tls.dir"
-                             : "does not answer the TLS handshake in time");
+                     in_time ? "does not use TLS; set tls.dir on the node to enable it"
+                             : "did not complete the TLS handshake in time");
     }
     SSL_free(ssl);
     SSL_CTX_free(context);

@@ -104,8 +104,8 @@ enum status cert__read_all(const char *path, STACK_OF(X509) * *out, struct err *
         return STATUS_OK;
     }
     cert__free_all(all);
-    return err_set(err, STATUS_CORRUPT, "%.200s: holds %s", path,
-                   at_end ? "no certificate in PEM form" : "a damaged certificate");
+    return err_set(err, STATUS_CORRUPT, "%.200s: contains %s", path,
+                   at_end ? "no certificate in PEM format" : "a corrupt certificate");
 }
 
 enum status cert__read_key(const char *path, EVP_PKEY **out, struct err *err) {
@@ -117,8 +117,7 @@ enum status cert__read_key(const char *path, EVP_PKEY **out, struct err *err) {
     ERR_clear_error();
     BIO_free(file);
     if (*out != NULL) { return STATUS_OK; }
-    return err_set(err, STATUS_CORRUPT, "%.190s: holds no key in PEM form without a password",
-                   path);
+    return err_set(err, STATUS_CORRUPT, "%.190s: contains no unencrypted key in PEM format", path);
 }
 
 // --- Writing

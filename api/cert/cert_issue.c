@@ -20,13 +20,13 @@ static enum status check_name(const struct cert_request *request, size_t at, str
         cert__check_word(is_node ? "node" : "user", is_node ? folder_name(name) : name, err);
     if (st != STATUS_OK) { return st; }
     if (name[0] == '.') {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "\"%s\": a name is also that of a folder, and cannot begin with a dot",
-                       name);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "\"%s\": a name cannot begin with a dot, because it is used as a directory name", name);
     }
     for (size_t i = 0; i < at; i++) {
         if (strcmp(folder_name(request->names[i]), folder_name(name)) == 0) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "the folder %s is named twice",
+            return err_set(err, STATUS_INVALID_ARGUMENT, "directory %s is specified twice",
                            folder_name(name));
         }
     }
@@ -37,7 +37,7 @@ static enum status check_request(const struct cert_request *request, struct err 
     for (size_t i = 0; i < request->host_count; i++) {
         if (!cert__host_is_valid(request->hosts[i])) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "\"%.100s\": a host is a DNS name or an IP address, without a port",
+                           "\"%.100s\": a host must be a DNS name or an IP address, without a port",
                            request->hosts[i]);
         }
     }
@@ -72,7 +72,7 @@ static enum status prepare(struct order *self, const struct cert_ca *ca,
     if (has_ca || cert__exists(folder, tls_files[is_node ? TLS_USER : TLS_NODE].key)) {
         const char *other = is_node ? "client" : "node";
         return err_set(err, STATUS_ALREADY_EXISTS,
-                       "%.180s is the folder of a %s; take another name", folder,
+                       "%.180s is already a %s directory; choose another name", folder,
                        has_ca ? "CA" : other);
     }
     STACK_OF(X509) *all = NULL;
@@ -81,8 +81,8 @@ static enum status prepare(struct order *self, const struct cert_ca *ca,
     cert__free_all(all);
     if (tls_name_equal(&self->before.name, &self->name)) { return STATUS_OK; }
     char uri[TLS_URI_SIZE];
-    return err_set(err, STATUS_ALREADY_EXISTS, "%.80s is the certificate of %s; move it away first",
-                   self->path,
+    return err_set(err, STATUS_ALREADY_EXISTS,
+                   "%.80s is the certificate of %s; move it elsewhere first", self->path,
                    self->before.name.kind != TLS_NONE ? tls_name_format(&self->before.name, uri)
                                                       : self->before.subject);
 }
@@ -116,8 +116,8 @@ enum status cert_issue(const struct cert_request *request, struct cert_list *out
     if (st == STATUS_OK && ca.info.state != CERT_VALID) {
         st = err_set(err, STATUS_FAILED_PRECONDITION, "the CA in %.140s %s", request->dir,
                      ca.info.state == CERT_EXPIRED
-                         ? "has expired; `lightcone cert ca --renew` makes a new one"
-                         : "is not valid yet; check the clock of this machine");
+                         ? "has expired; create a new one with `lightcone cert ca --renew`"
+                         : "is not valid yet; check this machine's clock");
     }
     for (int pass = 0; pass < 2; pass++) {  // the first only checks
         for (size_t i = 0; st == STATUS_OK && i < request->name_count; i++) {

@@ -10,7 +10,7 @@
 enum { SERIAL_BITS = 127, HOST_MAX = 253, LABEL_MAX = 63 };
 
 static void must(bool done) {
-    if (!done) { FATAL("OpenSSL cannot make a certificate"); }
+    if (!done) { FATAL("OpenSSL failed to create a certificate"); }
 }
 
 static void add_to_subject(X509 *self, int nid, const char *text) {

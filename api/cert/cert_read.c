@@ -95,5 +95,6 @@ enum status cert_read(const char *path, int64_t now_s, struct cert_list *out, st
     }
     cert__free_all(self.cas);
     if (st != STATUS_OK || self.count > 0) { return st; }
-    return err_set(err, STATUS_NOT_FOUND, "%.180s holds no ca.crt, node.crt or client.crt", path);
+    return err_set(err, STATUS_NOT_FOUND, "%.180s contains no ca.crt, node.crt or client.crt",
+                   path);
 }

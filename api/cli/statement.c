@@ -335,10 +335,6 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
 }
 
 const char *statement_hint(const struct lc_result *result) {
-    if (result->status == STATUS_RESOURCE_EXHAUSTED &&
-        slice_has_prefix(result->message, SLICE_LITERAL("delete_range"))) {
-        return "nothing was changed; `kv delete --start --end` deletes a range in batches";
-    }
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
     return "nothing was changed: an outbox message to consume is missing, or a counter "
            "would overflow";

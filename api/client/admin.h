@@ -86,6 +86,7 @@ NODISCARD enum status lc_admin_direct(const char *address, const struct lc_admin
                                       ProtobufCMessage **out_response, struct err *err);
 // Calls the first of 1 to LC_ADDRESSES_MAX addresses that answers; each has a head start of 200 ms
 // on the next. A read continues at a later one after UNAVAILABLE. A change prefers one that serves.
+// If the call fails, err begins with the address.
 NODISCARD enum status lc_admin_first(const char *const *addresses, uint32_t count,
                                      const struct lc_admin_call *call,
                                      ProtobufCMessage **out_response, struct err *err);

@@ -99,7 +99,7 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
     enum status st = lc_attempt_result(&attempt, out_response, err);
     if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
         !lc__was_told(&attempt.ending)) {
-        err_wrap(err, "no answer, so the change may have been applied");
+        err_wrap(err, "no response; the change may have been applied");
     }
     if (attempt.in != NULL) { grpc_byte_buffer_destroy(attempt.in); }
     grpc_byte_buffer_destroy(attempt.out);
@@ -222,7 +222,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     grpc_slice_unref(flat);
     grpc_byte_buffer_destroy(response);
     if (*out_response == NULL) {
-        return err_set(err, STATUS_CORRUPT, "the answer of %s does not decode", call->method);
+        return err_set(err, STATUS_CORRUPT, "cannot decode the response to %s", call->method);
     }
     return STATUS_OK;
 }
@@ -275,8 +275,8 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
-    if (call->node != 0) { st = err_set(err, st, "node %u does not answer", call->node); }
-    if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "node %u is not known", call->node); }
+    if (call->node != 0) { st = err_set(err, st, "node %u is not responding", call->node); }
+    if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "unknown node %u", call->node); }
     const bool only_reads = lc_only_reads(call);
     struct lc_link *links[LC_NODES_MAX];
     uint32_t failed = 0;
@@ -349,7 +349,7 @@ enum status lc_admin_first(const char *const *addresses, uint32_t count,
         if (i == count) { break; }
         blocking.link = links[i];
         st = lc_admin_at(&blocking, call, out_response, err);
-        if (st != STATUS_OK && count > 1) { err_wrap(err, "%s", addresses[i]); }
+        if (st != STATUS_OK) { err_wrap(err, "%.100s", addresses[i]); }
         if (!lc_may_resend(call, st)) { break; }
     }
     if (blocking.link == NULL) { st = lc_unreached(links, count, st, err); }

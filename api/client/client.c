@@ -45,7 +45,7 @@ gpr_timespec lc__timespec(uint64_t monotonic_ns) {
 
 static void lc_random(void *out, size_t size) {
     ssize_t got = getrandom(out, size, 0);
-    if (got != (ssize_t)size) { FATAL("the kernel gives no random bytes"); }
+    if (got != (ssize_t)size) { FATAL("cannot get random bytes from the kernel"); }
 }
 
 void lc_txn_id_make(uint8_t out[LC_TXN_ID_SIZE]) {
@@ -174,7 +174,7 @@ static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uin
     (void)pthread_mutex_unlock(&self->mu);
     grpc_slice_unref(flat);
     grpc_byte_buffer_destroy(response);
-    return st == STATUS_OK ? st : err_set(err, st, "the shard map does not decode");
+    return st == STATUS_OK ? st : err_set(err, st, "cannot decode the shard map");
 }
 
 // Returns the place of the first address that connects. Requests avoid those before it for a while.

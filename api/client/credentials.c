@@ -37,10 +37,11 @@ static void lc_stamp_files(const char *dir, struct lc_stamp out[LC_FILE_COUNT]) 
 static enum status lc_take_dir(struct lc_credentials *self, const char *dir, struct err *err) {
     char here[PATH_MAX] = "";
     if (dir[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "certificates: prefer: names no folder");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "certificates: expected a directory after prefer:");
     }
     if (dir[0] != '/' && getcwd(here, sizeof(here)) == NULL) {
-        return err_set(err, STATUS_IO, "the current directory: %s", strerror(errno));
+        return err_set(err, STATUS_IO, "cannot get the current directory: %s", strerror(errno));
     }
     const int size =
         snprintf(self->dir, sizeof(self->dir), "%s%s%s", here, dir[0] == '/' ? "" : "/", dir);
@@ -60,8 +61,8 @@ static enum status lc_take_token(struct lc_credentials *self, const char *token,
     }
     if (!good) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the token has a blank, a line end or another stray character, or more "
-                       "than %d bytes",
+                       "the token contains a space, newline or other invalid character, or is "
+                       "longer than %d bytes",
                        LC_TOKEN_SIZE - 1);
     }
     memcpy(self->token, token, size + 1);
@@ -74,7 +75,7 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
     const char *dir = lc_given_or(certs, "LIGHTCONE_CERTS");
     if (dir[0] == '\0' && token != NULL && token[0] != '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "a token travels over TLS only: name a folder with ca.crt");
+                       "a token requires TLS: specify a directory that contains ca.crt");
     }
     if (dir[0] == '\0') { return STATUS_OK; }
     self->prefer = strncmp(dir, LC_PREFER, strlen(LC_PREFER)) == 0;

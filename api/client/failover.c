@@ -9,7 +9,7 @@
 enum { WITNESSES_PER_TICK = 3 };
 static const uint64_t TICK_NS = LC_TICK_MS * UINT64_C(1000000);
 static const uint64_t AVOID_NS = UINT64_C(1000000000);
-static const char FROZEN[] = "the node does not answer";
+static const char FROZEN[] = "the node is not responding";
 
 static void cancel(grpc_call *call) {
     (void)grpc_call_cancel_with_status(call, GRPC_STATUS_UNAVAILABLE, FROZEN, NULL);

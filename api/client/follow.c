@@ -109,7 +109,7 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     const bool over = !self->pending[LC_FOLLOW_RECEIVED] && self->in == NULL;
     if (!over || !await(self, LC_FOLLOW_ENDED, self->silent_ns)) {
         (void)grpc_call_cancel_with_status(self->call, GRPC_STATUS_UNAVAILABLE,
-                                           "the node is silent", NULL);
+                                           "the node stopped responding", NULL);
     }
     (void)pthread_mutex_lock(&self->mu);
     await_sent(self);

@@ -147,10 +147,10 @@ static void lc_take_finding(struct lc_link *self, enum lc_finding finding, const
     self->refusal = *why;
     if (differs && !prefer) {
         (void)err_set(&self->refusal, STATUS_UNAUTHENTICATED, "%s",
-                      speaks_tls ? "the node speaks TLS: name a folder of certificates by --certs "
-                                   "or LIGHTCONE_CERTS"
-                                 : "the node does not speak TLS: leave out --certs and "
-                                   "LIGHTCONE_CERTS, or write prefer:DIR while nodes change over");
+                      speaks_tls ? "the node requires TLS: specify a certificate directory with "
+                                   "--certs or LIGHTCONE_CERTS"
+                                 : "the node does not use TLS: omit --certs and LIGHTCONE_CERTS, "
+                                   "or use prefer:DIR while migrating to TLS");
     }
 }
 

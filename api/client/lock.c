@@ -5,6 +5,7 @@
 #include "api/client/lock_value.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/units.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -97,7 +98,7 @@ static void draw_owner(struct lc_lock *self) {
     uint64_t random[2];
     char digits[LC_OWNER_DIGITS + 1];
     if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random)) {
-        FATAL("the kernel gives no random bytes");
+        FATAL("cannot get random bytes from the kernel");
     }
     (void)snprintf(digits, sizeof(digits), "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
     (void)snprintf(digits + LC_LOCK_MARK_AT, sizeof(LC_LOCK_MARK), LC_LOCK_MARK);
@@ -134,8 +135,8 @@ static enum status put_owner(struct taking *self) {
     }
     (void)give_back(lock, REQUEST_MS_MIN, NULL);
     if (!lc__lock_is_passing(self->err.status)) { return self->err.status; }
-    return err_set(&self->err, STATUS_UNKNOWN_OUTCOME, "the key may stay taken for one ttl: %s",
-                   self->err.message);
+    return err_set(&self->err, STATUS_UNKNOWN_OUTCOME,
+                   "the lock may remain held until its TTL expires: %s", self->err.message);
 }
 
 // A take that was answered late leaves little of the ttl, or none: a keep has to confirm it.
@@ -149,8 +150,10 @@ static enum status take_once(struct taking *self) {
         return STATUS_OK;
     }
     (void)give_back(lock, REQUEST_MS_MIN, NULL);
+    char ttl[UNITS_TEXT_SIZE];
     return err_set(&self->err, STATUS_DEADLINE_EXCEEDED,
-                   "the cluster answers too slowly for a ttl of %u ms", lock->ttl_ms);
+                   "the cluster responds too slowly for a TTL of %s",
+                   units_format(lock->ttl_ms, UNITS_MS, ttl));
 }
 
 // Returns OK once the key has been seen free.
@@ -182,14 +185,15 @@ static enum status take(struct taking *self) {
 
 static enum status check(const struct lc_lock_options *options, const char *text, struct err *err) {
     if (options->key.size == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the key of a lock is empty");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the lock key must not be empty");
     }
     if (options->ttl_ms != 0 &&
         (options->ttl_ms < LC_LOCK_TTL_MS_MIN || options->ttl_ms > LC_LOCK_TTL_MS_MAX)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the ttl of a lock is 100 ms to 24 h");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the lock TTL must be between 100 ms and 24 h");
     }
     if (text != NULL && strlen(text) > LC_LEADER_TEXT_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the text of a leader has at most %d bytes",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the leader text must be at most %d bytes",
                        LC_LEADER_TEXT_MAX);
     }
     return STATUS_OK;

@@ -4,6 +4,7 @@
 #include "api/client/lock_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/base/units.h"
 #include "dataplane/shard/shard.h"
 
 #include <errno.h>
@@ -74,8 +75,10 @@ static void lose(struct lc_lock *self) {
     if (loss != NULL) {
         (void)err_set(&self->cause, STATUS_CONDITION_FAILED, "%s", loss);
     } else {
+        char ttl[UNITS_TEXT_SIZE];
         (void)err_set(&self->cause, STATUS_DEADLINE_EXCEEDED,
-                      "it could not be kept within its ttl of %u ms%s%s", self->ttl_ms,
+                      "it could not be renewed within its TTL of %s%s%s",
+                      units_format(self->ttl_ms, UNITS_MS, ttl),
                       self->cause.status == STATUS_OK ? "" : ": ", self->cause.message);
     }
     self->lost = true;
@@ -197,7 +200,7 @@ enum status lc__lock_keeper_start(struct lc_lock *self, struct err *err) {
         (void)close(self->stop_fd);
     }
     if (self->timer_fd >= 0) { (void)close(self->timer_fd); }
-    return err_set(err, STATUS_RESOURCE_EXHAUSTED, "cannot keep the lock: %s", strerror(error));
+    return err_set(err, STATUS_RESOURCE_EXHAUSTED, "cannot renew the lock: %s", strerror(error));
 }
 
 void lc__lock_keeper_stop(struct lc_lock *self) {

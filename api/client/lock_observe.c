@@ -19,7 +19,7 @@ bool lc__lock_is_passing(enum status st) {
 
 static enum status holder_of(const struct lc_row *row, struct lc_holder *out, struct err *err) {
     if (row->found && !lc_lock_value_has_form(row->value)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the key holds a value that is no lock");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key holds a value that is not a lock");
     }
     *out = (struct lc_holder){.found = row->found};
     if (!row->found) { return STATUS_OK; }
@@ -52,9 +52,10 @@ enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, str
         lc__lock_shun(asked, &reply.result);
         return lc__lock_result(&reply, err);
     }
-    const enum status st = reply.result.row_count == 1
-                               ? holder_of(&reply.result.rows[0], &self->holder, err)
-                               : err_set(err, STATUS_CORRUPT, "the answer has no row for the key");
+    const enum status st =
+        reply.result.row_count == 1
+            ? holder_of(&reply.result.rows[0], &self->holder, err)
+            : err_set(err, STATUS_CORRUPT, "the response has no row for the key");
     if (st == STATUS_OK) {
         self->read_at = reply.result.certificate.timestamp;
         self->due_ns = lc__lock_after(read_after_ms(self->holder.expires_at, &reply.result));

@@ -151,11 +151,11 @@ static const char *lc_fault_of(long verified) {
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-        return "it is signed by no CA in ca.crt";
+        return "it is not signed by any CA in ca.crt";
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        return "it or its CA has expired, by this machine's clock";
+        return "it or its CA has expired, according to this machine's clock";
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        return "it or its CA is not valid yet, by this machine's clock";
+        return "it or its CA is not valid yet, according to this machine's clock";
     case X509_V_ERR_HOSTNAME_MISMATCH:
         return "it lacks the name " TLS_HOST;
     default:
@@ -169,7 +169,7 @@ static enum lc_finding lc_examine(struct lc_visit *self, const struct addrinfo *
     const bool named = set != NULL && set->certificate_pem != NULL;
     if (lc_serves(self, to, named ? LC_BY_CERTIFICATE : LC_NAMELESS)) { return LC_FOUND_TLS; }
     if (set != NULL && self->verified != X509_V_OK) {
-        (void)err_set(why, STATUS_UNAUTHENTICATED, "the node's certificate is not accepted: %s",
+        (void)err_set(why, STATUS_UNAUTHENTICATED, "the node's certificate was rejected: %s",
                       lc_fault_of(self->verified));
         return LC_FOUND_UNTRUSTED;
     }
@@ -178,10 +178,10 @@ static enum lc_finding lc_examine(struct lc_visit *self, const struct addrinfo *
     if (lc_serves(self, to, LC_BY_CERTIFICATE)) { return LC_FOUND_TLS; }
     // A node that has stopped just now has refused nothing.
     if (!lc_serves(self, to, LC_NAMELESS)) { return LC_FOUND_ABSENT; }
-    (void)err_set(why, STATUS_UNAUTHENTICATED, "the node refused your certificate, which %s",
-                  time(NULL) > set->expires_s
-                      ? "has expired"
-                      : "is of a CA that it does not trust, or not valid by its clock");
+    (void)err_set(why, STATUS_UNAUTHENTICATED, "the node rejected your certificate, which %s",
+                  time(NULL) > set->expires_s ? "has expired"
+                                              : "was issued by a CA that the node does not trust, "
+                                                "or is not valid according to the node's clock");
     return LC_FOUND_REFUSED;
 }
 

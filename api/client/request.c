@@ -255,9 +255,9 @@ void lc__request_end_status(struct lc_request *request, enum status st, const ch
 static void lc_expired(struct lc_request *request) {
     if (request->maybe_applied) {
         lc__request_end_status(request, STATUS_UNKNOWN_OUTCOME,
-                               "the deadline passed and the commit may have been applied");
+                               "deadline exceeded; the commit may have been applied");
     } else {
-        lc__request_end_status(request, STATUS_DEADLINE_EXCEEDED, "the deadline passed");
+        lc__request_end_status(request, STATUS_DEADLINE_EXCEEDED, "deadline exceeded");
     }
 }
 

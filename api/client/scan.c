@@ -82,7 +82,7 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
         &awaited, &self->tags[tag], tag == LC_SCAN_READ ? self->page_deadline_ns : UINT64_MAX);
     if (event.type == GRPC_QUEUE_TIMEOUT) {
         (void)grpc_call_cancel_with_status(self->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                           "the scan got no page in time", NULL);
+                                           "timed out waiting for the next page of the scan", NULL);
         event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
     }
     ASSERT(event.type == GRPC_OP_COMPLETE);
@@ -172,7 +172,7 @@ static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) 
     if (self->options.at == 0) { self->options.at = self->certificate.timestamp; }
     if (self->options.at == self->certificate.timestamp) { return STATUS_OK; }
     lc_scan_drop_page(self);
-    return err_set(err, STATUS_NOT_SUPPORTED, "the node's release cannot scan at one snapshot");
+    return err_set(err, STATUS_NOT_SUPPORTED, "the node's release does not support snapshot scans");
 }
 
 // The next page of the stream: true, or false at its end (self->ending.code says which).
@@ -259,7 +259,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
 static enum status lc_check_bounds(const struct lc_scan_options *options, struct err *err) {
     if (options->start.size > SHARD_USER_KEY_SIZE_MAX ||
         options->end.size > SHARD_USER_KEY_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a bound has at most %d bytes",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a range bound must be at most %d bytes",
                        SHARD_USER_KEY_SIZE_MAX);
     }
     return STATUS_OK;
@@ -302,15 +302,15 @@ enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, st
             *out_row = &self->row;
             return STATUS_OK;
         }
-        if (st != STATUS_OK) { return err_set(err, st, "a page does not decode"); }
+        if (st != STATUS_OK) { return err_set(err, st, "cannot decode a page"); }
         lc_scan_drop_page(self);
         if (self->finished || self->left == 0) { return STATUS_OK; }
         if (self->call == NULL) {
-            return err_set(err, STATUS_FAILED_PRECONDITION, "it has failed");
+            return err_set(err, STATUS_FAILED_PRECONDITION, "the scan has already failed");
         }
         if (lc_scan_read(self)) {
             st = lc_scan_open_page(self);
-            if (st != STATUS_OK) { return err_set(err, st, "a page does not decode"); }
+            if (st != STATUS_OK) { return err_set(err, st, "cannot decode a page"); }
             st = lc_scan_keep_snapshot(self, err);
         } else {
             st = lc_scan_ended(self, err);
@@ -391,5 +391,5 @@ enum status lc_count(struct lc_client *self, const struct lc_scan_options *optio
     if (st != STATUS_OK) { return st; }
     st = lc_take_count(self, (const void *)response, out_count, out_certificate);
     protobuf_c_message_free_unpacked(response, NULL);
-    return st == STATUS_OK ? st : err_set(err, st, "the count has no certificate");
+    return st == STATUS_OK ? st : err_set(err, st, "the count has no read proof");
 }

@@ -248,7 +248,7 @@ static void lc_reply_response(struct lc_client *self, struct lc_request *request
     (void)pthread_mutex_unlock(&self->mu);
     if (st != STATUS_OK) {
         request->maybe_applied = true;
-        lc__request_end_status(request, st, "the answer does not decode");
+        lc__request_end_status(request, st, "cannot decode the response");
         return;
     }
     lc__request_end(request, &result);
@@ -342,7 +342,7 @@ static void lc_stream_over(struct lc_stream *stream) {
     if (!stream->refused) {
         error = (struct lc_error){.status = status_is_retryable(error.status) ? error.status
                                                                               : STATUS_UNAVAILABLE,
-                                  .message = SLICE_LITERAL("the connection to the node broke")};
+                                  .message = SLICE_LITERAL("the connection to the node was lost")};
     }
     node->stream = NULL;
     if (!stream->client->closing) {

@@ -95,7 +95,7 @@ enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
         proto_reader_init(&self->effects, message);
     }
     if (field.number == 1) { *out = delivery_of(proto_get_bytes(&self->effects, &field)); }
-    if (*out == NULL) { return err_set(err, STATUS_CORRUPT, "a delivery does not decode"); }
+    if (*out == NULL) { return err_set(err, STATUS_CORRUPT, "cannot decode a delivery"); }
     (*out)->visibility_ms = self->visibility_ms;
     return STATUS_OK;
 }

@@ -120,7 +120,7 @@ static enum status lc_txn_rows(struct lc_txn *self, struct lc_reply *out) {
     struct lc_result result = {.outcome = LC_COMMITTED, .status = STATUS_OK, .attempts = 1};
     memcpy(result.txn, self->id, LC_TXN_ID_SIZE);
     if (lc_txn_decode_rows(self, body, &result) != STATUS_OK) {
-        lc__txn_fail_status(self, STATUS_CORRUPT, "an answer does not decode");
+        lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
         return lc_txn_over(self, out);
     }
     lc_txn_note(self, &result);
@@ -263,7 +263,7 @@ static bool lc_txn_try_commit(struct lc_txn *self, const struct lc_condition *co
     }
     *out = (struct lc_result){.outcome = LC_COMMITTED, .status = STATUS_OK, .attempts = 1};
     if (lc__decode_response(&self->rows, LC_KIND_COMMIT, body, out) != STATUS_OK) {
-        lc__txn_fail_status(self, STATUS_CORRUPT, "an answer does not decode");
+        lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
         return false;
     }
     memcpy(out->txn, self->id, LC_TXN_ID_SIZE);
@@ -290,7 +290,9 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
     result.home = buf_slice(&self->home);
     lc__reply_fill(out, &result);
     lc_reply_free(&memory);
-    if (!self->over) { lc_txn_finish(self, "the transaction has been committed or refused"); }
+    if (!self->over) {
+        lc_txn_finish(self, "the transaction has already been committed or rejected");
+    }
     return out->result.status;
 }
 

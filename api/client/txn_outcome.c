@@ -37,8 +37,7 @@ static uint32_t lc_left_ms(uint64_t deadline_ns) {
 void lc__txn_find_out(struct lc_txn *self, struct lc_result *out, struct lc_reply *memory) {
     struct lc_question question = {
         .keyspace = self->keyspace, .txn = self->id, .key = buf_slice(&self->home)};
-    struct slice why =
-        SLICE_LITERAL("the deadline passed and the transaction may have been committed");
+    struct slice why = SLICE_LITERAL("deadline exceeded; the transaction may have been committed");
     for (uint32_t asks = 0;; asks++) {
         uint32_t left_ms = lc_left_ms(self->deadline_ns);
         if (left_ms == 0) { break; }

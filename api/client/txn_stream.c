@@ -143,7 +143,7 @@ static bool lc_txn_next(struct lc_txn *self) {
 static void lc_txn_on_error(struct lc_txn *self, struct slice detail) {
     struct lc_error error;
     if (lc__decode_error(detail, &error) != STATUS_OK) {
-        lc__txn_fail_status(self, STATUS_CORRUPT, "an answer does not decode");
+        lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
         return;
     }
     if (lc_is_certain(&error)) { self->may_have_committed = false; }
@@ -232,7 +232,7 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
     if (self->call != NULL) { return true; }
     uint64_t now_ns = lc__now_ns();
     if (now_ns >= self->deadline_ns) {
-        lc__txn_fail_status(self, STATUS_DEADLINE_EXCEEDED, "the deadline passed");
+        lc__txn_fail_status(self, STATUS_DEADLINE_EXCEEDED, "deadline exceeded");
         return false;
     }
     uint64_t until_ns = self->deadline_ns - (self->deadline_ns - now_ns) / LC_TXN_RESERVE_PARTS;
@@ -305,7 +305,7 @@ bool lc__txn_receive(struct lc_txn *self, enum lc_txn_answer wanted, struct slic
             continue;
         }
         if (self->owed == 0 && kind == (uint32_t)wanted) { return true; }
-        lc__txn_fail_status(self, STATUS_CORRUPT, "an answer is not what was asked for");
+        lc__txn_fail_status(self, STATUS_CORRUPT, "the response does not match the request");
         return false;
     }
 }

@@ -100,7 +100,7 @@ static void lc_unary_answered(struct lc_unary *unary, struct lc_request *request
         lc__request_end(request, &result);
     } else {
         request->maybe_applied = true;
-        lc__request_end_status(request, st, "the answer does not decode");
+        lc__request_end_status(request, st, "cannot decode the response");
     }
     grpc_slice_unref(flat);
 }

@@ -110,9 +110,9 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
         self->broken = take(self, message);
     }
     if (self->broken != STATUS_OK) {
-        return err_set(err, self->broken, "the changes of one timestamp %s",
-                       self->broken == STATUS_CORRUPT ? "do not decode"
-                                                      : "exceed memory, or 1 GiB");
+        return err_set(err, self->broken, "the changes at one timestamp %s",
+                       self->broken == STATUS_CORRUPT ? "cannot be decoded"
+                                                      : "exceed 1 GiB or the available memory");
     }
     *out = (struct lc_changes){(void *)self->items.data,
                                (uint32_t)(self->items.size / sizeof(struct lc_change)),

@@ -169,12 +169,12 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
     }
     const char *name = behind_secret(self, path);
     if (name == NULL) {
-        return refuse(connection, MHD_HTTP_FORBIDDEN,
-                      "open the whole address that `lightcone console` has printed; it is a new "
-                      "one at each start\n");
+        return refuse(
+            connection, MHD_HTTP_FORBIDDEN,
+            "open the full URL printed by `lightcone console`; it changes on every start\n");
     }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0) {
-        return refuse(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET\n");
+        return refuse(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET is allowed\n");
     }
     if (strncmp(name, DATA, strlen(DATA)) == 0) {
         return serve_data(self, connection, name + strlen(DATA));
@@ -188,7 +188,7 @@ enum status console_start(const struct console_config *config, struct console **
                           struct err *err) {
     uint64_t bits[2];
     if (RAND_bytes((unsigned char *)bits, sizeof(bits)) != 1) {
-        return err_set(err, STATUS_IO, "the system gives no random bytes for the secret");
+        return err_set(err, STATUS_IO, "cannot get random bytes for the secret");
     }
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons(config->port),
@@ -196,7 +196,7 @@ enum status console_start(const struct console_config *config, struct console **
     const int fd = http_listen((struct sockaddr *)&address, sizeof(address));
     const uint16_t port = ntohs(address.sin_port);
     if (fd < 0) {
-        return err_set(err, STATUS_IO, "listen on 127.0.0.1:%u: %s", port, strerror(errno));
+        return err_set(err, STATUS_IO, "cannot listen on 127.0.0.1:%u: %s", port, strerror(errno));
     }
     struct console *self = mem_alloc(sizeof(*self));
     self->config = *config;
@@ -210,7 +210,8 @@ enum status console_start(const struct console_config *config, struct console **
     if (self->daemon == NULL) {
         (void)close(fd);
         mem_free(self);
-        return err_set(err, STATUS_IO, "no memory, descriptor or thread is left to serve HTTP");
+        return err_set(err, STATUS_IO,
+                       "cannot serve HTTP: out of memory, file descriptors or threads");
     }
     *out = self;
     return STATUS_OK;

@@ -92,7 +92,8 @@ void certificates_look(struct certificates *self, bool asked) {
     self->refusal = err;
     report(self, tls_keeper_number(self->keeper) != number);
     if (self->plain_peers) {
-        LOG_WARN("tls.plain_peers", LOG_STR("why", "any program may join or pose as a node"),
+        LOG_WARN("tls.plain_peers",
+                 LOG_STR("why", "any process can join the cluster or impersonate a node"),
                  LOG_STR("what_to_do", "remove the setting once all nodes have tls.dir"));
     }
     const uint64_t failed = rpc_core_handshakes_failed();

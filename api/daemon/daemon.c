@@ -177,8 +177,8 @@ static enum status check_listen(const struct daemon_options *options, struct err
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "clients are neither encrypted nor asked who they are: listening on %s, beyond "
-                   "the loopback, needs insecure: true, or tls.dir",
+                   "client traffic is neither encrypted nor authenticated: listening on the "
+                   "non-loopback address %s needs insecure: true or tls.dir",
                    options->rpc_listen);
 }
 

@@ -38,13 +38,17 @@ struct arguments {
 static const char USAGE[] =
     "usage: lightconed --config node.yaml [--set KEY=VALUE]... [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
-    "       lightconed --version\n"
-    "\n"
-    "lightconed is a node of a Lightcone cluster. `dev` needs no configuration: one process, one\n"
-    "node, on loopback, with its data in a temporary directory that is removed at the end, unless\n"
-    "--data names one. --pollers is the number of threads that serve clients.\n"
-    "--set gives a setting of the file, and wins over it; with --set the file may be left out.\n"
-    "\n"
+    "       lightconed --version\n\n"
+    "Runs one node of a Lightcone cluster.\n\n"
+    "  --config FILE     configuration file; optional if --set is used\n"
+    "  --set KEY=VALUE   set a configuration key, overriding the file\n"
+    "  --pollers N       number of threads that serve clients\n\n"
+    "`lightconed dev` runs a single-node cluster on loopback and needs no configuration.\n\n"
+    "  --data DIR        data directory (default: a temporary one, removed on exit)\n"
+    "  --rpc HOST:PORT   listen address for clients\n"
+    "  --peer HOST:PORT  listen address for other nodes\n"
+    "  --http HOST:PORT  listen address for metrics and health probes\n\n"
+    "Examples:\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
     "  lightconed dev --data ./data        # keeps the data\n";
 
@@ -58,15 +62,15 @@ static int usage(const char *what, const char *argument) {
 static int parse(int argc, const char **argv, struct arguments *out) {
     int help = 0;
     struct poptOption options[] = {
-        {"config", 'c', POPT_ARG_STRING, &out->config, 0, "configuration of the node", "FILE"},
-        {"set", 0, POPT_ARG_ARGV, &out->sets, 0, "one setting", "KEY=VALUE"},
+        {"config", 'c', POPT_ARG_STRING, &out->config, 0, "configuration file", "FILE"},
+        {"set", 0, POPT_ARG_ARGV, &out->sets, 0, "set a configuration key", "KEY=VALUE"},
         {"data", 'd', POPT_ARG_STRING, &out->data, 0, "data directory (dev)", "DIR"},
-        {"rpc", 0, POPT_ARG_STRING, &out->rpc, 0, "where clients dial (dev)", "HOST:PORT"},
-        {"peer", 0, POPT_ARG_STRING, &out->peer, 0, "where nodes dial (dev)", "HOST:PORT"},
+        {"rpc", 0, POPT_ARG_STRING, &out->rpc, 0, "client address (dev)", "HOST:PORT"},
+        {"peer", 0, POPT_ARG_STRING, &out->peer, 0, "peer address (dev)", "HOST:PORT"},
         {"http", 0, POPT_ARG_STRING, &out->http, 0, "metrics and probes (dev)", "HOST:PORT"},
         {"pollers", 0, POPT_ARG_INT, &out->pollers, 0, "threads that serve clients", "N"},
         {"version", 0, POPT_ARG_NONE, &out->version, 0, "print the version", NULL},
-        {"help", 'h', POPT_ARG_NONE, &help, 0, "print this", NULL},
+        {"help", 'h', POPT_ARG_NONE, &help, 0, "print this help", NULL},
         POPT_TABLEEND,
     };
     poptContext context = poptGetContext("lightconed", argc, argv, options, 0);
@@ -82,13 +86,13 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     out->dev = verb != NULL && strcmp(verb, "dev") == 0;
     if (result == 0 && verb != NULL && !out->dev) { result = usage("unknown argument", verb); }
     if (result == 0 && out->version == 0 && !out->dev && out->config == NULL && out->sets == NULL) {
-        result = usage("--config is missing", NULL);
+        result = usage("--config is required", NULL);
     }
     if (result == 0 && out->dev && out->config != NULL) {
-        result = usage("dev takes no --config", NULL);
+        result = usage("--config cannot be used with dev", NULL);
     }
     if (result == 0 && out->dev && out->sets != NULL) {
-        result = usage("dev takes no --set", NULL);
+        result = usage("--set cannot be used with dev", NULL);
     }
     (void)poptFreeContext(context);
     return result;
@@ -170,16 +174,16 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
     (void)snprintf(config->data_dir, sizeof(config->data_dir), "%s/lightcone-dev-XXXXXX",
                    base != NULL ? base : "/tmp");
     if (mkdtemp(config->data_dir) == NULL) {
-        return err_set(err, STATUS_IO, "cannot make a directory like %s", config->data_dir);
+        return err_set(err, STATUS_IO, "cannot create temporary directory %s", config->data_dir);
     }
     return node_config_check(config, err);
 }
 
 static void announce(const struct node_config *config, const struct daemon *daemon,
                      bool temporary) {
-    (void)printf(
-        "lightconed: one node, insecure, on loopback; clients dial 127.0.0.1:%u; data in %s%s\n",
-        daemon_rpc_port(daemon), config->data_dir, temporary ? " (removed at the end)" : "");
+    (void)printf("lightconed: running one insecure node on loopback; clients dial 127.0.0.1:%u; "
+                 "data in %s%s\n",
+                 daemon_rpc_port(daemon), config->data_dir, temporary ? " (removed on exit)" : "");
     (void)fflush(stdout);
 }
 
@@ -232,7 +236,7 @@ static int serve(const struct arguments *arguments) {
     if (files < FILES_MIN) {
         (void)fprintf(stderr,
                       "lightconed: at most %llu files may be open (ulimit -Hn); a node needs %d, "
-                      "and one for each client and each 64 MiB of data\n",
+                      "plus one per client and one per 64 MiB of data\n",
                       (unsigned long long)files, FILES_MIN);
         return EXIT_FAILED;
     }

@@ -57,19 +57,21 @@ static bool write_readiness(void *ctx, struct buf *body) {
     const struct monitor *self = ctx;
     char text[80];
     if (self->stopping) { return answer(body, false, "the node is stopping\n"); }
-    if (self->turned_ns == 0) { return answer(body, false, "the node opens its stores\n"); }
+    if (self->turned_ns == 0) { return answer(body, false, "the node is opening its stores\n"); }
     if (node_verdict_certificate_s(self->node) < 0) {
-        return answer(body, false, "the certificate of the node or of its CA has expired\n");
+        return answer(body, false, "the node's certificate or its CA has expired\n");
     }
     switch (atomic_load(&self->step)) {
     case NODE_READY_IDENTITY:
-        return answer(body, false, "the node waits for `cluster init`, or for a node of `join`\n");
+        return answer(body, false,
+                      "the node is waiting for `cluster init`, or for a node listed in `join`\n");
     case NODE_READY_CATALOG:
-        return answer(body, false, "the node waits for a majority of the catalogue's replicas\n");
+        return answer(body, false, "the node is waiting for a quorum of catalogue replicas\n");
     case NODE_READY_CLOCK:
-        return answer(body, false, "the node waits for its clock to agree: see `node skew`\n");
+        return answer(body, false,
+                      "the node is waiting for its clock to be confirmed: see `node skew`\n");
     case NODE_READY_REPLICAS:
-        (void)snprintf(text, sizeof(text), "the replica of shard %" PRIu64 " catches up\n",
+        (void)snprintf(text, sizeof(text), "the replica of shard %" PRIu64 " is catching up\n",
                        self->awaited_shard);
         return answer(body, false, text);
     case NODE_READY:

@@ -179,7 +179,7 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
     struct rpc_error later = {.status = STATUS_OVERLOADED,
                               .limit = DATA_REPLIES_MAX,
                               .retry_after_ms = DATA_RETRY_AFTER_MS,
-                              .message = SLICE_LITERAL("too many bytes of replies are unread")};
+                              .message = SLICE_LITERAL("too much unread response data")};
     if (error == NULL && data_reply_is_too_much(stream, answer)) {
         MARK("data.batch.unread");
         error = &later;
@@ -304,7 +304,7 @@ static void data_stream_finish(struct data_stream *stream) {
     atomic_store(&stream->stopped, true);
     if (stream->overflow) {
         error.status = STATUS_RESOURCE_EXHAUSTED;
-        error.message = SLICE_LITERAL("the client does not read its replies");
+        error.message = SLICE_LITERAL("the client is not reading its responses");
     } else if (stream->ended[DATA_END_GARBAGE]) {
         error = data__refusal_error(&stream->garbage);
     } else if (stream->ended[DATA_END_CANCELLED]) {
@@ -471,7 +471,7 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     }
     if (r.status != STATUS_OK || asked == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "request", 0,
-                            asked == 0 ? "the item asks for nothing" : "the item does not decode");
+                            asked == 0 ? "the item contains no request" : "cannot decode the item");
     }
     if (data__room_for_keys(scratch, request.size) != STATUS_OK) {
         return data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
@@ -481,7 +481,7 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     const enum status st = data__decode_txn_status(scratch, request, prepared, refusal);
     if (st == STATUS_OK && prepared->settle) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "settle", 0,
-                            "an outcome is settled by the unary TxnStatus");
+                            "use the unary TxnStatus call to settle an outcome");
     }
     return st;
 }
@@ -575,17 +575,16 @@ static enum status data_batch_count(struct slice message, uint32_t *out,
         if (field.number != 1) { continue; }
         if (field.type != PROTO_BYTES) {
             return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "items", 0,
-                                "the message does not decode");
+                                "cannot decode the message");
         }
         if (count++ == DATA_BATCH_ITEMS_MAX) {
             return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "items", DATA_BATCH_ITEMS_MAX,
-                                "a message has at most %d items", DATA_BATCH_ITEMS_MAX);
+                                "a message can contain at most %d items", DATA_BATCH_ITEMS_MAX);
         }
     }
     *out = count;
     if (r.status == STATUS_OK) { return STATUS_OK; }
-    return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "items", 0,
-                        "the message does not decode");
+    return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "items", 0, "cannot decode the message");
 }
 
 // The whole of a message, ready to be posted; NULL with the refusal filled.

@@ -11,7 +11,8 @@
 
 enum status data__too_many(struct data_refusal *refusal, const char *field, uint64_t limit) {
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, limit,
-                        "%s has too many elements, at most %llu", field, (unsigned long long)limit);
+                        "%s has too many elements; at most %llu are allowed", field,
+                        (unsigned long long)limit);
 }
 
 // Appends an encoded command; the span of what the writer appended since `at`.
@@ -72,7 +73,7 @@ static enum status data_read_keys(struct data_scratch *scratch, uint32_t keyspac
                                   struct data_refusal *refusal) {
     if (count == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "keys", COMMAND_READ_KEYS_MAX,
-                            "no key is asked for");
+                            "at least one key is required");
     }
     for (uint32_t i = 0; i < count; i++) {
         char field[DATA_FIELD_SIZE];

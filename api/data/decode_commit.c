@@ -172,7 +172,7 @@ static enum status data_mutation_check(const struct command_mutation *mutation, 
     if (!key_fits) { return data__check_key(mutation->key, field, refusal); }
     if (range) { return data__check_key(mutation->value, field, refusal); }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, SHARD_VALUE_SIZE_MAX,
-                        "the value has %zu bytes, at most %d", mutation->value.size,
+                        "the value has %zu bytes; at most %d are allowed", mutation->value.size,
                         SHARD_VALUE_SIZE_MAX);
 }
 
@@ -198,8 +198,8 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         char name[DATA_FIELD_SIZE];
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
-                            "the mutation is none of put, put_expiring, delete, delete_range, "
-                            "merge, assign, emit and consume");
+                            "a mutation must be one of put, put_expiring, delete, delete_range, "
+                            "merge, assign, emit or consume");
     }
     if ((int)out->kind == DATA_FIELD_PUT_EXPIRING) {
         out->kind = COMMAND_PUT;
@@ -270,7 +270,7 @@ static enum status data_condition_decode(struct slice message, uint32_t position
         (void)snprintf(name, sizeof(name), "conditions[%u]", position);
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
                             found ? "exists and absent must be true when set"
-                                  : "the condition tests nothing");
+                                  : "the condition does not specify a test");
     }
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
         (void)snprintf(name, sizeof(name), "conditions[%u].key", position);
@@ -279,7 +279,7 @@ static enum status data_condition_decode(struct slice message, uint32_t position
     if (out->value.size > SHARD_VALUE_SIZE_MAX) {
         (void)snprintf(name, sizeof(name), "conditions[%u].value_equals", position);
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, SHARD_VALUE_SIZE_MAX,
-                            "the value has %zu bytes, at most %d", out->value.size,
+                            "the value has %zu bytes; at most %d are allowed", out->value.size,
                             SHARD_VALUE_SIZE_MAX);
     }
     return STATUS_OK;
@@ -399,7 +399,7 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     if ((out->read_count > 0) != (out->snapshot.v != 0)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "snapshot", 0,
-                            "reads and the snapshot at which they were made come together");
+                            "reads and their snapshot timestamp must be set together");
     }
     return STATUS_OK;
 }
@@ -450,7 +450,7 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     const size_t size = scratch->encoded.size - at;
     if (size > scratch->commit_size_max) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", scratch->commit_size_max,
-                            "the commit is larger than this node takes");
+                            "the commit exceeds this node's size limit");
     }
     const uint8_t *base = scratch->encoded.data;
     struct slice low;
@@ -477,7 +477,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     if (st != STATUS_OK) { return st; }
     if (fields.read_count + fields.condition_count + fields.mutation_count == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", COMMAND_OPS_MAX,
-                            "the commit has neither reads, nor conditions, nor mutations");
+                            "the commit has no reads, conditions or mutations");
     }
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
     if (st != STATUS_OK) { return st; }

@@ -65,7 +65,7 @@ static enum status put_emit(struct effect *self, struct codec_writer *w,
     if (emit->payload.size > COMMAND_EFFECT_PAYLOAD_SIZE_MAX) {
         return data__refuse(refusal, invalid, field_of(self, "payload"),
                             COMMAND_EFFECT_PAYLOAD_SIZE_MAX,
-                            "the payload has %zu bytes, at most %d", emit->payload.size,
+                            "the payload has %zu bytes; at most %d are allowed", emit->payload.size,
                             COMMAND_EFFECT_PAYLOAD_SIZE_MAX);
     }
     if (self->crowded) {
@@ -73,17 +73,17 @@ static enum status put_emit(struct effect *self, struct codec_writer *w,
     }
     if (command_emit_headers_size(emit) > COMMAND_HEADERS_SIZE_MAX) {
         return data__refuse(refusal, invalid, field_of(self, "headers"), COMMAND_HEADERS_SIZE_MAX,
-                            "the headers have %zu bytes, at most %d",
+                            "the headers have %zu bytes; at most %d are allowed",
                             command_emit_headers_size(emit), COMMAND_HEADERS_SIZE_MAX);
     }
     for (uint32_t i = 0; i < emit->header_count; i++) {
         if (is_text(emit->headers[i].name) && is_text(emit->headers[i].value)) { continue; }
         return data__refuse(refusal, invalid, field_of(self, "headers"), 0,
-                            "headers are UTF-8 without NUL characters");
+                            "headers must be UTF-8 without NUL characters");
     }
     if (emit->not_before.v != 0 && hlc_wall_us(emit->not_before) < EARLIEST_US) {
         return data__refuse(refusal, invalid, field_of(self, "not_before"), 0,
-                            "it is a timestamp: microseconds since 1970, times 4096");
+                            "must be a timestamp (microseconds since 1970, times 4096)");
     }
     command_emit_encode(w, emit);
     return STATUS_OK;
@@ -93,8 +93,9 @@ static enum status put_consume(struct effect *self, struct codec_writer *w,
                                struct data_refusal *refusal) {
     struct command_consume consume = {.topic = self->emit.topic};
     if (!command_position_parse(self->emit.payload, &consume.position)) {
-        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field_of(self, "position"), 0,
-                            "a position is 20 hex digits, as `lightcone outbox show` tells it");
+        return data__refuse(
+            refusal, STATUS_INVALID_ARGUMENT, field_of(self, "position"), 0,
+            "a position must be 20 hex digits, as printed by `lightcone outbox show`");
     }
     command_consume_encode(w, &consume);
     return STATUS_OK;
@@ -109,12 +110,15 @@ static enum status decode(struct effect *self, struct data_scratch *scratch, uin
     }
     self->emit.topic = directory_find_topic(scratch->directory, keyspace, self->topic);
     if (self->emit.topic == 0 && directory_is_stale(scratch->directory)) {
-        return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
-                            "the topic is unknown here, and the catalogue may be outdated");
+        return data__refuse(
+            refusal, STATUS_UNAVAILABLE, NULL, 0,
+            "this node does not know the topic, but its catalog may be out of date");
     }
     if (self->emit.topic == 0) {
-        return data__refuse(refusal, STATUS_NOT_FOUND, field_of(self, "topic"), 0,
-                            "there is no such topic; `lightcone outbox topics create` makes one");
+        struct err err;
+        (void)err_not_found(&err, "topic", self->topic);
+        return data__refuse(refusal, err.status, field_of(self, "topic"), 0,
+                            "%s; create it with `lightcone outbox topics create`", err.message);
     }
     struct codec_writer w;
     const size_t at = scratch->merges.size;

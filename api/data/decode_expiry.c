@@ -14,24 +14,24 @@ enum { DATA_FIELD_TTL_MS = 3, DATA_FIELD_EXPIRES_AT = 4 };
 static enum status data_end_check(struct command_expiry end, struct data_refusal *refusal) {
     const enum status bad = STATUS_INVALID_ARGUMENT;
     if (end.kind == COMMAND_EXPIRES_NEVER) {
-        return data__refuse(refusal, bad, NULL, 0, "the put needs ttl_ms or expires_at");
+        return data__refuse(refusal, bad, NULL, 0, "the put requires ttl_ms or expires_at");
     }
     if (end.kind == COMMAND_EXPIRES_AFTER) {
         if (end.ttl_ms != 0 && end.ttl_ms <= COMMAND_TTL_MS_MAX) { return STATUS_OK; }
         return data__refuse(refusal, bad, NULL, COMMAND_TTL_MS_MAX,
-                            "the ttl is %" PRIu64 " ms, not 1 ms to 10 years; for a key that never "
-                            "ends, send expires_at = 0",
+                            "the ttl must be between 1 ms and 10 years, got %" PRIu64
+                            " ms; for a key that never expires, send expires_at = 0",
                             end.ttl_ms);
     }
     if (hlc_equal(end.at, HLC_MAX)) {
         return data__refuse(refusal, bad, NULL, HLC_MAX.v - 1,
-                            "the end is no timestamp; for a key that never ends, send "
-                            "expires_at = 0");
+                            "the expiry time is not a valid timestamp; for a key that never "
+                            "expires, send expires_at = 0");
     }
     if (end.at.v == 0 || hlc_wall_us(end.at) >= DATA_END_US_MIN) { return STATUS_OK; }
     return data__refuse(refusal, bad, NULL, hlc_from_wall(DATA_END_US_MIN).v,
-                        "the end %" PRIu64 " lies before 2001: a timestamp is microseconds since "
-                        "1970, times 4096",
+                        "expiry time %" PRIu64
+                        " is before 2001; a timestamp is microseconds since 1970, times 4096",
                         end.at.v);
 }
 

@@ -33,7 +33,7 @@ struct rpc_error data__refusal_error(const struct data_refusal *self) {
 
 enum status data__garbage(struct data_refusal *refusal) {
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, NULL, 0,
-                        "the request does not decode as protobuf of its type");
+                        "the request is not a valid protobuf message of the expected type");
 }
 
 static enum status data_get_consistency(struct proto_reader *r, const struct proto_field *field,
@@ -41,7 +41,7 @@ static enum status data_get_consistency(struct proto_reader *r, const struct pro
     uint64_t value = proto_get_uint(r, field);
     if (value >= COMMAND_CONSISTENCY_COUNT) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "consistency",
-                            COMMAND_CONSISTENCY_COUNT - 1, "unknown consistency");
+                            COMMAND_CONSISTENCY_COUNT - 1, "unknown consistency level");
     }
     common->snapshot.consistency = (enum command_consistency)value;
     return STATUS_OK;
@@ -96,11 +96,11 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
                            uint32_t *out_id, struct data_refusal *refusal) {
     if ((name.size == 0) == (id == 0)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "keyspace", 0,
-                            "exactly one of keyspace and keyspace_id must be given");
+                            "exactly one of keyspace and keyspace_id must be set");
     }
     if (scratch->directory == NULL) {
         return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
-                            "the node does not know the keyspaces yet");
+                            "this node has not loaded the catalog yet");
     }
     const char *field = name.size > 0 ? "keyspace" : "keyspace_id";
     const uint32_t found = name.size > 0 ? directory_find(scratch->directory, name) : id;
@@ -110,10 +110,12 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
     }
     if (found == 0 || (name.size == 0 && !directory_has(scratch->directory, id))) {
         if (directory_is_stale(scratch->directory)) {
-            return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
-                                "the keyspace is unknown here, and the catalogue may be outdated");
+            return data__refuse(
+                refusal, STATUS_UNAVAILABLE, NULL, 0,
+                "this node does not know the keyspace, but its catalog may be out of date");
         }
-        return data__refuse(refusal, STATUS_NOT_FOUND, field, 0, "there is no such keyspace");
+        (void)err_not_found(&err, "keyspace", name);
+        return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
     *out_id = found;
     return STATUS_OK;
@@ -142,11 +144,12 @@ struct slice data__full_key(struct data_scratch *scratch, uint32_t keyspace, str
 enum status data__check_key(struct slice key, const char *field, struct data_refusal *refusal) {
     if (key.size == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, SHARD_USER_KEY_SIZE_MAX,
-                            "the key is empty, it has 1 to %d bytes", SHARD_USER_KEY_SIZE_MAX);
+                            "the key is empty; it must be 1 to %d bytes", SHARD_USER_KEY_SIZE_MAX);
     }
     if (key.size > SHARD_USER_KEY_SIZE_MAX) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, SHARD_USER_KEY_SIZE_MAX,
-                            "the key has %zu bytes, at most %d", key.size, SHARD_USER_KEY_SIZE_MAX);
+                            "the key has %zu bytes; at most %d are allowed", key.size,
+                            SHARD_USER_KEY_SIZE_MAX);
     }
     return STATUS_OK;
 }
@@ -154,13 +157,13 @@ enum status data__check_key(struct slice key, const char *field, struct data_ref
 enum status data__check_txn(struct slice id, struct txn_id *out, struct data_refusal *refusal) {
     if (id.size != sizeof(out->v)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "txn_id", sizeof(out->v),
-                            "the transaction id has %zu bytes, it has %zu", id.size,
+                            "the transaction id has %zu bytes; expected %zu", id.size,
                             sizeof(out->v));
     }
     memcpy(out->v, id.data, sizeof(out->v));
     if (txn_id_is_zero(*out)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "txn_id", 0,
-                            "the transaction id is all zero");
+                            "the transaction id must not be all zeros");
     }
     return STATUS_OK;
 }

@@ -62,7 +62,8 @@ static enum status data_scan_fields(struct slice request, struct data_scan_field
     }
     if (out->page_rows > COMMAND_SCAN_ROWS_MAX) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "page_rows", COMMAND_SCAN_ROWS_MAX,
-                            "page_rows is %u, at most %d", out->page_rows, COMMAND_SCAN_ROWS_MAX);
+                            "page_rows is %u; it must be at most %d", out->page_rows,
+                            COMMAND_SCAN_ROWS_MAX);
     }
     return STATUS_OK;
 }
@@ -77,8 +78,9 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
                         refusal);
     if (st != STATUS_OK) { return st; }
     if (fields.common.snapshot.consistency == COMMAND_STRICT) {
-        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "consistency", 0,
-                            "a scan cannot be strict: its pages are read one after the other");
+        return data__refuse(
+            refusal, STATUS_INVALID_ARGUMENT, "consistency", 0,
+            "scans do not support strict consistency, because pages are read one at a time");
     }
     st = data__check_snapshot(&fields.common.snapshot, refusal);
     if (st != STATUS_OK) { return st; }

@@ -32,7 +32,7 @@ static enum status data_transact_begin(struct data_scratch *scratch, struct slic
     if (txn.size > 0) { return data__check_txn(txn, &out->txn, refusal); }
     if (out->begin.v != 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "begin.txn_id", sizeof(out->txn.v),
-                            "a transaction that is tried again keeps its id");
+                            "a retried transaction must keep its id");
     }
     const uint64_t random[2] = {loop_entropy(), loop_entropy()};
     out->txn = txn_id_make(loop_wall_us() / 1000, random);
@@ -82,7 +82,7 @@ static enum status data_transact_get(struct data_scratch *scratch, uint32_t keys
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     if (out->key_count == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "get.keys", COMMAND_READ_KEYS_MAX,
-                            "no key is asked for");
+                            "at least one key is required");
     }
     return data_transact_keys(scratch, keyspace, out, refusal);
 }
@@ -109,7 +109,8 @@ static enum status data_transact_bounds(struct data_scratch *scratch, uint32_t k
     }
     if (out->limit > COMMAND_SCAN_ROWS_MAX) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "scan.limit", COMMAND_SCAN_ROWS_MAX,
-                            "the limit is %u, at most %d", out->limit, COMMAND_SCAN_ROWS_MAX);
+                            "the limit is %u; it must be at most %d", out->limit,
+                            COMMAND_SCAN_ROWS_MAX);
     }
     if (out->limit == 0) { out->limit = DATA_PAGE_ROWS; }
     // What was scanned is validated later, shard by shard, and a shard's part is named by a key:
@@ -170,7 +171,7 @@ static enum status data_transact_open(struct slice message, enum data_transact_k
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     if (*out_kind != DATA_TRANSACT_NONE) { return STATUS_OK; }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "request", 0,
-                        "the message asks for nothing");
+                        "the message contains no request");
 }
 
 enum status data__decode_transact(struct data_scratch *scratch, uint32_t keyspace,
@@ -185,8 +186,8 @@ enum status data__decode_transact(struct data_scratch *scratch, uint32_t keyspac
     if (st != STATUS_OK) { return st; }
     if ((out->kind == DATA_TRANSACT_BEGIN) != (keyspace == 0)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "begin", 0,
-                            keyspace == 0 ? "a transaction begins with begin"
-                                          : "the transaction has begun already");
+                            keyspace == 0 ? "the first message of a transaction must be begin"
+                                          : "the transaction has already begun");
     }
     switch (out->kind) {
     case DATA_TRANSACT_BEGIN:

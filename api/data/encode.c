@@ -164,10 +164,9 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
 
 struct rpc_error data__encode_error(const struct data_answer *answer, enum status st) {
     if (answer->kind != COMMAND_COMMIT) { return (struct rpc_error){.status = st}; }
-    return (struct rpc_error){
-        .status = STATUS_UNKNOWN_OUTCOME,
-        .message = SLICE_LITERAL("the shard answered, but its answer cannot be told"),
-        .txn_id = slice_make(answer->txn.v, sizeof(answer->txn.v))};
+    return (struct rpc_error){.status = STATUS_UNKNOWN_OUTCOME,
+                              .message = SLICE_LITERAL("cannot encode the shard's response"),
+                              .txn_id = slice_make(answer->txn.v, sizeof(answer->txn.v))};
 }
 
 // --- Pages of a scan ---

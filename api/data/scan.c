@@ -105,7 +105,7 @@ static void data_scan_keep_rest(struct data_scan *state) {
     }
     buf_init(&state->kept, size);
     if (buf_append(&state->kept, codec_get_raw(&state->rows, size)) != STATUS_OK) {
-        FATAL("no memory for a page of %zu bytes", size);
+        FATAL("out of memory for a page of %zu bytes", size);
     }
     codec_reader_init(&state->rows, buf_slice(&state->kept));
 }

@@ -57,7 +57,7 @@ static void data_transact_finish(struct data_transact *state) {
     if (state->overflow) {
         // With a home it was the answer to the commit.
         error.status = state->home.size > 0 ? STATUS_UNKNOWN_OUTCOME : STATUS_RESOURCE_EXHAUSTED;
-        error.message = SLICE_LITERAL("the answer is larger than a stream takes");
+        error.message = SLICE_LITERAL("the response exceeds the stream's size limit");
     } else if (state->ended[DATA_TRANSACT_CANCELLED]) {
         error.status = STATUS_CANCELLED;
     } else if (state->ended[DATA_TRANSACT_DRAIN]) {
@@ -180,7 +180,7 @@ bool data__transact_charge(struct data_transact *state) {
 enum status data__transact_overloaded(struct data_refusal *out, const struct data *data) {
     MARK("data.transact.overloaded");
     return data__refuse(out, STATUS_OVERLOADED, NULL, data->config.transact_bytes_max,
-                        "the transactions of this node keep too many bytes");
+                        "open transactions on this node are using too much memory");
 }
 
 // --- Begin ---
@@ -250,7 +250,7 @@ static void data_transact_commit_reads(struct data_transact *state) {
     struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_outcome_encode(&w, &outcome);
     if (w.status != STATUS_OK) {
-        data__transact_fail_status(state, w.status, "no memory");
+        data__transact_fail_status(state, w.status, "out of memory");
         return;
     }
     const struct router_result result = {.status = STATUS_OK,
@@ -263,7 +263,9 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     struct data_refusal *refusal = &state->refusal;
     struct command_commit commit;
     enum status st = interactive_commit(&state->buffer, &commit);
-    if (st != STATUS_OK) { return data__refuse(refusal, st, NULL, 0, "no memory to commit"); }
+    if (st != STATUS_OK) {
+        return data__refuse(refusal, st, NULL, 0, "out of memory for the commit");
+    }
     commit.txn = state->txn;
     commit.snapshot = commit.read_count > 0 ? state->snapshot : HLC_ZERO;
     commit.condition_count = scratch->operation_count;
@@ -280,11 +282,11 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     const size_t at = scratch->encoded.size;
     command_commit_encode(&w, &commit);
     if (w.status != STATUS_OK) {
-        return data__refuse(refusal, w.status, NULL, 0, "no memory to commit");
+        return data__refuse(refusal, w.status, NULL, 0, "out of memory for the commit");
     }
     if (scratch->encoded.size - at <= scratch->commit_size_max) { return STATUS_OK; }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "commit", scratch->commit_size_max,
-                        "the transaction is larger than this node takes");
+                        "the transaction exceeds this node's size limit");
 }
 
 static void data_transact_commit(struct data_transact *state) {
@@ -332,7 +334,8 @@ static void data_transact_done(struct router_call *call, const struct router_res
     }
     data_transact_take_snapshot(state, result);
     if (state->snapshot.v == 0) {
-        data__transact_fail_status(state, STATUS_CORRUPT, "the shard names no snapshot");
+        data__transact_fail_status(state, STATUS_CORRUPT,
+                                   "the shard did not return a snapshot timestamp");
     } else if (call->kind == COMMAND_READ) {
         data__transact_put_rows(state, result->payload, &result->certificate);
     } else {
@@ -431,19 +434,14 @@ static void data_transact_end_post(struct rpc_call *call, enum data_transact_end
 
 // Each mutation by itself: what they are to one another is for the buffer to say.
 static enum status data_transact_write_one(struct data_transact *state, uint32_t position) {
-    static const struct txn_id any = {{1}};
     const struct command_mutation *mutation = &state->scratch->mutations[position];
-    const struct command_commit alone = {.txn = any, .mutation_count = 1, .mutations = mutation};
     struct interactive_refusal why = {0};
     char field[DATA_FIELD_SIZE];
-    enum status st = command_commit_check(&alone, &why.err);
+    enum status st = command_mutation_check(mutation, &why.err);
     if (st == STATUS_OK) { st = interactive_write(&state->buffer, mutation, &why); }
     if (st == STATUS_OK) { return STATUS_OK; }
     (void)snprintf(field, sizeof(field), "write.mutations[%u]", position);
-    // The check counts from the mutation that it was shown.
-    const char *text = strstr(why.err.message, "mutation 0: ");
-    text = text == why.err.message ? text + strlen("mutation 0: ") : why.err.message;
-    return data__refuse(&state->refusal, st, field, why.limit, "%s", text);
+    return data__refuse(&state->refusal, st, field, why.limit, "%s", why.err.message);
 }
 
 static void data_transact_write(struct data_transact *state) {

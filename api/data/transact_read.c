@@ -22,7 +22,7 @@ static void data_transact_send_rows(struct data_transact *state,
     proto_close(w, state->rows_mark);
     if (w->status != STATUS_OK) {
         data__transact_fail_status(state, STATUS_RESOURCE_EXHAUSTED,
-                                   "the values read exceed 16 MiB together; read fewer keys");
+                                   "the values read exceed 16 MiB in total; read fewer keys");
     } else if (!data__transact_charge(state)) {
         (void)data__transact_overloaded(&state->refusal, state->data);
         data__transact_refuse(state);
@@ -66,9 +66,9 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
 static void data_transact_fail_rows(struct data_transact *state, enum status st) {
     data__transact_fail_status(state, st,
                                st == STATUS_FAILED_PRECONDITION
-                                   ? "merge: the key holds a value of another type, or one that is "
-                                     "full"
-                                   : "the rows do not decode");
+                                   ? "merge: the key holds a value of another type, or the value "
+                                     "has reached its size limit"
+                                   : "cannot decode the rows");
 }
 
 void data__transact_put_rows(struct data_transact *state, struct slice payload,
@@ -119,7 +119,7 @@ void data__transact_get(struct data_transact *state) {
     struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_read_encode(&w, &read);
     if (w.status != STATUS_OK) {
-        data__transact_fail_status(state, w.status, "no memory to read");
+        data__transact_fail_status(state, w.status, "out of memory for the read");
         return;
     }
     data__transact_start(state, COMMAND_READ, low, high);
@@ -148,7 +148,7 @@ void data__transact_get_for_update(struct data_transact *state) {
     if (st == STATUS_OK) { return; }
     state->holding = false;
     (void)data__refuse(&state->refusal, STATUS_INVALID_ARGUMENT, "get.for_update",
-                       GATEWAY_CLAIM_KEYS_MAX, "a transaction locks at most %d keys",
+                       GATEWAY_CLAIM_KEYS_MAX, "a transaction can lock at most %d keys",
                        GATEWAY_CLAIM_KEYS_MAX);
     data__transact_refuse(state);
 }
@@ -169,7 +169,7 @@ static void data_transact_scan_page(struct data_transact *state) {
     struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_scan_encode(&w, &scan);
     if (w.status != STATUS_OK) {
-        data__transact_fail_status(state, w.status, "no memory to scan");
+        data__transact_fail_status(state, w.status, "out of memory for the scan");
         return;
     }
     data__transact_start(state, COMMAND_SCAN, scan.start, SLICE_EMPTY);

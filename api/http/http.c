@@ -165,14 +165,14 @@ static enum status open_socket(struct http_server *self, int *out_fd, struct err
     struct addrinfo *found = NULL;
     const int error = getaddrinfo(address.host, NULL, &hints, &found);
     if (error != 0) {
-        return err_set(err, STATUS_IO, "listen on %s: %s", text, gai_strerror(error));
+        return err_set(err, STATUS_IO, "cannot listen on %s: %s", text, gai_strerror(error));
     }
     transport_address_set_port(found->ai_addr, address.port);
     *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
     if (*out_fd >= 0) { transport_address_format(found->ai_addr, self->address); }
-    const enum status st = *out_fd >= 0
-                               ? STATUS_OK
-                               : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));
+    const enum status st =
+        *out_fd >= 0 ? STATUS_OK
+                     : err_set(err, STATUS_IO, "cannot listen on %s: %s", text, strerror(errno));
     freeaddrinfo(found);
     return st;
 }
@@ -195,7 +195,7 @@ enum status http_start(const struct http_config *config, struct http_server **ou
     self->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (self->daemon == NULL || self->stop_fd < 0 ||
         pthread_create(&self->thread, NULL, serve, self) != 0) {
-        FATAL("no memory, descriptor or thread is left to serve HTTP on %s", self->address);
+        FATAL("cannot serve HTTP on %s: out of memory, file descriptors or threads", self->address);
     }
     *out = self;
     return STATUS_OK;

@@ -203,7 +203,7 @@ static enum status identity_store(const struct identity *self, struct err *err) 
     if (fsync(self->dir_fd) != 0) {
         // Whether the rename lasts is unknown, so what this process believes may not be what the
         // next one finds: an identity may be used only when it is certain.
-        FATAL("%s: the directory cannot be synced: %s", self->path, strerrordesc_np(errno));
+        FATAL("%s: cannot sync the directory: %s", self->path, strerrordesc_np(errno));
     }
     return STATUS_OK;
 }
@@ -230,8 +230,8 @@ static enum status too_old(const struct identity *self, uint32_t spoken, struct 
                        self->path);
     }
     return err_set(err, STATUS_NOT_SUPPORTED,
-                   "%.*s: its cluster was upgraded to version %u, this program speaks up to %u: "
-                   "start a newer version",
+                   "%.*s: the cluster was upgraded to version %u, but this binary only supports up "
+                   "to %u: run a newer version",
                    DIR_SHOWN_SIZE_MAX, self->path, self->needed_version, spoken);
 }
 
@@ -248,7 +248,7 @@ static enum status identity_load(struct identity *self, struct err *err) {
     if (fstat(fd, &info) != 0) {
         st = system_error(self, IDENTITY_FILE " cannot be examined", err);
     } else if (!S_ISREG(info.st_mode)) {
-        st = err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is no regular file",
+        st = err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is not a regular file",
                      DIR_SHOWN_SIZE_MAX, self->path);
     } else {
         st = read_file(self, fd, &bytes, err);
@@ -258,10 +258,11 @@ static enum status identity_load(struct identity *self, struct err *err) {
         if (st == STATUS_NOT_SUPPORTED) {
             st = too_old(self, CLUSTER_VERSION_MAX, err);
         } else if (st != STATUS_OK) {
-            (void)err_set(err, st,
-                          "%.*s: " IDENTITY_FILE " is damaged; restore it, or remove the whole "
-                          "directory and let a new node join",
-                          DIR_SHOWN_SIZE_MAX, self->path);
+            (void)err_set(
+                err, st,
+                "%.*s: " IDENTITY_FILE
+                " is corrupt; restore it, or remove the whole directory and join as a new node",
+                DIR_SHOWN_SIZE_MAX, self->path);
         }
     }
     buf_deinit(&bytes);
@@ -305,8 +306,8 @@ static enum status check_foreign(const struct identity *self, struct err *err) {
         if (*c < 0x20 || *c > 0x7e) { *c = '?'; }
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "%.*s: not empty (\"%s\") and without " IDENTITY_FILE
-                   ": not the data directory of a node",
+                   "%.*s: not empty (found \"%s\") but has no " IDENTITY_FILE
+                   ": not a Lightcone data directory",
                    DIR_SHOWN_SIZE_MAX, self->path, foreign);
 }
 
@@ -368,7 +369,9 @@ static enum status draw_incarnation(struct identity *self, struct err *err) {
     while (self->incarnation == 0) {
         uint64_t bits = 0;
         ssize_t size = getrandom(&bits, sizeof(bits), 0);
-        if (size < 0 && errno != EINTR) { return system_error(self, "no random bits", err); }
+        if (size < 0 && errno != EINTR) {
+            return system_error(self, "cannot get random bytes", err);
+        }
         if (size == (ssize_t)sizeof(bits)) { self->incarnation = bits; }
     }
     return STATUS_OK;
@@ -389,12 +392,12 @@ static enum status start(struct identity *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     if (faccessat(self->dir_fd, IDENTITY_OLD_COPY, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "%.*s: is an old copy of the node's data, which others have seen further; "
-                       "remove it, and a new node joins",
+                       "%.*s: is an old copy of the node's data (peers have seen newer state); "
+                       "remove it to join as a new node",
                        DIR_SHOWN_SIZE_MAX, self->path);
     }
     if (self->boot == UINT32_MAX) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "%.*s: was opened %u times, which is all",
+        return err_set(err, STATUS_FAILED_PRECONDITION, "%.*s: has reached the limit of %u starts",
                        DIR_SHOWN_SIZE_MAX, self->path, UINT32_MAX);
     }
     if (self->boot == 0 || !MUTANT(OLD_BOOT)) { self->boot++; }
@@ -466,7 +469,7 @@ enum status identity_found(struct identity *self, const struct join_cluster *clu
     ASSERT(cluster->founded_version >= CLUSTER_VERSION_1);
     ASSERT(cluster->version >= cluster->founded_version);
     if (self->founded) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "%.*s: node %u of a cluster lives here",
+        return err_set(err, STATUS_ALREADY_EXISTS, "%.*s: already belongs to node %u of a cluster",
                        DIR_SHOWN_SIZE_MAX, self->path, self->cluster.self.v);
     }
     self->cluster = *cluster;

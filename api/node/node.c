@@ -39,7 +39,7 @@ static uint64_t env_monotonic(void *ctx) {
     struct node *self = ctx;
     const uint64_t now = loop_monotonic_ns();
     if (loop_sleeps_look(&self->sleeps, now, loop_suspended_ns) && self->core != NULL) {
-        LOG_WARN("node.suspended", LOG_STR("what", "the machine slept; leases begin anew"));
+        LOG_WARN("node.suspended", LOG_STR("what", "the machine was suspended; leases are reset"));
         support_woke(node_core_support(self->core), now);
     }
     return now;
@@ -128,7 +128,7 @@ static void watch_files(struct node *self, uint64_t files, uint64_t files_max) {
     const bool many = files > files_max / 2;
     if (many && !self->many_files) {
         LOG_WARN("node.files.many", LOG_U64("files", files), LOG_U64("may_be_open", files_max),
-                 LOG_STR("what_to_do", "raise the limit of open files (LimitNOFILE, ulimit -n)"));
+                 LOG_STR("what_to_do", "raise the open file limit (LimitNOFILE, ulimit -n)"));
     }
     self->many_files = many;
 }

@@ -25,10 +25,10 @@ static enum place place_of(const char *text) {
 const char *node_address_doubt(const char *announced, const char *const *join,
                                uint32_t join_count) {
     const enum place place = place_of(announced);
-    if (place == PLACE_EVERYWHERE) { return "it stands for every address of a machine"; }
+    if (place == PLACE_EVERYWHERE) { return "it is a wildcard address"; }
     for (uint32_t i = 0; i < join_count && place == PLACE_HERE; i++) {
         if (place_of(join[i]) == PLACE_ANYWHERE) {
-            return "it can be dialled from this machine only, and `join` names others";
+            return "it is reachable only from this machine, but `join` lists other machines";
         }
     }
     return NULL;

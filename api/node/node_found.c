@@ -65,15 +65,15 @@ uint32_t node_expected_count(const struct node *self) {
 
 static enum status check(const struct node *self, uint32_t replicas, struct err *err) {
     if (self->cluster.self.v != 0) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "this node belongs to a cluster already");
+        return err_set(err, STATUS_ALREADY_EXISTS, "this node already belongs to a cluster");
     }
     const char *taken = find_seed(self, NODE_SEED_TAKEN);
     const char *silent = find_seed(self, NODE_SEED_SILENT);
     const char *aloof = find_seed(self, NODE_SEED_ALOOF);
     if (taken != NULL) {
         return err_set(err, STATUS_ALREADY_EXISTS,
-                       "the node at %s, which `join` names, belongs to a cluster already; this "
-                       "node joins it once that cluster has a majority",
+                       "the node at %s (listed in `join`) belongs to a cluster already; this node "
+                       "will join that cluster once it has a quorum",
                        taken);
     }
     if (replicas != 0 && (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX)) {
@@ -82,16 +82,16 @@ static enum status check(const struct node *self, uint32_t replicas, struct err 
     }
     if (replicas == 0 && (silent != NULL || aloof != NULL)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "the node at %s, which `join` names, %s; to found without it, give the "
-                       "number of catalogue replicas: --replicas N",
+                       "the node at %s (listed in `join`) %s; to initialize the cluster without "
+                       "it, set the number of catalog replicas with --replicas N",
                        silent != NULL ? silent : aloof,
-                       silent != NULL ? "is silent" : "lacks this node in its own `join`");
+                       silent != NULL ? "is silent" : "does not list this node in its own `join`");
     }
     if (count_heard(self) < replicas) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
-            "replicas: %u wanted, but only %u of the nodes (this one included) were heard of%s%s",
-            replicas, count_heard(self), silent != NULL ? "; silent: " : "",
+            "replicas: %u requested, but only %u of the nodes (including this one) responded%s%s",
+            replicas, count_heard(self), silent != NULL ? "; unreachable: " : "",
             silent != NULL ? silent : "");
     }
     return STATUS_OK;

@@ -64,7 +64,7 @@ enum status node_mark_open(struct node_mark *self, const char *data_dir, struct 
     if (fstat(self->fd, &info) != 0) {
         st = failed("cannot be examined", path, err);
     } else if (!S_ISREG(info.st_mode)) {
-        st = err_set(err, STATUS_CORRUPT, "%.150s: is no regular file", path);
+        st = err_set(err, STATUS_CORRUPT, "%.150s: is not a regular file", path);
     }
     for (int slot = 0; slot < SLOT_COUNT && st == STATUS_OK; slot++) {
         uint8_t bytes[SLOT_SIZE];

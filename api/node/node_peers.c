@@ -147,15 +147,15 @@ static void keep(struct node *self) {
 
 _Noreturn static void stop_as_old_copy(struct node *self) {
     identity_condemn(self->identity);
-    FATAL("%s is an old copy of node %u's data: the others have seen it further; remove it, and a "
-          "new node joins",
+    FATAL("%s is an old copy of node %u's data (peers have seen newer state); remove it to join as "
+          "a new node",
           self->data_dir, self->self.id.v);
 }
 
 // The directory stays as it is: it may hold writes that the cluster has lost.
 _Noreturn static void stop_as_gone(const struct node *self) {
-    FATAL("node %u was decommissioned or given up as gone, and cannot come back; remove %s, and a "
-          "new node joins",
+    FATAL("node %u was decommissioned or declared lost and cannot come back; remove %s to join as "
+          "a new node",
           self->self.id.v, self->data_dir);
 }
 
@@ -178,9 +178,10 @@ void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal ref
 
 static void judge(struct node *self, struct node_id node) {
     if (!node_origins_is_old_copy(&self->peers.origins, node)) { return; }
-    LOG_ERROR("node.old_copy", LOG_U64("node", node.v),
-              LOG_STR("why", "its data directory holds less than it had told before"),
-              LOG_STR("what_to_do", "remove that directory and start the node as a new one"));
+    LOG_ERROR(
+        "node.old_copy", LOG_U64("node", node.v),
+        LOG_STR("why", "its data directory is older than the state it reported earlier"),
+        LOG_STR("what_to_do", "remove that directory and restart the node to join as a new node"));
     transport_condemn_peer(self->transport, node);
     node_origins_forget_boot(&self->peers.origins, node);
 }

@@ -23,7 +23,8 @@ enum replica_room node_room_judge(enum replica_room now, uint64_t free_size, uin
 void node_room_text(struct node_id node, uint64_t free_size, uint64_t reserve, char *out,
                     size_t size) {
     (void)snprintf(out, size,
-                   "disk of node %" PRIu32 ": %" PRIu64 " MiB are free, and %" PRIu64
-                   " MiB (disk.reserve_mb) are kept for deletes and what must go on",
+                   "not enough space on the disk of node %" PRIu32 ": %" PRIu64
+                   " MiB are free, and %" PRIu64
+                   " MiB (disk.reserve_mb) are reserved for deletes and internal writes",
                    node.v, free_size / MEBIBYTE, reserve / MEBIBYTE);
 }

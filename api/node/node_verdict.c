@@ -137,7 +137,7 @@ static void check_node(struct node_verdict *self, struct node_core *core, struct
         health.free_percent < catalog_setting(catalog, CATALOG_KEY_DISKS_FULL_PERCENT);
     if ((low || evicts) && !operations_is_full(&health)) {
         report(self, NODE_CHECK_CAPACITY, evicts ? NODE_WARNING : NODE_NOTICE,
-               "node %" PRIu32 " has %" PRIu32 " %% free disk space", id.v, health.free_percent);
+               "node %" PRIu32 " has %" PRIu32 "%% free disk space", id.v, health.free_percent);
     }
 }
 
@@ -166,7 +166,7 @@ static void check_peers(struct node_verdict *self, struct node *node) {
             if (self->asked_ns != 0 &&
                 !node_health_heard_since(node->core, peer->id, self->asked_ns)) {
                 report(self, NODE_CHECK_NODES, NODE_WARNING,
-                       "node %" PRIu32 " was not heard during the check", peer->id.v);
+                       "node %" PRIu32 " sent no heartbeat during the check", peer->id.v);
             }
             check_node(self, node->core, peer->id);
             continue;
@@ -205,7 +205,7 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     check_policy(self, catalog, &survey->placement.regions, "--regions");
     if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
         report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
-               "the catalogue would not survive the loss of a %s",
+               "the catalog would not survive the loss of a %s",
                catalog_survive_name(survey->placement.catalog));
     }
 }
@@ -215,8 +215,8 @@ static void check_quorum(struct node_verdict *self, struct node_core *core) {
     const struct shard_descriptor *group = catalog_shard(node_core_catalog(core), SHARD_CATALOG);
     if (self->local || group == NULL || !node_health_is_lost(core, group)) { return; }
     report(self, NODE_CHECK_NODES, NODE_NOTICE,
-           "the catalogue has no quorum; if the other nodes are permanently lost, "
-           "see `lightcone help cluster unsafe-recover`");
+           "the catalog has no quorum; if the other nodes are permanently lost, see `lightcone "
+           "help cluster unsafe-recover`");
 }
 
 // --- What only this node knows
@@ -225,16 +225,16 @@ static void check_replicas(struct node_verdict *self, struct node *node,
                            const struct node_survey *survey) {
     const uint32_t id = node->self.id.v;
     report_shards(self, NODE_CHECK_CLOCK, NODE_CRITICAL, &survey->in_doubt,
-                  "refusing writes while the leader's clock is in doubt");
+                  "rejecting writes while the leader's clock is unconfirmed");
     report_shards(self, NODE_CHECK_REPLICATION, NODE_WARNING, &survey->incomplete,
-                  "with a replica that awaits a snapshot");
+                  "with a replica awaiting a snapshot");
     if (survey->worst.replication_lag > LAG_MAX || survey->worst.apply_lag > LAG_MAX) {
         report(self, NODE_CHECK_REPLICATION, NODE_WARNING,
-               "node %" PRIu32 " sees a replica over %d entries behind", id, LAG_MAX);
+               "node %" PRIu32 " reports a replica more than %d entries behind", id, LAG_MAX);
     }
     if (participant_stats(node_core_participant(node->core)).locks.oldest_age_us > LOCK_US_MAX) {
         report(self, NODE_CHECK_LOCKS, NODE_WARNING,
-               "keys at node %" PRIu32 " have been locked for over %d s", id,
+               "keys on node %" PRIu32 " have been locked for over %d s", id,
                LOCK_US_MAX / SECOND_US);
     }
     const uint64_t dead = node_backlog_dead_letters(node->core);
@@ -254,13 +254,14 @@ static void check_fences(struct node_verdict *self, const struct catalog *catalo
     if (fenced != NULL) {
         report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
                "keyspace %s is fenced by restore %" PRIu32
-               "; if that has stopped, run the same `backup restore` with --resume or --abort",
+               "; if the restore was interrupted, run the same `backup restore` with --resume or "
+               "--abort",
                fenced->name, survey->fenced_by);
     }
     if (sealed != NULL) {
         report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
-               "keyspace %s is being replaced; if that has stopped, repeat it, "
-               "or cancel it with `keyspace alter %s --name %s`",
+               "keyspace %s is being replaced; if that was interrupted, retry it or cancel it with "
+               "`keyspace alter %s --name %s`",
                sealed->name, sealed->name, sealed->name);
     }
 }
@@ -269,7 +270,7 @@ static void check_time(struct node_verdict *self, struct node *node) {
     const struct hlc_skew *skew = node_core_skew(node->core);
     if (skew->state == HLC_SKEW_DEGRADED) {
         report(self, NODE_CHECK_CLOCK, NODE_WARNING,
-               "the clock of node %" PRIu32 " does not agree closely with a majority",
+               "the clock of node %" PRIu32 " is not closely synchronized with a majority of nodes",
                node->self.id.v);
     }
     const struct hlc_clock *hlc = node_core_hlc(node->core);
@@ -295,8 +296,8 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
                         const struct node_survey *survey) {
     const struct catalog *catalog = node_core_catalog(node->core);
     if (catalog_node_count(catalog) == 0) {
-        report(self, NODE_CHECK_NODES, NODE_CRITICAL, "node %" PRIu32 " has no catalogue yet",
-               node->self.id.v);
+        report(self, NODE_CHECK_NODES, NODE_CRITICAL,
+               "node %" PRIu32 " has not received the catalog yet", node->self.id.v);
     }
     if (!self->local) { check_peers(self, node); }
     check_node(self, node->core, node->self.id);

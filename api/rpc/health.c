@@ -92,7 +92,7 @@ static void rpc_health_check(void *ctx, struct rpc_call *call, struct slice requ
     struct rpc_health *self = &((struct rpc_server *)ctx)->health;
     char name[RPC_SERVICE_NAME_SIZE];
     if (!rpc_health_decode(request, name)) {
-        rpc_health_refuse(call, STATUS_INVALID_ARGUMENT, "the request does not decode");
+        rpc_health_refuse(call, STATUS_INVALID_ARGUMENT, "cannot decode the request");
         return;
     }
     (void)pthread_mutex_lock(&self->mu);
@@ -122,7 +122,7 @@ static void rpc_watch_start(void *ctx, struct rpc_call *call, struct slice reque
     struct rpc_health *self = &((struct rpc_server *)ctx)->health;
     struct rpc_watch *watch = rpc_call_state(call);
     if (!rpc_health_decode(request, watch->service)) {
-        rpc_health_refuse(call, STATUS_INVALID_ARGUMENT, "the request does not decode");
+        rpc_health_refuse(call, STATUS_INVALID_ARGUMENT, "cannot decode the request");
         return;
     }
     (void)pthread_mutex_lock(&self->mu);

@@ -89,7 +89,7 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
     if (self->gate != NULL) {
         self->state_size += self->gate->pass_size;
         self->rule = self->gate->rule(method->path);
-        if (self->rule == NULL) { FATAL("the gate has no rule for %s", method->path); }
+        if (self->rule == NULL) { FATAL("no access rule for %s", method->path); }
     }
     self->accept_count = server->config.accept_count;
     self->call_count_max = self->accept_count + server->config.calls_max + RPC_REFUSALS_MAX;

@@ -96,7 +96,7 @@ static void rpc_answer(struct rpc_server *server, struct proto_writer *w, struct
     proto_put_bytes(w, RPC_ANSWER_HOST, host);
     if (r.status == STATUS_OK) { proto_put_bytes(w, RPC_ANSWER_REQUEST, question); }
     if (r.status != STATUS_OK || asked.number == 0) {
-        rpc_answer_error(w, GRPC_STATUS_INVALID_ARGUMENT, "the question does not decode");
+        rpc_answer_error(w, GRPC_STATUS_INVALID_ARGUMENT, "cannot decode the request");
     } else if (asked.number == RPC_ASK_FILE) {
         rpc_answer_file(w, &files, rpc__file_by_name(&files, name));
     } else if (asked.number == RPC_ASK_SYMBOL) {
@@ -106,7 +106,7 @@ static void rpc_answer(struct rpc_server *server, struct proto_writer *w, struct
         rpc__file_services(&files, rpc_answer_service, w);
         proto_close(w, mark);
     } else {
-        rpc_answer_error(w, GRPC_STATUS_NOT_FOUND, "there are no extensions");
+        rpc_answer_error(w, GRPC_STATUS_NOT_FOUND, "extensions are not supported");
     }
 }
 

@@ -50,7 +50,8 @@ static void rpc_refuse_payload(struct rpc_call *call, enum status st) {
     if (st == STATUS_NOT_SUPPORTED) {
         error.message = SLICE_LITERAL("compressed messages are not accepted");
     } else {
-        error.message = SLICE_LITERAL("the request has no message, or one beyond the size limit");
+        error.message =
+            SLICE_LITERAL("the request has no message, or its message exceeds the size limit");
         error.limit = RPC_MESSAGE_SIZE_MAX;
     }
     rpc__refuse(call, &error);

@@ -99,8 +99,9 @@ void rpc__streams_drain(struct rpc_server *server) {
 static void rpc_recall_if_due(struct rpc_call *call) {
     const struct rpc_gate *gate = call->slot->gate;
     const uint64_t age_ns = call->server->config.stream_age_ms * UINT64_C(1000000);
-    struct rpc_error reason = {STATUS_UNAVAILABLE,
-                               .message = SLICE_LITERAL("the stream is old: open a new one")};
+    struct rpc_error reason = {
+        STATUS_UNAVAILABLE,
+        .message = SLICE_LITERAL("the stream has reached its maximum age; open a new one")};
     if (!call->slot->method.may_be_recalled ||
         atomic_load_explicit(&call->finishing, memory_order_relaxed)) {
         return;
@@ -130,7 +131,7 @@ void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns) {
         if (rpc_is_overdue(call, now_ns)) {
             MARK("rpc.stream.overdue");
             (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                               "the stream is overdue", NULL);
+                                               "the stream has exceeded its maximum age", NULL);
         }
     }
     (void)pthread_mutex_unlock(&server->mu);

@@ -50,13 +50,14 @@ enum status effect_wire_name(struct slice key, struct slice position,
                              uint8_t space[SHARD_KEY_SIZE_MAX], struct command_effect *out,
                              struct err *err) {
     if (key.size == 0 || key.size > SHARD_USER_KEY_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the key has %zu bytes, it is 1 to %d",
-                       key.size, SHARD_USER_KEY_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the key has %zu bytes; it must be 1 to %d bytes", key.size,
+                       SHARD_USER_KEY_SIZE_MAX);
     }
     memcpy(space + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size);
     out->key = slice_make(space, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
     if (command_position_parse(position, &out->position)) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "a position is 20 hex digits");
+    return err_set(err, STATUS_INVALID_ARGUMENT, "a position must be 20 hex digits");
 }
 
 // Cuts a reason behind a whole character: clients refuse a page with a string that is not UTF-8.
@@ -98,11 +99,11 @@ enum status effect_wire_answer(struct slice message, const char *topic,
         if (field.number <= POSITION) { ref[field.number] = proto_get_bytes(&inner, &field); }
     }
     if (r.status != STATUS_OK || inner.status != STATUS_OK) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "it is no valid protobuf message");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "not a valid protobuf message");
     }
     if (out->kind == 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "it is none of done, later_ms, refused and working");
+                       "none of done, later_ms, refused or working is set");
     }
     if (ref[TOPIC].size > 0 && !slice_equal(ref[TOPIC], slice_from_string(topic))) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "its topic is not \"%s\"", topic);

@@ -60,7 +60,7 @@ static void flush(void *ctx) {
     proto_writer_init(&w, self->messages != NULL ? &self->messages->bytes : stream__out(self));
     if (self->kind->fill(self, &w) || self->owes_sign || w.status != STATUS_OK) {
         if (w.status != STATUS_OK || rpc_gather(rpc_call_of(self), buf_slice(w.buf)) != STATUS_OK) {
-            stream__end(self, STATUS_OVERLOADED, "no memory for the answer");
+            stream__end(self, STATUS_OVERLOADED, "out of memory for the response");
             return;
         }
         self->owes_sign = false;
@@ -78,7 +78,8 @@ static void beat(void *ctx) {
     }
     self->stalls = self->kind->is_stalled(self) ? self->stalls + 1 : 0;
     if (self->stalls == STALLS_MAX) {
-        stream__end(self, STATUS_UNAVAILABLE, "shards of the keyspace do not answer this node");
+        stream__end(self, STATUS_UNAVAILABLE,
+                    "some shards of the keyspace do not answer requests from this node");
         return;
     }
     self->owes_sign = true;
@@ -118,7 +119,7 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     const enum status st = access_need_keyspace(&view, id, err);
     access_view_close(&view);
     if (st != STATUS_OK) { return st; }
-    if (*out == NULL) { return node_core_not_found(self->core, "keyspace", err); }
+    if (*out == NULL) { return node_core_not_found(self->core, "keyspace", name, err); }
     self->keyspace = id;
     return STATUS_OK;
 }
@@ -135,20 +136,22 @@ enum status stream__permit(struct stream *self, struct slice start, struct slice
 
 enum status stream__garbage(struct err *err) {
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "the request is no valid protobuf message of its type");
+                   "the request is not a valid protobuf message of the expected type");
 }
 
 static enum status admit(struct stream *self, struct err *err) {
     struct node_core *core = node_core_get(self->streams->node);
     if (core == NULL || !node_core_is_current(core)) {
-        return err_set(err, STATUS_UNAVAILABLE, "this node does not know the keyspaces yet");
+        return err_set(err, STATUS_UNAVAILABLE, "this node has not loaded the catalog yet");
     }
     if (node_core_cluster_version(core) < CLUSTER_VERSION_4) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "this needs version 4 of the cluster: run `lightcone cluster upgrade`");
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "watches and subscriptions require cluster version 4: run `lightcone cluster upgrade`");
     }
     if (self->streams->count == STREAMS_MAX) {
-        return err_set(err, STATUS_OVERLOADED, "this node serves %d streams already", STREAMS_MAX);
+        return err_set(err, STATUS_OVERLOADED, "this node has reached its limit of %d streams",
+                       STREAMS_MAX);
     }
     self->streams->count++;
     self->core = core;

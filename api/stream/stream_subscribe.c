@@ -25,7 +25,7 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     if (out != NULL && w.status == STATUS_OK) {
         stream__wake(self);
     } else {
-        stream__end(&self->stream, STATUS_OVERLOADED, "too many deliveries wait to be read");
+        stream__end(&self->stream, STATUS_OVERLOADED, "too many unread deliveries");
     }
 }
 
@@ -45,8 +45,9 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->room > COMMAND_TAKE_ROOM_MAX || config->room_size > ROOM_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "room is at most %d, and room_bytes %d",
-                       COMMAND_TAKE_ROOM_MAX, ROOM_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "room must be at most %d, and room_bytes at most %d", COMMAND_TAKE_ROOM_MAX,
+                       ROOM_SIZE_MAX);
     }
     enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
     // A consumer gets the effects of any key, and its answers remove them.
@@ -60,7 +61,7 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
                                            config->room_size != 0 ? config->room_size : ROOM_SIZE,
                                            deliver,
                                            self};
-    if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", err); }
+    if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", topic, err); }
     memcpy(self->topic, keyspace->topics[config->topic - 1], sizeof(self->topic));
     self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);
     return STATUS_OK;
@@ -85,8 +86,8 @@ static enum status take(struct stream *stream, struct slice request, struct err 
             return err->status;
         }
         if (++count > ANSWERS_MAX) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "answers: at most %d a message",
-                           ANSWERS_MAX);
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "answers: at most %d are allowed per message", ANSWERS_MAX);
         }
         act.effect.topic = self->config.topic;
         subscription_answer(self->subscription, &act);
@@ -97,8 +98,9 @@ static enum status take(struct stream *stream, struct slice request, struct err 
 static void closed(void *ctx, bool kept) {
     struct subscriber *self = ctx;
     self->subscription = NULL;
-    stream__end(&self->stream, kept ? STATUS_OK : STATUS_UNAVAILABLE,
-                "some answers have reached no leader: their effects may come again");
+    stream__end(
+        &self->stream, kept ? STATUS_OK : STATUS_UNAVAILABLE,
+        "some acknowledgments did not reach a leader; their outbox messages may be redelivered");
 }
 
 static void leave(struct stream *stream) {
@@ -106,7 +108,8 @@ static void leave(struct stream *stream) {
     if (self->subscription != NULL) {
         subscription_close(self->subscription, closed);
     } else {
-        stream__end(stream, STATUS_INVALID_ARGUMENT, "the first message names keyspace and topic");
+        stream__end(stream, STATUS_INVALID_ARGUMENT,
+                    "the first message must specify the keyspace and topic");
     }
 }
 

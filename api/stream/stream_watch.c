@@ -39,16 +39,16 @@ static enum status decode(struct slice message, struct request *out, struct err 
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
         config->end.size > SHARD_USER_KEY_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "start and end have at most %d bytes",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "start and end must be at most %d bytes",
                        SHARD_USER_KEY_SIZE_MAX);
     }
     if (config->end.size > 0 && slice_compare(config->start, config->end) >= 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the start of the range must lie before its end");
+                       "the start of the range must be before its end");
     }
     if (out->interval_ms == 0) { out->interval_ms = INTERVAL_MS; }
     if (out->interval_ms < INTERVAL_MS_MIN) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "resolved_interval_ms is at least %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "resolved_interval_ms must be at least %d",
                        INTERVAL_MS_MIN);
     }
     config->interval_ns = out->interval_ms * UINT64_C(1000000);
@@ -78,10 +78,12 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     const struct hlc_ts limit =
         hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max);
     if (hlc_before(hlc_add_us(limit, hlc->lag_us), config->after)) {
-        return err_set(err, STATUS_CLOCK_AHEAD, "after: the timestamp lies in this node's future");
+        return err_set(err, STATUS_CLOCK_AHEAD,
+                       "after: the timestamp is in the future, according to this node's clock");
     }
     if (hlc_before(limit, config->after)) {
-        return err_set(err, STATUS_UNAVAILABLE, "no majority has confirmed this node's clock yet");
+        return err_set(err, STATUS_UNAVAILABLE,
+                       "this node's clock has not been confirmed by a quorum yet");
     }
     uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
     config->start = full_key(keyspace->id, config->start, bounds[0]);
@@ -134,7 +136,7 @@ static bool is_stalled(const struct stream *stream) {
 static enum status check(const struct stream *stream, struct err *err) {
     if (!watch_is_too_old(((const struct watcher *)stream)->watch)) { return STATUS_OK; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                   "after: changes behind it are older than the retention of the keyspace");
+                   "after: the timestamp is older than the retention period of the keyspace");
 }
 
 static void end(struct stream *stream) {

@@ -46,23 +46,26 @@ void catalog__access_change_decode(struct codec_reader *r, struct catalog_access
 enum status catalog__user_check(const char *user, struct err *err) {
     if (!tls_word_is_valid(slice_make(user, strnlen(user, CATALOG_USER_SIZE)))) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "user: a name has 1 to %d letters, digits and ._-@", CATALOG_USER_SIZE - 1);
+                       "user: must be 1 to %d characters (letters, digits and ._-@)",
+                       CATALOG_USER_SIZE - 1);
     }
     if (strcmp(user, CATALOG_ROOT) != 0) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "user: root is an admin by its certificate, and has neither grants nor tokens");
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "user: root is identified as an admin by its certificate and cannot have grants or tokens");
 }
 
 enum status catalog__grant_check(const struct catalog_grant *self, struct err *err) {
     if (self->role < CATALOG_ROLE_READER || self->role >= CATALOG_ROLE_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: it is reader, writer, operator or admin");
+                       "role: must be reader, writer, operator or admin");
     }
     if (self->role >= CATALOG_ROLE_OPERATOR &&
         (self->keyspace != CATALOG_ALL_KEYSPACES || self->prefix_size > 0)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: %s holds for the whole cluster, and takes no keyspace or prefix",
-                       catalog_role_name(self->role));
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "role: %s applies to the whole cluster and cannot be limited to a keyspace or prefix",
+            catalog_role_name(self->role));
     }
     return catalog__user_check(self->user, err);
 }
@@ -71,7 +74,8 @@ enum status catalog_access_change_check(const struct catalog *catalog,
                                         const struct catalog_access_change *self, struct err *err) {
     const bool restores = self->step == CATALOG_TOKEN_RESTORE;
     const enum status st = catalog__check_version(
-        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_GRANTS, err);
+        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_GRANTS,
+        restores ? "restoring a token" : "access control", err);
     if (st != STATUS_OK || self->step == CATALOG_TOKEN_REVOKE) { return st; }
     if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
     return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);
@@ -105,7 +109,7 @@ static enum status add_grant(struct catalog *self, const struct catalog_grant *g
         return STATUS_OK;
     }
     if (access->grant_count == CATALOG_GRANTS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "grants: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "grants: a cluster can have at most %d",
                        CATALOG_GRANTS_MAX);
     }
     access->grants = mem_realloc(access->grants, (access->grant_count + 1) * sizeof(*grant));
@@ -172,7 +176,7 @@ static enum status create_token(struct catalog__access *access, const struct cat
                                 struct catalog_receipt *receipt, struct err *err) {
     if (access->token_count == CATALOG_TOKENS_MAX &&
         drop_tokens(access, (struct token_match){.expired_at = token->at}) == 0) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "tokens: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "tokens: a cluster can have at most %d",
                        CATALOG_TOKENS_MAX);
     }
     access->tokens = mem_realloc(access->tokens, (access->token_count + 1) * sizeof(*token));
@@ -188,7 +192,7 @@ static enum status create_token(struct catalog__access *access, const struct cat
 static enum status restore_token(struct catalog__access *access, const struct catalog_token *token,
                                  struct catalog_receipt *receipt, struct err *err) {
     if (token->id > RESTORED_ID_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "id: it is too large");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "id: too large");
     }
     if (token->id <= access->last_token) {
         return err_set(err, STATUS_ALREADY_EXISTS, "token ids up to %" PRIu64 " have been used",
@@ -267,10 +271,11 @@ enum status catalog__apply_access(struct catalog *self, const struct catalog_acc
         return STATUS_OK;
     }
     if (command->seen < access->forgotten) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "more than %d changes of grants and tokens have overtaken this one: see in "
-                       "the list whether it was made, and ask again if not",
-                       CATALOG_RECEIPTS_MAX);
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "the outcome is unknown, because more than %d grant and token changes happened in the "
+            "meantime; check the list, and retry if this change is missing",
+            CATALOG_RECEIPTS_MAX);
     }
     struct catalog_receipt receipt = {.nonce = command->nonce, .version = self->version + 1};
     st = take_step(self, command, &receipt, err);

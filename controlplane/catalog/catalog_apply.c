@@ -27,7 +27,7 @@ static bool catalog_is_member(const struct catalog *self, struct node_id id) {
 
 static enum status catalog_refuse_former(struct node_id id, struct err *err) {
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "id: node %u was decommissioned and cannot come back", id.v);
+                   "id: node %u was decommissioned and cannot rejoin", id.v);
 }
 
 // Whether the id that a node claims is its own: either on record with its incarnation, or that of
@@ -37,19 +37,20 @@ static enum status catalog_check_claim(const struct catalog *self, const struct 
     if (known != NULL) {
         if (node->id.v == 0 || node_id_equal(node->id, known->id)) { return STATUS_OK; }
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "id: node %u asked for, but its incarnation is that of node %u", node->id.v,
-                       known->id.v);
+                       "id: node %u was requested, but the incarnation belongs to node %u",
+                       node->id.v, known->id.v);
     }
     if (node->id.v == 0) { return STATUS_OK; }
     if (catalog_node(self, node->id) != NULL) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "incarnation: node %u is on record with another one; a node whose data "
-                       "directory is new must join as a new node",
+                       "incarnation: node %u is registered with a different one; a node with a new "
+                       "data directory must join as a new node",
                        node->id.v);
     }
     if (catalog_is_member(self, node->id)) { return STATUS_OK; }
     if (catalog_node_is_removed(self, node->id)) { return catalog_refuse_former(node->id, err); }
-    return err_set(err, STATUS_FAILED_PRECONDITION, "id: node %u was never given out", node->id.v);
+    return err_set(err, STATUS_FAILED_PRECONDITION, "id: node id %u was never assigned",
+                   node->id.v);
 }
 
 static bool catalog_node_same(const struct catalog_node *a, const struct catalog_node *b) {
@@ -65,7 +66,7 @@ static enum status catalog_apply_register(struct catalog *self,
                                           uint64_t *out_id, struct err *err) {
     enum status st = catalog_register_node_check(command, err);
     if (st == STATUS_OK && command->node.certificate[0] != '\0') {
-        st = catalog__check_version(self, CLUSTER_VERSION_9, err);
+        st = catalog__check_version(self, CLUSTER_VERSION_9, "registering a node certificate", err);
     }
     if (st != STATUS_OK) { return st; }
     const struct catalog_node *known = catalog_node_by_incarnation(self, command->node.incarnation);
@@ -94,7 +95,7 @@ static enum status catalog_apply_register(struct catalog *self,
         catalog__remove_former_nodes(self);  // with one of them gone, nothing is refused below
     }
     if (known == NULL && self->node_count == CATALOG_NODES_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "nodes: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "nodes: a cluster can have at most %d",
                        CATALOG_NODES_MAX);
     }
     if (node.id.v == 0) { node.id.v = self->next_node++; }
@@ -123,8 +124,8 @@ static enum status catalog_apply_raise(struct catalog *self,
         const struct catalog_node *node = &self->nodes[i];
         if (node->state != CATALOG_NODE_DECOMMISSIONED && !catalog_is_named(command, node->id)) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "nodes: node %u joined meanwhile; whether it speaks version %u was not "
-                           "asked",
+                           "nodes: node %u joined during the upgrade, and its support for cluster "
+                           "version %u was not checked",
                            node->id.v, command->cluster_version);
         }
     }

@@ -173,11 +173,11 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         out->kind = CATALOG_CHANGE_ACCESS;
         catalog__access_change_decode(&r, &out->access);
     } else {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "command: kind %u is unknown, 1 to %d known",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "command: unknown kind %u; expected 1 to %d",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);
     }
     if (codec_finish(&r) != STATUS_OK) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "command: the bytes of kind %u do not decode",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "command: cannot decode a command of kind %u",
                        kind);
     }
     return STATUS_OK;
@@ -214,7 +214,7 @@ static enum status catalog_check_text(const char *field, const char *text, size_
     for (size_t i = 0; i < length; i++) {
         if (text[i] <= 0x20 || text[i] > 0x7e) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "%s: byte %zu is 0x%02x; printable ASCII without spaces is allowed",
+                           "%s: byte %zu is 0x%02x; only printable ASCII without spaces is allowed",
                            field, i, (unsigned char)text[i]);
         }
     }
@@ -246,14 +246,14 @@ static enum status catalog_check_address(const char *field, const char *text, st
 static enum status catalog_check_degrees(const char *field, int32_t value, int32_t max,
                                          struct err *err) {
     if (value >= -max && value <= max) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %d microdegrees, between %d and %d allowed",
-                   field, value, -max, max);
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "%s: got %d microdegrees; must be between %d and %d", field, value, -max, max);
 }
 
 enum status catalog_register_node_check(const struct catalog_register_node *self, struct err *err) {
     const struct catalog_node *node = &self->node;
     if (node->incarnation == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "incarnation: 0 is no incarnation");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "incarnation: must not be 0");
     }
     enum status st = catalog_check_address("peer_address", node->peer_address, err);
     if (st != STATUS_OK) { return st; }
@@ -275,8 +275,9 @@ enum status catalog_register_node_check(const struct catalog_register_node *self
 enum status catalog__check_name(struct slice name, struct err *err) {
     size_t length = name.size;
     if (length == 0 || length > CATALOG_KEYSPACE_NAME_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "name: %zu bytes, between 1 and %d allowed",
-                       length, CATALOG_KEYSPACE_NAME_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "name: got %zu bytes; the length must be between 1 and %d", length,
+                       CATALOG_KEYSPACE_NAME_SIZE_MAX);
     }
     for (size_t i = 0; i < length; i++) {
         char c = (char)name.data[i];
@@ -297,18 +298,21 @@ static enum status catalog_check_splits(const struct catalog_create_keyspace *se
         struct slice split = self->splits[i];
         if (split.size == 0 || split.size > SHARD_USER_KEY_SIZE_MAX) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "splits[%u]: %zu bytes, between 1 and %d allowed", i, split.size,
-                           SHARD_USER_KEY_SIZE_MAX);
+                           "splits[%u]: got %zu bytes; the length must be between 1 and %d", i,
+                           split.size, SHARD_USER_KEY_SIZE_MAX);
         }
         if (i > 0 && slice_compare(self->splits[i - 1], split) >= 0) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "splits[%u]: not above splits[%u]; split keys must ascend", i, i - 1);
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "splits[%u]: not greater than splits[%u]; split keys must be in ascending order", i,
+                i - 1);
         }
         total += split.size;
     }
     if (total > CATALOG_SPLITS_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "splits: %zu bytes together, at most %d",
-                       total, CATALOG_SPLITS_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "splits: got %zu bytes in total; at most %d are allowed", total,
+                       CATALOG_SPLITS_SIZE_MAX);
     }
     return STATUS_OK;
 }
@@ -319,22 +323,23 @@ enum status catalog_create_keyspace_check(const struct catalog_create_keyspace *
         catalog__check_name(slice_make(self->name, strnlen(self->name, sizeof(self->name))), err);
     if (st != STATUS_OK) { return st; }
     if (self->replicas > SHARD_REPLICAS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: %u, at most %d", self->replicas,
-                       SHARD_REPLICAS_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: got %u; at most %d are allowed",
+                       self->replicas, SHARD_REPLICAS_MAX);
     }
     if (self->replicas != 0 && self->replicas % 2 == 0) {
         // An even group needs a larger majority and survives no more failures than one less.
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "replicas: %u is even, an odd number is needed", self->replicas);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: must be an odd number, got %u",
+                       self->replicas);
     }
     if (self->split_count >= CATALOG_KEYSPACE_SHARDS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "splits: %u, at most %d", self->split_count,
-                       CATALOG_KEYSPACE_SHARDS_MAX - 1);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "splits: got %u; at most %d are allowed",
+                       self->split_count, CATALOG_KEYSPACE_SHARDS_MAX - 1);
     }
     if (self->split_count == 0 &&
         (self->shard_count == 0 || self->shard_count > CATALOG_KEYSPACE_SHARDS_MAX)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "shard_count: %u, between 1 and %d allowed",
-                       self->shard_count, CATALOG_KEYSPACE_SHARDS_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "shard_count: got %u; must be between 1 and %d", self->shard_count,
+                       CATALOG_KEYSPACE_SHARDS_MAX);
     }
     return catalog_check_splits(self, err);
 }

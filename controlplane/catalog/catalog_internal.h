@@ -152,9 +152,10 @@ NODISCARD enum status catalog__apply_report_split(struct catalog *self,
                                                   struct err *err);
 
 // --- Operations (catalog_state.c, catalog_steer.c, catalog_policy.c) ----------------------------
-// FAILED_PRECONDITION below that version of the cluster.
+// FAILED_PRECONDITION below that cluster version; err names the feature.
 NODISCARD enum status catalog__check_version(const struct catalog *self,
-                                             enum cluster_version version, struct err *err);
+                                             enum cluster_version version, const char *feature,
+                                             struct err *err);
 // Tells whether the node is a member or a target of a shard.
 bool catalog__holds_replicas(const struct catalog *self, struct node_id node);
 void catalog__set_state_decode(struct codec_reader *r, struct catalog_set_state *out);

@@ -141,13 +141,13 @@ static void catalog_create_shards(struct catalog *self,
 static enum status catalog_check_room(const struct catalog *self, uint32_t shard_count,
                                       struct err *err) {
     if (self->keyspace_count == CATALOG_KEYSPACES_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "keyspaces: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "keyspaces: a cluster can have at most %d",
                        CATALOG_KEYSPACES_MAX);
     }
     if (self->shard_count + shard_count > CATALOG_SHARDS_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "shards: %u more wanted, %u held, at most %d in a cluster", shard_count,
-                       self->shard_count, CATALOG_SHARDS_MAX);
+                       "shards: cannot add %u to the existing %u; a cluster can have at most %d",
+                       shard_count, self->shard_count, CATALOG_SHARDS_MAX);
     }
     return STATUS_OK;
 }
@@ -170,7 +170,7 @@ static enum status decide_replicas(const struct catalog *self,
     if (*out <= live) { return STATUS_OK; }
     if (command->policy.allowed[0] != '\0') {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "replicas: %u wanted, but the allowed regions have %u node%s", *out, live,
+                       "replicas: %u requested, but the allowed regions have %u node%s", *out, live,
                        plural(live));
     }
     return err_set(err, STATUS_FAILED_PRECONDITION, "replicas: %u wanted, but %u %s live", *out,
@@ -184,11 +184,12 @@ enum status catalog_creation_check(const struct catalog *self,
         st = catalog_ttl_check(self, command->ttl_ms, err);
     }
     if (st != STATUS_OK || !catalog__is_placed_creation(command)) { return st; }
-    st = catalog__check_version(self, CLUSTER_VERSION_PLACED_CREATION, err);
+    st = catalog__check_version(self, CLUSTER_VERSION_PLACED_CREATION,
+                                "creating a keyspace with a placement policy", err);
     if (st != STATUS_OK) { return st; }
     if (command->policy.voters != 0 && command->policy.voters != catalog_creation_voters(command)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "voters and replicas differ; give one of them");
+                       "voters and replicas differ; specify only one of them");
     }
     return catalog_policy_check(self, &command->policy, err);
 }

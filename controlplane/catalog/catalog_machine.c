@@ -113,7 +113,7 @@ static void machine_put(struct catalog_machine *self, const struct codec_writer 
 
 static void machine_write(struct catalog_machine *self) {
     enum status st = engine_write(self->config.engine, self->batch, false);
-    if (st != STATUS_OK) { FATAL("the catalogue cannot be written: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot write the catalog: %s", status_text(st)); }
     engine_batch_clear(self->batch);
 }
 
@@ -139,7 +139,7 @@ static void machine_put_removals(struct catalog_machine *self) {
         if (!is_held(catalog, key)) { engine_remove(self->batch, ENGINE_LOCAL, key); }
     }
     const enum status st = engine_cursor_status(cursor);
-    if (st != STATUS_OK) { FATAL("the catalogue cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the catalog: %s", status_text(st)); }
     engine_cursor_destroy(cursor);
     struct codec_writer w = codec_rewrite(&self->payload);
     catalog__removals_encode(&w, &catalog->removals);
@@ -311,12 +311,12 @@ static enum status machine_load_items(struct catalog_load *load, struct engine_c
         if (!load->begun) { catalog__reset(load->catalog); }
         enum status st = load_record(load, key, engine_cursor_value(cursor));
         if (st != STATUS_OK) {
-            return err_set(err, st, "catalogue: stored record 0x%02x %llu: %s", key.data[0],
+            return err_set(err, st, "catalog: stored record 0x%02x %llu: %s", key.data[0],
                            (unsigned long long)machine_key_id(key), status_text(st));
         }
     }
     enum status st = engine_cursor_status(cursor);
-    if (st != STATUS_OK) { return err_set(err, st, "catalogue: reading the store failed"); }
+    if (st != STATUS_OK) { return err_set(err, st, "catalog: cannot read the store"); }
     return STATUS_OK;
 }
 
@@ -326,7 +326,7 @@ static enum status machine_load_hollow(struct catalog_machine *self, struct err 
         engine_get(self->config.engine, ENGINE_LOCAL, meta_key(key, META_HOLLOW), &self->sealed);
     self->hollow = st == STATUS_OK;
     if (st == STATUS_OK || st == STATUS_NOT_FOUND) { return STATUS_OK; }
-    return err_set(err, st, "catalogue: the mark of a snapshot cannot be read");
+    return err_set(err, st, "catalog: cannot read the snapshot marker");
 }
 
 static enum status machine_load(struct catalog_machine *self, struct err *err) {
@@ -343,7 +343,7 @@ static enum status machine_load(struct catalog_machine *self, struct err *err) {
     }
     if (!load_is_whole(&load)) {
         return err_set(err, STATUS_CORRUPT,
-                       "catalogue: what is stored does not match its digest at version %llu",
+                       "catalog: the stored data does not match its digest at version %llu",
                        (unsigned long long)load.catalog->version);
     }
     self->applied = load.applied;
@@ -550,7 +550,7 @@ static void machine_base(void *ctx, struct shard_id shard, struct buf *out) {
     const enum status st =
         engine_get(self->config.engine, ENGINE_LOCAL, meta_key(key, META_BASE), out);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("the base of the catalogue's snapshot cannot be read: %s", status_text(st));
+        FATAL("cannot read the base of the catalog's snapshot: %s", status_text(st));
     }
 }
 

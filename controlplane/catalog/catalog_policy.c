@@ -101,19 +101,20 @@ static enum status check_regions(const char *field, const char *list, const char
     for (const char *at = list; *at != '\0'; at++) {
         if (*at > ' ' && *at <= '~') { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "%s: printable ASCII without spaces is allowed", field);
+                       "%s: only printable ASCII without spaces is allowed", field);
     }
     const char *rest = list[0] == '\0' ? NULL : list;
     for (uint32_t i = 0; rest != NULL; i++) {
         const struct slice name = next_region(&rest);
         if (name.size == 0 || i == CATALOG_REGIONS_MAX || catalog_region_place(list, name) != i) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "%s: 1 to %d different names are needed, with commas between them",
-                           field, CATALOG_REGIONS_MAX);
+                           "%s: expected 1 to %d distinct names, separated by commas", field,
+                           CATALOG_REGIONS_MAX);
         }
         if (within[0] != '\0' && catalog_region_place(within, name) == CATALOG_REGIONS_MAX) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %.*s is none of the regions allowed",
-                           field, (int)name.size, (const char *)name.data);
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "%s: %.*s matches none of the regions allowed by the policy", field,
+                           (int)name.size, (const char *)name.data);
         }
     }
     return STATUS_OK;
@@ -121,10 +122,11 @@ static enum status check_regions(const char *field, const char *list, const char
 
 enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
                                  struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, err);
+    enum status st =
+        catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, "a placement policy", err);
     if (st != STATUS_OK) { return st; }
     if (policy->voters > SHARD_REPLICAS_MAX || (policy->voters != 0 && policy->voters % 2 == 0)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is no odd number from 1 to %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is not an odd number from 1 to %d",
                        policy->voters, SHARD_REPLICAS_MAX);
     }
     st = check_regions("regions", policy->allowed, "", err);
@@ -150,16 +152,17 @@ static enum status check_name(const struct catalog *catalog,
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s has changed meanwhile",
+        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        holder->name);
     }
     return catalog__check_name(slice_from_string(self->name), err);
 }
 
 enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_EXPIRY, err);
+    const enum status st =
+        catalog__check_version(catalog, CLUSTER_VERSION_EXPIRY, "a default TTL", err);
     if (st != STATUS_OK || ttl_ms <= COMMAND_TTL_MS_MAX) { return st; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: it is 10 years at most");
+    return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: must be at most 10 years");
 }
 
 static enum status check_sets(const struct catalog *catalog,
@@ -170,6 +173,9 @@ static enum status check_sets(const struct catalog *catalog,
     return catalog__check_version(catalog,
                                   self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_RETENTION
                                                                         : CLUSTER_VERSION_PLACEMENT,
+                                  self->sets >= CATALOG_ALTER_RETENTION
+                                      ? "changing the name or retention"
+                                      : "a placement policy",
                                   err);
 }
 
@@ -179,9 +185,9 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
     enum status st = check_sets(catalog, self, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
-    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     if (self->retention_ms > CATALOG_RETENTION_MS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "retention: it is 10 years at most");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "retention: must be at most 10 years");
     }
     st = (self->sets & CATALOG_ALTER_NAME) != 0 ? check_name(catalog, self, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }

@@ -28,12 +28,14 @@ void catalog__report_split_decode(struct codec_reader *r, struct catalog__report
 }
 
 enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {
-    const enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, err);
+    const enum status st =
+        catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
     if (st != STATUS_OK) { return st; }
     if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_SPLIT_ID_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "%u of %d shards: the rest is kept for reports", self->shard_count,
-                       CATALOG_SHARDS_MAX);
+                       "the cluster has %u of at most %d shards; the remainder is reserved for "
+                       "splits in progress",
+                       self->shard_count, CATALOG_SHARDS_MAX);
     }
     self->version++;
     shard_map_note_version(self->map, self->version);
@@ -54,7 +56,7 @@ enum status catalog__apply_report_split(struct catalog *self,
                                         const struct catalog__report_split *command,
                                         struct err *err) {
     const struct shard_split *split = &command->split;
-    enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, err);
+    enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
     if (st != STATUS_OK) { return st; }
     if (catalog_shard(self, split->right) != NULL) {
         MARK("catalog.split.repeated");
@@ -65,10 +67,10 @@ enum status catalog__apply_report_split(struct catalog *self,
         split->right.v < CATALOG_FIRST_DATA_SHARD) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
-            "split: no shard holds the key in the epoch before, or the id was not given out");
+            "split: no shard held the key in the previous epoch, or the id was never assigned");
     }
     if (self->shard_count == CATALOG_SHARDS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "shards: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "shards: a cluster can have at most %d",
                        CATALOG_SHARDS_MAX);
     }
     struct shard_descriptor halves[2] = {0};

@@ -128,7 +128,8 @@ static enum status complete(const struct catalog *self, const struct catalog__re
         if (it->id.v >= next_id) { next_id = it->id.v + 1; }
     }
     if (valid != shard_map_count(command->shards)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a kept shard does not fit its keyspace");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "a surviving shard does not match its keyspace");
     }
     next_id += MUTANT(IDS_SAME) ? 0 : ID_LEAP;
     for (uint32_t i = 0; i < self->shard_count; i++) {
@@ -137,7 +138,7 @@ static enum status complete(const struct catalog *self, const struct catalog__re
     catalog_rebuild_keep(command->shards, catalog_shard(self, SHARD_CATALOG),
                          &command->order.recovery);
     if (shard_map_count(command->shards) > CATALOG_SHARDS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "shards: at most %d in a cluster",
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "shards: a cluster can have at most %d",
                        CATALOG_SHARDS_MAX);
     }
     *out_next_id = next_id;
@@ -194,7 +195,8 @@ enum status catalog__apply_rebuild(struct catalog *self, const struct catalog__r
     if (group != NULL && group->config_epoch >= order->recovery.epoch) { return STATUS_OK; }
     if (group == NULL || order->first_new_node < self->next_node ||
         catalog_node_is_gone(self, order->recovery.survivor)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "the order is for another catalogue");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the recovery request is for a different catalog");
     }
     const enum status st = complete(self, command, &self->next_shard, err);
     if (st != STATUS_OK) { return st; }

@@ -32,7 +32,8 @@ bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *
 
 enum status catalog_gone_check(const struct catalog *catalog, const struct catalog_gone *self,
                                struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_UNSAFE_RECOVERY, err);
+    const enum status st =
+        catalog__check_version(catalog, CLUSTER_VERSION_UNSAFE_RECOVERY, "unsafe recovery", err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_id node = self->nodes[i];
@@ -77,17 +78,17 @@ static enum status check(const struct catalog *self, const struct shard_descript
     const enum status st = catalog_gone_check(self, &command->gone, err);
     if (st != STATUS_OK) { return st; }
     if (shard == NULL || shard_id_equal(shard->id, SHARD_CATALOG)) {
-        return err_set(err, STATUS_NOT_FOUND, "there is no such shard");
+        return err_set(err, STATUS_NOT_FOUND, "no such shard");
     }
     // Targets may have changed: the driver reacts to the fence of an order for another shard.
     struct shard_recovery former;
     if (shard->epoch != command->epoch || shard->config_epoch != command->config_epoch ||
         (shard_recovery_of(shard, &former) && former.epoch >= command->recovery.epoch)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "the shard has changed meanwhile");
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the shard was modified concurrently");
     }
     if (catalog_node(self, survivor) == NULL || catalog_gone_has(self, &command->gone, survivor) ||
         command->recovery.epoch <= shard->config_epoch) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "node %u cannot go on with the shard",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the shard cannot be recovered from node %u",
                        survivor.v);
     }
     return STATUS_OK;

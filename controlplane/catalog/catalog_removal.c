@@ -172,14 +172,15 @@ static bool deletes_under_name(const struct catalog *catalog, const struct catal
 
 enum status catalog_retire_check(const struct catalog *catalog, const struct catalog_retire *self,
                                  struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_DELETION, err);
+    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_DELETION,
+                                                  "deleting or restoring a keyspace", err);
     if (st != STATUS_OK || is_taken(catalog, self)) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
-    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     const uint64_t version =
         self->step == CATALOG_RETIRE_DELETE ? held->version : held->deletion.version;
     if (version != self->deletion.version && !MUTANT(ERASE_UNGUARDED)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s has changed meanwhile",
+        return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        held->name);
     }
     if (deletes_under_name(catalog, self)) {

@@ -198,7 +198,7 @@ enum status catalog_set_check(const struct catalog *catalog, const struct catalo
     enum cluster_version needed = CLUSTER_VERSION_SETTINGS;
     if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL) { needed = CLUSTER_VERSION_DELETION; }
     if (item_of(self, CATALOG_KEY_AUTH) != NULL) { needed = CLUSTER_VERSION_GRANTS; }
-    const enum status st = catalog__check_version(catalog, needed, err);
+    const enum status st = catalog__check_version(catalog, needed, "this cluster setting", err);
     return st == STATUS_OK ? check_bounds(self, err) : st;
 }
 

@@ -111,8 +111,8 @@ static enum status check_target(const struct catalog_place_shard *command, uint3
     }
     for (uint32_t j = 0; j < i; j++) {
         if (node_id_equal(command->targets[j].node, target->node)) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "targets[%u].node: node %u stands twice",
-                           i, target->node.v);
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "targets[%u].node: node %u is listed twice", i, target->node.v);
         }
     }
     return STATUS_OK;
@@ -140,8 +140,9 @@ static enum status check_target_node(const struct catalog *self,
 static enum status check_targets(const struct catalog *self, const struct shard_descriptor *shard,
                                  const struct catalog_place_shard *command, struct err *err) {
     if (command->target_count > SHARD_REPLICAS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "targets: %u nodes, at most %d",
-                       command->target_count, SHARD_REPLICAS_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "targets: got %u nodes; at most %d are allowed", command->target_count,
+                       SHARD_REPLICAS_MAX);
     }
     uint32_t voters = 0;
     for (uint32_t i = 0; i < command->target_count; i++) {
@@ -154,8 +155,8 @@ static enum status check_targets(const struct catalog *self, const struct shard_
         // An even group needs a larger majority than one voter less, and survives no more failures.
         // Nor is it needed on the way: a change goes from odd to odd in one joint step.
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "targets: %u voters; an odd number is needed, since one more than that "
-                       "survives no more failures",
+                       "targets: got %u voters; an odd number is required, because an even number "
+                       "adds no fault tolerance",
                        voters);
     }
     return STATUS_OK;
@@ -188,9 +189,9 @@ static enum status find_shard(const struct catalog *self, struct shard_id id,
                        (unsigned long long)id.v);
     }
     if (shard_id_equal(id, SHARD_CATALOG)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "shard: the members of the catalogue's own group are %s",
-                       self->cluster_version < CLUSTER_VERSION_6 ? "fixed" : "not placed by hand");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "shard: the catalogue's replicas are %s",
+                       self->cluster_version < CLUSTER_VERSION_6 ? "fixed"
+                                                                 : "placed automatically");
     }
     return STATUS_OK;
 }
@@ -206,20 +207,20 @@ static enum status check_place(const struct catalog *catalog, const struct shard
     if (st != STATUS_OK || catalog_place_shard_is_current(shard, self)) { return st; }
     if (shard->target_count > 0 || shard_descriptor_is_joint(shard)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "shard: an operation is under way since config_epoch %llu; wait for its "
-                       "end, or cancel it",
+                       "shard: an operation has been in progress since config_epoch %llu; wait for "
+                       "it to finish, or cancel it",
                        (unsigned long long)shard->targets_epoch);
     }
     if (self->config_epoch != shard->config_epoch) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "config_epoch: %llu expected, but the shard's members are of %llu",
+                       "config_epoch: expected %llu, but the shard is at %llu",
                        (unsigned long long)self->config_epoch,
                        (unsigned long long)shard->config_epoch);
     }
     struct shard_descriptor wanted = *shard;  // keys are borrowed
     set_targets(&wanted, self, shard->config_epoch);
     if (shard_descriptor_is_reached(&wanted)) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "targets: the members are these already");
+        return err_set(err, STATUS_ALREADY_EXISTS, "targets: the shard already has these members");
     }
     return STATUS_OK;
 }
@@ -283,7 +284,7 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
     }
     if (shard_descriptor_is_joint(shard) || voters % 2 == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "shard: too late to cancel, the voters are changing already");
+                       "shard: too late to cancel; the voters are already changing");
     }
     // There may be more members than targets: all voters stay, and as many others as fit.
     struct catalog_place_shard back = {.shard = shard->id};
@@ -345,13 +346,13 @@ static enum status check_report(const struct catalog *self, const struct shard_d
         const struct shard_replica *replica = &changed->replicas[i];
         if (replica->incarnation > changed->config_epoch || replica->node.v >= self->next_node) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "replicas[%u]: node %u of incarnation %llu cannot be", i,
+                           "replicas[%u]: node %u with incarnation %llu is invalid", i,
                            replica->node.v, (unsigned long long)replica->incarnation);
         }
         voter = voter || replica->role == SHARD_VOTER;
     }
     if (!voter || !shard_descriptor_check(changed)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: no sound configuration");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "replicas: invalid configuration");
     }
     return STATUS_OK;
 }
@@ -370,7 +371,8 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
     if (st != STATUS_OK && !own_group) { return st; }
     struct shard_recovery order;
     if (shard_recovery_is_pending(shard, &order) && command->config_epoch < order.epoch) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "shard: these members were given up");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "shard: this configuration was superseded by an unsafe recovery");
     }
     struct shard_descriptor changed = *shard;
     if (command->config_epoch == shard->config_epoch && same_members(shard, command)) {

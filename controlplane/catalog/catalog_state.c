@@ -23,10 +23,10 @@ bool catalog_node_departs(const struct catalog_node *node) {
 }
 
 enum status catalog__check_version(const struct catalog *self, enum cluster_version version,
-                                   struct err *err) {
+                                   const char *feature, struct err *err) {
     if (self->cluster_version >= (uint32_t)version) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "this needs version %d of the cluster: run `lightcone cluster upgrade`",
+                   "%s requires cluster version %d: run `lightcone cluster upgrade`", feature,
                    version);
 }
 
@@ -103,12 +103,13 @@ static const struct catalog_state_item *item_of(const struct catalog_set_state *
 
 enum status catalog_set_state_check(const struct catalog *catalog,
                                     const struct catalog_set_state *self, struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, err);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT,
+                                            "draining or decommissioning a node", err);
     for (uint32_t i = 0; i < self->count && st == STATUS_OK; i++) {
         const struct catalog_state_item *item = &self->items[i];
         st = item_of(self, item->node) == item
                  ? check_item(catalog, item, err)
-                 : err_set(err, STATUS_INVALID_ARGUMENT, "node %u is named twice", item->node.v);
+                 : err_set(err, STATUS_INVALID_ARGUMENT, "node %u is listed twice", item->node.v);
     }
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < catalog->node_count; i++) {

@@ -27,7 +27,8 @@ struct catalog_steer *catalog__steer_decode(struct codec_reader *r) {
 
 enum status catalog__apply_steer(struct catalog *self, const struct catalog_steer *command,
                                  struct err *err) {
-    const enum status st = catalog__check_version(self, CLUSTER_VERSION_PLACEMENT, err);
+    const enum status st =
+        catalog__check_version(self, CLUSTER_VERSION_PLACEMENT, "automatic placement", err);
     if (st != STATUS_OK) { return st; }
     const uint64_t before = self->version;
     bool changed = false;

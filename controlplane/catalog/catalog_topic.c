@@ -26,7 +26,7 @@ enum status catalog_create_topic_check(const struct catalog *catalog,
                                        const struct catalog_create_topic *self, struct err *err) {
     if (catalog->cluster_version < CLUSTER_VERSION_3) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "topics need version 3 of the cluster: run `lightcone cluster upgrade`");
+                       "topics require cluster version 3: run `lightcone cluster upgrade`");
     }
     return catalog__check_name(self->name, err);
 }
@@ -37,10 +37,10 @@ enum status catalog__apply_create_topic(struct catalog *self,
     const enum status st = catalog_create_topic_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, command->keyspace);
-    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such keyspace"); }
+    if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     if (catalog_topic(held, command->name) != 0) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "name: keyspace \"%s\" has this topic already",
-                       held->name);
+        return err_set(err, STATUS_ALREADY_EXISTS,
+                       "name: the topic already exists in keyspace \"%s\"", held->name);
     }
     uint32_t all = 0;
     for (uint32_t i = 0; i < self->keyspace_count; i++) {
@@ -48,8 +48,8 @@ enum status catalog__apply_create_topic(struct catalog *self,
     }
     if (held->topic_count == CATALOG_TOPICS_MAX || all >= CATALOG_ALL_TOPICS_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "topics: at most %d in a keyspace, and %d in a cluster", CATALOG_TOPICS_MAX,
-                       CATALOG_ALL_TOPICS_MAX);
+                       "topics: at most %d are allowed per keyspace, and %d per cluster",
+                       CATALOG_TOPICS_MAX, CATALOG_ALL_TOPICS_MAX);
     }
     struct catalog_keyspace keyspace = *held;
     keyspace.settings[keyspace.topic_count] = COMMAND_TOPIC_DEFAULT;
@@ -89,10 +89,10 @@ enum status catalog_alter_topic_check(const struct catalog *catalog,
                                       const struct catalog_alter_topic *self, struct err *err) {
     if (catalog->cluster_version < CLUSTER_VERSION_4) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "settings need version 4 of the cluster: run `lightcone cluster upgrade`");
+                       "topic settings require cluster version 4: run `lightcone cluster upgrade`");
     }
     if (!has_topic(catalog_keyspace_by_id(catalog, self->keyspace), self->topic)) {
-        return err_set(err, STATUS_NOT_FOUND, "there is no such topic");
+        return err_set(err, STATUS_NOT_FOUND, "no such topic");
     }
     return command_topic_check(&self->settings, err);
 }

@@ -252,7 +252,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
                                    incarnation == 1 &&
                                        node_id_equal(config->members[0], config->self.id));
         if (st != STATUS_OK) {
-            (void)err_set(err, st, "the catalogue's log cannot be recovered");
+            (void)err_set(err, st, "cannot recover the catalog's log");
             goto fail;
         }
     }

@@ -134,12 +134,11 @@ bool node_core_was_confirmed(struct node_core *self) {
     return self->was_confirmed || node_core_is_confirmed_current(self);
 }
 
-enum status node_core_not_found(struct node_core *self, const char *what, struct err *err) {
-    if (node_core_was_confirmed(self)) {
-        return err_set(err, STATUS_NOT_FOUND, "no such %s", what);
-    }
+enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
+                                struct err *err) {
+    if (node_core_was_confirmed(self)) { return err_not_found(err, what, name); }
     return err_set(err, STATUS_UNAVAILABLE,
-                   "the %s is unknown here, and the catalogue may be outdated", what);
+                   "this node does not know the %s, but its catalog may be out of date", what);
 }
 
 bool node_core_is_current(struct node_core *self) {

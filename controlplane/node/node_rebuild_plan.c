@@ -28,14 +28,14 @@ enum {
 static enum status check_alone(struct node_core *self, struct err *err) {
     struct node_hearing hearing;
     node_health_hearing(self, &hearing);
-    if (node_core_is_rebuilding(self)) { return REFUSE("a recovery is already under way"); }
+    if (node_core_is_rebuilding(self)) { return REFUSE("a recovery is already in progress"); }
     if (hearing.count > 0 && !MUTANT(REBUILD_WHILE_HEARD)) {
-        return REFUSE(
-            "node %u is not gone: node %u hears it. Only a lone survivor can recover the cluster",
-            hearing.others[0].v, hearing.self.v);
+        return REFUSE("node %u is not gone: node %u can still reach it. Only a sole survivor can "
+                      "recover the cluster",
+                      hearing.others[0].v, hearing.self.v);
     }
     if (!node_core_is_current(self) || !self->skew.settled) {
-        return REFUSE("the node has just started, and may still reach its peers: try again");
+        return REFUSE("the node has just started and may still reach its peers; try again shortly");
     }
     return STATUS_OK;
 }
@@ -43,12 +43,12 @@ static enum status check_alone(struct node_core *self, struct err *err) {
 static enum status check_survivor(const struct node_core *self, const struct replica *group,
                                   struct err *err) {
     if (group == NULL || !node_core__has_copy(group)) {
-        return REFUSE("this node has no complete replica of the catalogue: use another survivor, "
-                      "or restore a backup into a new cluster");
+        return REFUSE("this node has no complete replica of the catalog: use another survivor, or "
+                      "restore a backup into a new cluster");
     }
     if (replica_is_leader(group)) {
-        return REFUSE("this node leads the catalogue: use `lightcone shard unsafe-recover` "
-                      "for shards without a majority");
+        return REFUSE("this node leads the catalog: use `lightcone shard unsafe-recover` for "
+                      "shards without a quorum");
     }
     if (self->config.spoken_version < CLUSTER_VERSION_REBUILD) {
         return REFUSE("a recovery upgrades the cluster to version %d: "
@@ -56,8 +56,8 @@ static enum status check_survivor(const struct node_core *self, const struct rep
                       CLUSTER_VERSION_REBUILD);
     }
     if (self->skew_state == HLC_SKEW_QUARANTINED) {
-        return REFUSE("this node's clock is quarantined, and would become the cluster's: "
-                      "correct it, and restart the node");
+        return REFUSE("this node's clock is quarantined and would set the cluster time: correct it "
+                      "and restart the node");
     }
     return STATUS_OK;
 }
@@ -79,7 +79,8 @@ static enum status check_gone(const struct catalog *catalog, struct node_id surv
         size += (size_t)snprintf(others + size, sizeof(others) - size, "%s%u", size > 0 ? "," : "",
                                  node->id.v);
     }
-    return complete ? STATUS_OK : REFUSE("name all other nodes as lost: --gone %s", others);
+    return complete ? STATUS_OK
+                    : REFUSE("all other nodes must be declared lost: --gone %s", others);
 }
 
 // --- What the logs hold ---
@@ -88,7 +89,7 @@ static enum status preview_catalog(struct node_core *self, const struct replica 
                                    struct node_rebuild_plan *plan, struct err *err) {
     plan->catalog = catalog_machine_copy(self->catalog_machine);
     if (plan->catalog == NULL) {
-        return REFUSE("this node was catching up with the catalogue: restart it");
+        return REFUSE("this node was catching up with the catalog: restart it");
     }
     struct replica_frontiers f;
     struct log_entry entry;
@@ -107,7 +108,7 @@ static enum status preview_catalog(struct node_core *self, const struct replica 
     plan->order.recovery =
         (struct shard_recovery){self->config.self.id, f.incarnation,
                                 .last_term = replica_last_term(group), .last_index = f.last};
-    return index > f.last ? STATUS_OK : REFUSE("the catalogue's log cannot be read");
+    return index > f.last ? STATUS_OK : REFUSE("cannot read the catalog's log");
 }
 
 static uint64_t next_epoch(const struct node_core *self, const struct catalog *catalog) {

@@ -111,17 +111,18 @@ static enum status check_answers(const struct node_recover_call *self,
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_remains *remains = &self->remains[i];
         if (remains->hears.v != 0) {
-            return err_set(err, STATUS_FAILED_PRECONDITION, "node %u is not gone: node %u hears it",
-                           remains->hears.v, remains->node.v);
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "node %u is not gone: node %u can still reach it", remains->hears.v,
+                           remains->node.v);
         }
         if (remains->leads) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "it needs no recovery: node %u leads it", remains->node.v);
+                           "the shard needs no recovery: node %u is its leader", remains->node.v);
         }
     }
     if (missing.v == 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "node %u does not answer: start it, or name it as gone", missing.v);
+                   "node %u does not answer: start it, or list it in --gone", missing.v);
 }
 
 static bool is_longer(const struct node_remains *a, const struct node_remains *b) {
@@ -176,20 +177,22 @@ static enum status check_survivor(const struct node_recover_call *self,
                                   const struct shard_descriptor *shard,
                                   const struct node_remains *best, struct err *err) {
     if (best == NULL) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "no living node has a whole replica of it");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "no live node has a complete replica of the shard");
     }
     if (has_majority(self, &best->members)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "it needs no recovery: a majority of its voters lives");
+                       "the shard needs no recovery: a quorum of its voters is alive");
     }
     if (has_stale_answer(self, &best->members) && !MUTANT(RECOVER_STALE_ANSWER)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "its members have just changed: try again");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the shard's membership has just changed; try again");
     }
     if (best->epoch == shard->epoch) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    best->epoch > shard->epoch
-                       ? "the catalogue has not heard of a split on node %u yet: try again"
-                       : "the best replica, on node %u, has missed a split, and cannot go on",
+                       ? "a split on node %u has not reached the catalog yet; try again"
+                       : "the most recent replica, on node %u, missed a split and cannot be used",
                    best->node.v);
 }
 
@@ -221,7 +224,7 @@ static uint64_t token_of(const struct catalog_recover *order) {
 
 static enum status decide(struct node_recover_call *self, struct err *err) {
     const struct shard_descriptor *shard = catalog_shard(self->core->catalog, self->order.shard);
-    if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no such shard"); }
+    if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such shard"); }
     const struct node_remains *best = find_survivor(self, shard);
     enum status st = check_answers(self, shard, err);
     if (st == STATUS_OK) { st = check_survivor(self, shard, best, err); }
@@ -287,7 +290,7 @@ void node_core_plan_recovery(struct node_core *self, struct node_recover_call *c
     enum status st = catalog_gone_check(self->catalog, &call->order.gone, &err);
     if (st == STATUS_OK && shard_id_equal(call->order.shard, SHARD_CATALOG)) {
         st = err_set(&err, STATUS_FAILED_PRECONDITION,
-                     "this is the catalogue: see `lightcone help cluster unsafe-recover`");
+                     "this is the catalog: see `lightcone help cluster unsafe-recover`");
     }
     if (st != STATUS_OK) {
         call->done(call, st, err.message);
@@ -365,6 +368,6 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
 void node_core__recoveries_end(struct node_core *self) {
     timer_stop(&self->timers, &self->recover_timer);
     while (self->recoveries != NULL) {
-        end(self->recoveries, STATUS_UNAVAILABLE, "the node stops");
+        end(self->recoveries, STATUS_UNAVAILABLE, "the node is stopping");
     }
 }

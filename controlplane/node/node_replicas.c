@@ -107,7 +107,7 @@ static bool is_refused(const struct node_core *self, struct shard_id shard) {
 // may take its place.
 static void refuse_replica(struct node_core *self, struct shard_id shard) {
     LOG_ERROR("node.replica.refused", LOG_U64("shard", shard.v),
-              LOG_STR("why", "its hard state cannot be read"),
+              LOG_STR("why", "cannot read its hard state"),
               LOG_STR("what_to_do", "move the shard's replica to another node"));
     self->refused = mem_realloc(self->refused, (self->refused_count + 1) * sizeof(*self->refused));
     self->refused[self->refused_count++] = shard;
@@ -122,7 +122,7 @@ static void open_replica(struct node_core *self, const struct shard_descriptor *
     if (st == STATUS_CORRUPT) {
         refuse_replica(self, at->id);
     } else if (st != STATUS_OK) {
-        FATAL("shard %llu: its replica cannot be opened: %s", (unsigned long long)at->id.v,
+        FATAL("shard %llu: cannot open its replica: %s", (unsigned long long)at->id.v,
               status_text(st));
     }
 }

@@ -183,12 +183,12 @@ bool node_core_may_coordinate(const struct node_core *self, char text[NODE_SKEW_
     const struct catalog_node *other = other_node(self);
     if (other != NULL) {
         (void)snprintf(text, NODE_SKEW_TEXT_SIZE,
-                       "node %" PRIu32 " coordinates nothing, %.150s; ask node %" PRIu32
+                       "node %" PRIu32 " cannot coordinate requests: %.150s; ask node %" PRIu32
                        " at %.100s",
                        self->config.self.id.v, reason, other->id.v, other->rpc_address);
     } else {
         (void)snprintf(text, NODE_SKEW_TEXT_SIZE,
-                       "node %" PRIu32 " coordinates nothing, %.150s; ask another node",
+                       "node %" PRIu32 " cannot coordinate requests: %.150s; ask another node",
                        self->config.self.id.v, reason);
     }
     return false;

@@ -74,7 +74,8 @@ static void on_id(struct router_call *call, const struct router_result *result) 
     const bool decided = catalog_result_decode(result->payload, &told) == STATUS_OK;
     if (!decided || result->status != STATUS_OK) {
         end(self, decided ? result->status : STATUS_UNAVAILABLE, NULL,
-            decided ? told.detail : SLICE_LITERAL("no id: the catalogue has no majority"));
+            decided ? told.detail
+                    : SLICE_LITERAL("cannot allocate a shard id: the catalog has no quorum"));
         return;
     }
     struct codec_writer w = codec_rewrite(&self->payload);
@@ -97,7 +98,7 @@ void node_core_split(struct node_core *self, struct node_split_call *call) {
     if (!env_has_version(self->config.env, CLUSTER_VERSION_SPLITS)) {
         end(call, STATUS_FAILED_PRECONDITION, NULL,
             SLICE_LITERAL(
-                "the cluster's version is too old for this: run `lightcone cluster upgrade`"));
+                "splitting a shard requires cluster version 6: run `lightcone cluster upgrade`"));
         return;
     }
     codec_writer_init(&w, &call->payload);
@@ -129,7 +130,8 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
     *out_pause_ns = pause_ns(self);
     if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
     if (at->target_count == 0) { return STATUS_OK; }
-    return err_set(err, STATUS_FAILED_PRECONDITION, "its members are changing: wait, or cancel");
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "a membership change is in progress: wait for it or cancel it");
 }
 
 // --- By size ---

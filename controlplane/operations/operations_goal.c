@@ -177,15 +177,17 @@ void operations_check_policy(const struct operations *self, const struct catalog
     }
     if (nodes != 0 && operations__count(nodes) < voters) {
         operations__say(listener->fact, listener->ctx,
-                        "%" PRIu32 " voters need as many nodes; the allowed regions have %" PRIu32,
+                        "%" PRIu32
+                        " voters require as many nodes, but the allowed regions have %" PRIu32,
                         voters, operations__count(nodes));
     }
     if (voters == 1) {
-        listener->fact(listener->ctx, "with 1 voter, each shard is lost with its node");
+        listener->fact(listener->ctx, "with 1 voter, losing a node loses its shards");
     } else if (nodes != 0 && policy->survive != CATALOG_SURVIVE_AUTO &&
                domains < OPERATIONS_DOMAINS_MIN) {
         operations__say(listener->fact, listener->ctx,
-                        "surviving the loss of a %s takes %d of them; the policy can use %" PRIu32,
+                        "surviving the loss of a %s requires at least %d of them, but the policy "
+                        "can use only %" PRIu32,
                         goal, OPERATIONS_DOMAINS_MIN, domains);
     }
     mem_free(survey);

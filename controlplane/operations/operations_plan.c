@@ -181,10 +181,10 @@ static bool tell_refusal(const struct planner *self, const char *lack, uint64_t 
             continue;
         }
         const char *other = shard_id_equal(self->shard->id, SHARD_CATALOG)
-                                ? "it has not been live for catalog.grow_after_ms"
+                                ? "it has been live for less than catalog.grow_after_ms"
                                 : "its region is not allowed";
         if (takes) { other = "its disk is slow or failing"; }
-        (void)snprintf(out->why, sizeof(out->why), "%s; node %" PRIu32 " gets no replica: %s", lack,
+        (void)snprintf(out->why, sizeof(out->why), "%s; node %" PRIu32 " is not eligible: %s", lack,
                        place->node->id.v, place->refusal != NULL ? place->refusal : other);
         return true;
     }
@@ -241,7 +241,7 @@ static void tell_blocked(const struct planner *self, struct operations_plan *out
                        "its survival goal needs at least 3 voters; see `keyspace alter`");
         return;
     } else if (!self->wish.rests && score.away > 0) {
-        (void)snprintf(lack, sizeof(lack), "no voter is in the first region for leaders");
+        (void)snprintf(lack, sizeof(lack), "no voter is in the preferred leader region");
     } else {
         out->cause = OPERATIONS_CAUSE_NONE;
         return;
@@ -261,7 +261,7 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
     }
     out->blocked = true;
     if (off && !leaves) {
-        (void)snprintf(out->why, sizeof(out->why), "the setting repair is off");
+        (void)snprintf(out->why, sizeof(out->why), "the `repair` setting is off");
         return false;
     }
     if (shard_margin_is_impaired(self->now, after)) {
@@ -272,8 +272,8 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
         (void)snprintf(out->why, sizeof(out->why),
                        "only %" PRIu32 " of %" PRIu32 " voters are alive: %s", self->now.alive,
                        self->now.voters,
-                       shard_margin(self->now) < 0 ? "nothing can change without a majority"
-                                                   : "less could fail after the change");
+                       shard_margin(self->now) < 0 ? "membership cannot change without a quorum"
+                                                   : "the change would reduce fault tolerance");
         return false;
     }
     out->blocked = false;
@@ -282,11 +282,11 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
         const struct operations_place *place = &self->survey->places[operations__first(coming)];
         if (place->incoming < OPERATIONS_INCOMING_MAX) { continue; }
         (void)snprintf(out->why, sizeof(out->why),
-                       "node %" PRIu32 " receives %" PRIu32 " replica%s", place->node->id.v,
+                       "node %" PRIu32 " is receiving %" PRIu32 " replica%s", place->node->id.v,
                        place->incoming, plural(place->incoming));
         return false;
     }
-    (void)snprintf(out->why, sizeof(out->why), "it is next");
+    (void)snprintf(out->why, sizeof(out->why), "it is next in the queue");
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/base/units.h"
 
 #include <inttypes.h>
 
@@ -29,13 +30,13 @@ static void preview_drain(struct operations_survey *survey, uint64_t nodes,
         if (tally.voters == 1 && alone++ < NAMED_MAX) {
             operations__say(to->fact, to->ctx,
                             "shard %" PRIu64
-                            " has one voter, and does not serve while that is stopped",
+                            " has one voter and will be unavailable while that node is stopped",
                             shard->id.v);
         }
         if (tally.voters > 1 && shard_safety_margin(tally) < 0 && lost++ < NAMED_MAX) {
             operations__say(to->blocker, to->ctx,
-                            "shard %" PRIu64 " would have %" PRIu32 " of %" PRIu32
-                            " voters that run and are not drained%s: no majority",
+                            "shard %" PRIu64 " would have no majority: only %" PRIu32 " of %" PRIu32
+                            " voters would be running and not drained%s",
                             shard->id.v, tally.alive - tally.impaired, tally.voters,
                             tally.impaired > 0 ? ", not counting full or slow disks" : "");
         }
@@ -63,10 +64,13 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
     const struct operations *self = survey->operations;
     for (uint64_t rest = nodes; rest != 0; rest &= rest - 1) {
         struct operations_place *place = &survey->places[operations__first(rest)];
+        const double mib = place->use[OPERATIONS_BY_SIZE] - place->use[OPERATIONS_BY_NUMBER];
+        char size[UNITS_TEXT_SIZE];
         operations__say(to->fact, to->ctx,
-                        "node %" PRIu32 " gives %" PRIu32 " replica%s away, about %.0f MiB",
+                        "node %" PRIu32 " will transfer %" PRIu32
+                        " replica%s to other nodes, about %s",
                         place->node->id.v, place->holds, plural(place->holds),
-                        place->use[OPERATIONS_BY_SIZE] - place->use[OPERATIONS_BY_NUMBER]);
+                        units_format_size(mib > 0 ? (uint64_t)mib << 20 : 0, size));
         place->state = CATALOG_NODE_LEAVING;
         place->holds = 1;  // as when only the catalogue's replica is left
     }
@@ -91,9 +95,9 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
                             catalog_survive_name(keyspace->policy.survive));
         }
         if (!plan.blocked && operations__count(plan.voters) < operations__count(voters)) {
-            operations__say(to->fact, to->ctx, "shard %" PRIu64 " is left with %" PRIu32 " voter%s",
-                            shard->id.v, operations__count(plan.voters),
-                            plural(operations__count(plan.voters)));
+            operations__say(to->fact, to->ctx,
+                            "shard %" PRIu64 " will be left with %" PRIu32 " voter%s", shard->id.v,
+                            operations__count(plan.voters), plural(operations__count(plan.voters)));
         }
     }
     if (blocked > NAMED_MAX) {
@@ -113,8 +117,8 @@ void operations_preview(const struct operations *self, const struct catalog_set_
         if (item->to == CATALOG_NODE_LEAVING) { leaving |= operations__set_of(survey, item->node); }
         if (item->to != CATALOG_NODE_DRAINED && item->to != CATALOG_NODE_LEAVING) { continue; }
         operations__say(listener->fact, listener->ctx,
-                        "node %" PRIu32 " hands %" PRIu32 " leader%s over", item->node.v,
-                        operations__node(self, item->node)->health.movable,
+                        "node %" PRIu32 " will transfer leadership of %" PRIu32 " shard%s",
+                        item->node.v, operations__node(self, item->node)->health.movable,
                         plural(operations__node(self, item->node)->health.movable));
     }
     if (drained != 0) { preview_drain(survey, drained, listener); }

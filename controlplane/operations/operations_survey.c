@@ -16,14 +16,14 @@ const struct operations_health *operations_health_of(const struct operations *se
 // The checks of a node that has joined are these, and they hold for as long as it lives.
 static const char *refusal_of(const struct operations *self, const struct catalog_node *node) {
     const struct operations_node *known = operations__node(self, node->id);
-    if (catalog_node_departs(node)) { return "it leaves the cluster"; }
+    if (catalog_node_departs(node)) { return "it is being decommissioned"; }
     if (node->state == CATALOG_NODE_DRAINED) { return "it is drained"; }
     if (node->state != CATALOG_NODE_LIVE || !operations__is_alive(self, node->id)) {
-        return "it is silent";
+        return "it is unreachable";
     }
-    if (known->health.boot == 0) { return "it has not told its health yet"; }
-    if (!known->hears_us) { return "it is not reached at its peer address"; }
-    if (known->health.sickness == OPERATIONS_SICK_CLOCK) { return "its clock is off"; }
+    if (known->health.boot == 0) { return "it has not reported its health yet"; }
+    if (!known->hears_us) { return "it is unreachable at its peer address"; }
+    if (known->health.sickness == OPERATIONS_SICK_CLOCK) { return "its clock is out of sync"; }
     if (operations_is_full(&known->health)) { return "its disk is full"; }
     if (known->health.free_percent <
         catalog_setting(self->catalog, CATALOG_KEY_DISKS_LOW_PERCENT)) {

@@ -4,6 +4,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/base/units.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <inttypes.h>
@@ -24,8 +25,8 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
 
 static const char *sickness_text(const struct operations_health *health) {
     static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
-        "it is well", "its disk is slow to sync", "the turns of its loop are slow",
-        "its clock is off"};
+        "it is healthy", "its disk is slow to sync", "its event loop is overloaded",
+        "its clock is out of sync"};
     return operations_is_full(health) ? "its disk is full" : texts[health->sickness];
 }
 
@@ -39,7 +40,7 @@ static const char *step_of(const struct operations *self, struct shard_id shard)
             if (told && operations__is_alive(self, node->id)) { return node->steps[k].text; }
         }
     }
-    return "its leader has not told a step yet; see `shard show`";
+    return "its leader has not reported progress yet; see `shard show`";
 }
 
 // Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
@@ -49,7 +50,8 @@ static const char *judge_shard(struct operations_survey *survey,
     if (shard_recovery_is_pending(shard, &order)) {
         *out = (struct operations_plan){.blocked = true};
         (void)snprintf(out->why, sizeof(out->why),
-                       "node %" PRIu32 " is to go on alone, and has not reported yet",
+                       "waiting for node %" PRIu32
+                       " to confirm that it has taken over as the only voter",
                        order.survivor.v);
         return "recovering";
     }
@@ -60,7 +62,7 @@ static const char *judge_shard(struct operations_survey *survey,
     *out =
         (struct operations_plan){.blocked = shard_margin(operations__tally_now(survey, shard)) < 0};
     (void)snprintf(out->why, sizeof(out->why), "%s",
-                   out->blocked ? "no majority of its voters is alive"
+                   out->blocked ? "it has lost its quorum"
                                 : step_of(survey->operations, shard->id));
     return "moving";
 }
@@ -77,30 +79,33 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
     if (operations__describe_exposure(survey, shard, exposure)) { to->fact(to->ctx, exposure); }
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s, %" PRIu32 " alive, %" PRIu32 " wanted",
                     tally.voters, plural(tally.voters), tally.alive, wish.voters);
-    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s too many in one %s", score.exposed,
+    operations__say(to->fact, to->ctx, "%" PRIu32 " excess voter%s in a single %s", score.exposed,
                     plural(score.exposed), catalog_survive_name(wish.survive));
-    operations__say(to->fact, to->ctx, "%s voter in the first region for leaders",
+    operations__say(to->fact, to->ctx, "%s voter in the preferred leader region",
                     score.away == 0 ? "it has a" : "it has no");
     operations__say(to->fact, to->ctx,
-                    "estimated delay from there to a majority: about %" PRIu64 " ms",
+                    "estimated latency from the leader region to a quorum: about %" PRIu64 " ms",
                     UINT64_C(10) * score.far);
-    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another",
+    operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another voter",
                     score.crowded, plural(score.crowded));
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const struct operations_place *place = &survey->places[operations__first(rest)];
-        operations__say(to->fact, to->ctx,
-                        "node %" PRIu32 " holds %.2f of a mean node's size, %.2f of its replicas",
-                        place->node->id.v,
-                        place->use[OPERATIONS_BY_SIZE] / survey->mean[OPERATIONS_BY_SIZE],
-                        place->use[OPERATIONS_BY_NUMBER] / survey->mean[OPERATIONS_BY_NUMBER]);
+        operations__say(
+            to->fact, to->ctx,
+            "node %" PRIu32
+            " holds %.2f times the average data size and %.2f times the average replica count",
+            place->node->id.v, place->use[OPERATIONS_BY_SIZE] / survey->mean[OPERATIONS_BY_SIZE],
+            place->use[OPERATIONS_BY_NUMBER] / survey->mean[OPERATIONS_BY_NUMBER]);
     }
     const struct operations_shard *known = operations__shard(self, shard->id);
     const int64_t left_ns = known->moved_ns +
                             operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) -
                             self->now_ns;
     if (known->moved && left_ns > 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) {
-        operations__say(to->fact, to->ctx, "it has moved, and rests for %" PRId64 " s more",
-                        left_ns / OPERATIONS_SECOND);
+        char left[UNITS_TEXT_SIZE];
+        operations__say(to->fact, to->ctx,
+                        "it moved recently and will not be rebalanced for another %s",
+                        units_format_duration((uint64_t)left_ns, left));
     }
 }
 
@@ -117,10 +122,12 @@ static bool tell_shard(struct operations_survey *survey, const struct shard_desc
     const char *cause = judge_shard(survey, shard, &plan);
     if (cause == NULL && awaits_split(survey->operations, shard)) {
         cause = "split";
+        char size[UNITS_TEXT_SIZE];
+        const uint64_t mib = operations__shard(survey->operations, shard->id)->mib;
         (void)snprintf(plan.why, sizeof(plan.why),
-                       "its %" PRIu32
-                       " MiB exceed ranges.size_max_mb; if this lasts, `shard split` says why",
-                       operations__shard(survey->operations, shard->id)->mib);
+                       "its size of %s exceeds ranges.size_max_mb; if this persists, run `shard "
+                       "split` to see why",
+                       units_format_size(mib << 20, size));
     }
     return cause == NULL ||
            to->difference(to->ctx, &(struct operations_difference){OPERATIONS_SHARD, shard->id.v,
@@ -154,9 +161,11 @@ static void summarise(struct operations_survey *survey, const struct shard_descr
 static bool tell_deleted(const struct operations *self, const struct catalog_keyspace *keyspace,
                          const struct operations_listener *to) {
     char why[LINE_SIZE];
+    char left[UNITS_TEXT_SIZE];
+    const uint64_t left_s = (operations_left_ms(self, keyspace) + 999) / 1000;
     (void)snprintf(why, sizeof(why),
-                   "it is erased in %" PRIu64 " s; until then `keyspace restore` brings it back",
-                   (operations_left_ms(self, keyspace) + 999) / 1000);
+                   "it is erased in %" PRIu64 " s (%s) unless you run `keyspace restore`", left_s,
+                   units_format_duration(left_s * (uint64_t)OPERATIONS_SECOND, left));
     return to->difference(to->ctx, &(struct operations_difference){
                                        OPERATIONS_KEYSPACE, keyspace->id, "deleted", why, true});
 }
@@ -171,7 +180,8 @@ static bool tell_keyspace(struct operations_survey *survey, const struct catalog
         if (operations__keyspace(self, shard) == keyspace) { summarise(survey, shard, &summary); }
     }
     char why[LINE_SIZE];
-    (void)snprintf(why, sizeof(why), "%s%" PRIu32 " of %" PRIu32 " shards are not in place%s",
+    (void)snprintf(why, sizeof(why),
+                   "%s%" PRIu32 " of %" PRIu32 " shards do not match the placement policy%s",
                    summary.differ == PLANS_MAX ? "at least " : "", summary.differ, summary.count,
                    summary.example);
     const char *cause = summary.unknown_region ? "region" : "policy";
@@ -232,11 +242,11 @@ static bool judge_node(struct operations_survey *survey, const struct operations
     }
     if (node->fenced) { out->cause = "lost"; }
     if (node->state == CATALOG_NODE_DEAD && place->holds == 0) {
-        (void)snprintf(why, LINE_SIZE, "it holds nothing; start it, or decommission it");
+        (void)snprintf(why, LINE_SIZE, "it holds no replicas; restart or decommission it");
         out->done = true;
     } else if (node->state == CATALOG_NODE_LEAVING && place->holds == 0 && health->replicas > 0) {
-        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " %s to hear of the removal", health->replicas,
-                       health->replicas == 1 ? "replica waits" : "replicas wait");
+        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " %s to be notified of removal", health->replicas,
+                       health->replicas == 1 ? "replica has yet" : "replicas have yet");
     } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
                node->fenced || (place->full && place->alive && !drained)) {
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }
@@ -247,13 +257,16 @@ static bool judge_node(struct operations_survey *survey, const struct operations
         const uint32_t movable = place->alive ? health->movable : 0;
         out->done = !place->alive || health->movable == 0;
         (void)snprintf(why, LINE_SIZE,
-                       out->done ? "it may be stopped; %" PRIu32 " leader%s to hand over"
+                       out->done ? "it may be stopped; %" PRIu32 " leader%s left to transfer"
                                  : "%" PRIu32 " leader%s waiting for a voter that can take over",
                        movable, plural(movable));
     } else if (node->state == CATALOG_NODE_SUSPECT) {
-        (void)snprintf(why, LINE_SIZE, "silent for %" PRId64 " s, and dead after %" PRId64 " s",
-                       operations__silence_ns(self, node->id) / OPERATIONS_SECOND,
-                       operations__grace_ns(self, node) / OPERATIONS_SECOND);
+        char silence[UNITS_TEXT_SIZE];
+        char grace[UNITS_TEXT_SIZE];
+        (void)snprintf(
+            why, LINE_SIZE, "unreachable for %s; it will be declared dead after %s",
+            units_format_duration((uint64_t)operations__silence_ns(self, node->id), silence),
+            units_format_duration((uint64_t)operations__grace_ns(self, node), grace));
     } else if (place->sick && place->alive) {
         out->cause = "sick";
         (void)snprintf(why, LINE_SIZE, "%s", sickness_text(health));
@@ -278,12 +291,12 @@ static void tell_node_facts(const struct operations *self, const struct operatio
                     catalog_node_state_name(place->state), place->holds, plural(place->holds));
     if (place->alive && health->boot != 0) {
         operations__say(to->fact, to->ctx,
-                        "it leads %" PRIu32 " shard%s; %" PRIu32 " %% of its disk are free; %s",
+                        "it leads %" PRIu32 " shard%s; %" PRIu32 "%% of its disk is free; %s",
                         health->leads, plural(health->leads), health->free_percent,
                         sickness_text(health));
     }
     if (place->refusal != NULL) {
-        operations__say(to->fact, to->ctx, "it gets no replica: %s", place->refusal);
+        operations__say(to->fact, to->ctx, "it cannot receive replicas: %s", place->refusal);
     }
 }
 
@@ -312,7 +325,8 @@ void operations_explain(const struct operations *self, enum operations_subject s
     struct operations_survey *survey = operations__survey(self);
     if (subject == OPERATIONS_NODE &&
         catalog_node_is_removed(self->catalog, (struct node_id){(uint32_t)id})) {
-        listener->fact(listener->ctx, "it was decommissioned, and has given its place up");
+        listener->fact(listener->ctx,
+                       "it was decommissioned and has given its place up for a new node");
     } else if (subject == OPERATIONS_NODE) {
         const uint64_t node = operations__set_of(survey, (struct node_id){(uint32_t)id});
         (void)tell_node(survey, &survey->places[operations__first(node)], listener);
@@ -345,7 +359,7 @@ static void remark_on_keyspaces(const struct operations_survey *survey,
         const uint32_t voters = catalog_keyspace_voters(keyspace);
         if (voters <= nodes || catalog_keyspace_is_deleted(keyspace)) { continue; }
         operations__say(to->fact, to->ctx,
-                        "keyspace %s wants %" PRIu32 " voter%s; nodes missing: %" PRIu32,
+                        "keyspace %s wants %" PRIu32 " voter%s; additional nodes needed: %" PRIu32,
                         keyspace->name, voters, plural(voters), voters - nodes);
     }
 }
@@ -362,8 +376,9 @@ void operations_remark(const struct operations *self, const struct operations_li
                             difference.id, difference.cause, why);
         } else if (place->alive && health->boot != 0 && place->state == CATALOG_NODE_LIVE &&
                    place->refusal != NULL) {
-            operations__say(listener->fact, listener->ctx, "node %" PRIu64 " gets no replica: %s",
-                            difference.id, place->refusal);
+            operations__say(listener->fact, listener->ctx,
+                            "node %" PRIu64 " cannot receive replicas: %s", difference.id,
+                            place->refusal);
         }
     }
     remark_on_keyspaces(survey, listener);

@@ -39,6 +39,16 @@ static size_t append_text(char out[ERR_MESSAGE_SIZE], size_t size, const char *t
     return size + more;
 }
 
+enum status err_not_found(struct err *err, const char *what, struct slice name) {
+    bool printable = name.size > 0 && name.size <= ERR_MESSAGE_SIZE / 4;
+    for (size_t i = 0; printable && i < name.size; i++) {
+        printable = name.data[i] >= ' ' && name.data[i] <= '~';
+    }
+    if (!printable) { return err_set(err, STATUS_NOT_FOUND, "no such %s", what); }
+    return err_set(err, STATUS_NOT_FOUND, "no such %s \"%.*s\"", what, (int)name.size,
+                   (const char *)name.data);
+}
+
 void err_wrap(struct err *err, const char *format, ...) {
     ASSERT(format != NULL);
     if (err == NULL) { return; }

@@ -7,6 +7,7 @@
 // See:        dataplane/base/README.md; tests/unit/dataplane/base/err_test.c
 #pragma once
 
+#include "dataplane/base/bytes.h"
 #include "dataplane/base/status.h"
 
 enum { ERR_MESSAGE_SIZE = 256 };
@@ -20,6 +21,10 @@ struct err {
 // reads well. The present message may be an argument.
 enum status err_set(struct err *err, enum status st, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+// Sets NOT_FOUND and `no such WHAT "NAME"`. The name may be any bytes from a client; it is left out
+// if it is empty, very long or not printable ASCII.
+enum status err_not_found(struct err *err, const char *what, struct slice name);
 
 // Puts "prefix: " before the present message, or before the text of the status when there is no
 // message; the status stays.

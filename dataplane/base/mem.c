@@ -35,7 +35,7 @@ static size_t at_least_one(size_t size) {
 }
 
 static void *must(void *p, size_t size) {
-    if (p == NULL) { FATAL("out of memory: %zu bytes wanted", size); }
+    if (p == NULL) { FATAL("out of memory allocating %zu bytes", size); }
     return p;
 }
 
@@ -46,7 +46,7 @@ void *mem_alloc(size_t size) {
 void *mem_alloc_array(size_t count, size_t size) {
     size_t total = 0;
     if (__builtin_mul_overflow(count, size, &total)) {
-        FATAL("out of memory: %zu times %zu bytes wanted", count, size);
+        FATAL("out of memory allocating %zu times %zu bytes", count, size);
     }
     return mem_alloc(total);
 }

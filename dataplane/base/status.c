@@ -33,7 +33,7 @@ const char *status_name(enum status st) {
 
 const char *status_text(enum status st) {
     const struct status_row *row = status_row(st);
-    return row != NULL ? row->text : "a status this version does not know";
+    return row != NULL ? row->text : "unknown status";
 }
 
 bool status_is_retryable(enum status st) {

@@ -11,32 +11,32 @@
 
 // X(NAME, text, retryable). Names are part of the peer protocol by value: append only, never
 // reorder.
-#define STATUS_LIST(X)                                                                  \
-    X(OK, "ok", false)                                                                  \
-    X(INVALID_ARGUMENT, "invalid argument", false)                                      \
-    X(NOT_FOUND, "not found", false)                                                    \
-    X(ALREADY_EXISTS, "already exists", false)                                          \
-    X(CONDITION_FAILED, "a condition of the commit does not hold", false)               \
-    X(ABORTED_RETRY, "aborted by a conflict, try again", true)                          \
-    X(NOT_LEADER, "this replica does not lead the shard", true)                         \
-    X(STALE_SHARD_MAP, "the shard map used is out of date", true)                       \
-    X(UNAVAILABLE, "no replica can serve now", true)                                    \
-    X(OVERLOADED, "too much in flight, retry later", true)                              \
-    X(RESOURCE_EXHAUSTED, "a bound was reached", true)                                  \
-    X(DEADLINE_EXCEEDED, "the deadline passed", false)                                  \
-    X(UNKNOWN_OUTCOME, "the outcome is unknown", false)                                 \
-    X(CLOCK_AHEAD, "a timestamp is too far ahead of the local clock", true)             \
-    X(SNAPSHOT_TOO_OLD, "the timestamp is below the garbage collection horizon", false) \
-    X(NOT_SUPPORTED, "not supported", false)                                            \
-    X(FAILED_PRECONDITION, "the system is not in the state this needs", false)          \
-    X(CORRUPT, "bytes do not decode or fail their checksum", false)                     \
-    X(IO, "input or output failed", false)                                              \
-    X(CANCELLED, "cancelled", false)                                                    \
-    X(WRONG_CLUSTER, "the peer belongs to another cluster", false)                      \
-    X(NO_SPACE, "no space is left", true)                                               \
-    X(UNAUTHENTICATED, "the caller has no valid certificate or token", false)           \
-    X(PERMISSION_DENIED, "no grant of the caller allows this", false)                   \
-    X(NOT_CACHED, "the cache does not hold what the read needs", true)
+#define STATUS_LIST(X)                                                        \
+    X(OK, "ok", false)                                                        \
+    X(INVALID_ARGUMENT, "invalid argument", false)                            \
+    X(NOT_FOUND, "not found", false)                                          \
+    X(ALREADY_EXISTS, "already exists", false)                                \
+    X(CONDITION_FAILED, "a commit condition failed", false)                   \
+    X(ABORTED_RETRY, "aborted by a conflict; retry the transaction", true)    \
+    X(NOT_LEADER, "this replica is not the shard's leader", true)             \
+    X(STALE_SHARD_MAP, "the shard map is out of date", true)                  \
+    X(UNAVAILABLE, "no replica is available", true)                           \
+    X(OVERLOADED, "overloaded; retry later", true)                            \
+    X(RESOURCE_EXHAUSTED, "a limit was exceeded", true)                       \
+    X(DEADLINE_EXCEEDED, "deadline exceeded", false)                          \
+    X(UNKNOWN_OUTCOME, "the outcome is unknown", false)                       \
+    X(CLOCK_AHEAD, "a timestamp is too far ahead of the local clock", true)   \
+    X(SNAPSHOT_TOO_OLD, "the timestamp is below the GC threshold", false)     \
+    X(NOT_SUPPORTED, "not supported", false)                                  \
+    X(FAILED_PRECONDITION, "the system is not in the required state", false)  \
+    X(CORRUPT, "the data is malformed or fails its checksum", false)          \
+    X(IO, "I/O error", false)                                                 \
+    X(CANCELLED, "cancelled", false)                                          \
+    X(WRONG_CLUSTER, "the peer belongs to another cluster", false)            \
+    X(NO_SPACE, "no space left on disk", true)                                \
+    X(UNAUTHENTICATED, "the caller has no valid certificate or token", false) \
+    X(PERMISSION_DENIED, "permission denied", false)                          \
+    X(NOT_CACHED, "the data is not in the cache", true)
 
 enum status {
 #define STATUS_ENUM(name, text, retry) STATUS_##name,

@@ -409,7 +409,7 @@ char *hlc_skew_reason(const struct hlc_skew *self, char out[HLC_SKEW_TEXT_SIZE])
     const char *side = verdict->high_us < 0 ? "ahead of" : "behind";
     if (!self->settled) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "unsure: %" PRIu32 " of %" PRIu32 " clocks are known since the start",
+                       "unconfirmed: %" PRIu32 " of %" PRIu32 " clocks measured since startup",
                        verdict->measured_count, verdict->node_count);
     } else if (verdict->majority && verdict->outside_us > 0) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
@@ -419,27 +419,27 @@ char *hlc_skew_reason(const struct hlc_skew *self, char out[HLC_SKEW_TEXT_SIZE])
                        verdict->agreeing_count, verdict->node_count);
     } else if (!verdict->majority && self->outcast) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "a majority found the clock wrong and is not heard any more: %" PRIu32
-                       " of %" PRIu32 " clocks are known",
+                       "a majority found the clock out of sync and is now unreachable: %" PRIu32
+                       " of %" PRIu32 " clocks measured",
                        verdict->measured_count, verdict->node_count);
     } else if (!verdict->majority) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
                        "no majority agrees on the time: %" PRIu32 " of %" PRIu32
-                       " nodes do, %" PRIu32 " are known",
+                       " nodes agree, %" PRIu32 " measured",
                        verdict->agreeing_count, verdict->node_count, verdict->measured_count);
     } else if (verdict->inside && !verdict->close) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "a clock may be %" PRIu64
-                       " ms off this one, as far as it can be measured: %" PRIu32 " of %" PRIu32
-                       " nodes agree within that",
+                       "other clocks may differ from this one by up to %" PRIu64 " ms: %" PRIu32
+                       " of %" PRIu32 " nodes agree within that bound",
                        verdict->error_us / 1000, verdict->agreeing_count, verdict->node_count);
     } else if (verdict->inside && self->state != HLC_SKEW_SYNCED) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "%" PRIu32 " of %" PRIu32 " nodes agree again, but only for a moment",
+                       "%" PRIu32 " of %" PRIu32
+                       " nodes agree again; waiting for the clock to remain stable",
                        verdict->agreeing_count, verdict->node_count);
     } else {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "%" PRIu32 " of %" PRIu32 " nodes agree, this one%s among them",
+                       "%" PRIu32 " of %" PRIu32 " nodes agree,%s including this one",
                        verdict->agreeing_count, verdict->node_count, verdict->inside ? "" : " not");
     }
     return out;

@@ -15,7 +15,9 @@ enum { SLEEP_NS_MIN = 1000000 };
 
 static uint64_t read_ns(clockid_t clock) {
     struct timespec now;
-    if (clock_gettime(clock, &now) != 0) { FATAL("no monotonic clock: errno %d", errno); }
+    if (clock_gettime(clock, &now) != 0) {
+        FATAL("cannot read the monotonic clock: errno %d", errno);
+    }
     return (uint64_t)now.tv_sec * 1000000000U + (uint64_t)now.tv_nsec;
 }
 
@@ -43,7 +45,9 @@ bool loop_sleeps_look(struct loop_sleeps *self, uint64_t now_ns, uint64_t (*susp
 
 uint64_t loop_wall_us(void) {
     struct timespec now;
-    if (clock_gettime(CLOCK_REALTIME, &now) != 0) { FATAL("no wall clock: errno %d", errno); }
+    if (clock_gettime(CLOCK_REALTIME, &now) != 0) {
+        FATAL("cannot read the wall clock: errno %d", errno);
+    }
     // A wall clock set before 1970 reads as 1970; it is quarantined by comparison with the peers.
     if (now.tv_sec < 0) { return 0; }
     return (uint64_t)now.tv_sec * 1000000U + (uint64_t)now.tv_nsec / 1000U;
@@ -55,6 +59,6 @@ uint64_t loop_entropy(void) {
     do {
         size = getrandom(&bits, sizeof(bits), 0);
     } while (size < 0 && errno == EINTR);
-    if (size != (ssize_t)sizeof(bits)) { FATAL("no randomness: errno %d", errno); }
+    if (size != (ssize_t)sizeof(bits)) { FATAL("cannot get random bytes: errno %d", errno); }
     return bits;
 }

@@ -168,7 +168,7 @@ enum status loop_create(const struct loop_config *config, struct loop **out, str
     if (rc != 0) {
         (void)uv_loop_close(&self->uv);
         mem_free(self);
-        return err_set(err, STATUS_IO, "event loop's bell: %s", uv_strerror(rc));
+        return err_set(err, STATUS_IO, "event loop wakeup handle: %s", uv_strerror(rc));
     }
     attach(self);
     uint32_t count_max = config->mailbox_count_max;

@@ -176,7 +176,8 @@ enum status pool_create(const struct pool_config *config, struct pool **out, str
     if (rc != 0) {
         pool_stop(self);
         pool_destroy(self);
-        return err_set(err, STATUS_IO, "the threads for reads (read.threads): %s", strerror(rc));
+        return err_set(err, STATUS_IO, "cannot start the read threads (read.threads): %s",
+                       strerror(rc));
     }
     self->ear.data = self;
     self->listens = true;

@@ -27,7 +27,7 @@ static enum status raft_store_read(const struct raft_core *core, struct raft_ran
     enum status st = store->read(store->ctx, core->config.shard, range.low, range.high, count_max,
                                  range.size_max, out, out_count);
     if (st == STATUS_NOT_FOUND) { return st; }
-    if (st != STATUS_OK) { FATAL("the log of a shard cannot be read: %s", status_name(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the log of a shard: %s", status_name(st)); }
     ASSERT(*out_count > 0);
     ASSERT(*out_count <= count_max);
     return STATUS_OK;

@@ -87,11 +87,12 @@ static enum status raft_change_apply(struct raft_membership *next, const struct 
         return STATUS_OK;
     }
     if (change->role == RAFT_LEAVING) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "node %u is no member and cannot be removed",
-                       change->node.v);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "node %u is not a member and cannot be removed", change->node.v);
     }
     if (next->count == RAFT_MEMBERS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "node %u would be member %d, at most %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "adding node %u would make %d members; at most %d are allowed",
                        change->node.v, RAFT_MEMBERS_MAX + 1, RAFT_MEMBERS_MAX);
     }
     next->members[next->count] = (struct raft_member){
@@ -104,12 +105,12 @@ static enum status raft_changes_check(const struct raft_change *changes, uint32_
                                       struct err *err) {
     for (uint32_t i = 0; i < count; i++) {
         if (changes[i].node.v == 0 || (unsigned)changes[i].role >= RAFT_MEMBER_ROLE_COUNT) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "change %u names no node or no role",
+            return err_set(err, STATUS_INVALID_ARGUMENT, "change %u is missing a node or a role",
                            i + 1);
         }
         for (uint32_t k = 0; k < i; k++) {
             if (!node_id_equal(changes[i].node, changes[k].node)) { continue; }
-            return err_set(err, STATUS_INVALID_ARGUMENT, "node %u is named twice",
+            return err_set(err, STATUS_INVALID_ARGUMENT, "node %u is listed twice",
                            changes[i].node.v);
         }
     }
@@ -144,7 +145,7 @@ enum status raft_membership_change(const struct raft_membership *self,
                                    struct raft_membership *out, struct err *err) {
     if (raft_membership_is_joint(self)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "the change to configuration %llu is still under way",
+                       "the change to configuration %llu is still in progress",
                        (unsigned long long)self->config_epoch);
     }
     enum status st = raft_changes_check(changes, count, err);
@@ -158,11 +159,11 @@ enum status raft_membership_change(const struct raft_membership *self,
     uint32_t voters = raft_voters_of(&next);
     if (voters == 0) { return err_set(err, STATUS_INVALID_ARGUMENT, "no voter would be left"); }
     if (voters > RAFT_VOTERS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%u voters, at most %d", voters,
-                       RAFT_VOTERS_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "got %u voters; at most %d are allowed",
+                       voters, RAFT_VOTERS_MAX);
     }
     if (raft_members_equal(self, &next)) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "the members have these roles already");
+        return err_set(err, STATUS_ALREADY_EXISTS, "the members already have these roles");
     }
     if (!raft_voters_equal(self, &next)) {
         for (uint32_t i = 0; i < next.count; i++) {

@@ -85,7 +85,7 @@ void replica__apply(struct replica *self, bool despite_debt) {
         uint32_t count = left < REPLICA_COLLECT_MAX ? (uint32_t)left : REPLICA_COLLECT_MAX;
         uint32_t got = replica__collect(self, self->applied + 1, count);
         if (got == 0) {
-            FATAL("shard %llu: a committed entry cannot be read",
+            FATAL("shard %llu: cannot read a committed entry",
                   (unsigned long long)self->descriptor.id.v);
         }
         replica__touch_machine(self->table, self->machine);

@@ -101,7 +101,7 @@ static void propose_changes(const struct replica_members_view *view,
         out->propose = true;
         return;
     }
-    decide(out, out->step, "cannot be done: %.120s", err.message);
+    decide(out, out->step, "cannot proceed: %.120s", err.message);
 }
 
 // Writes stop during a transfer, so a voter that has ignored one gets no second offer.
@@ -123,11 +123,11 @@ static void plan_leave(const struct replica_members_view *view,
             if (may_succeed(view, i)) { out->transfer = view->members->members[i].node; }
         }
         if (out->transfer.v != 0) {
-            decide(out, REPLICA_MEMBERS_TRANSFER, "handing the leadership to node %" PRIu32,
+            decide(out, REPLICA_MEMBERS_TRANSFER, "transferring leadership to node %" PRIu32,
                    out->transfer.v);
         } else {
             decide(out, REPLICA_MEMBERS_TRANSFER,
-                   "waiting for a voter that stays to be ready to lead");
+                   "waiting for a remaining voter to be ready to lead");
         }
         return;
     }
@@ -156,7 +156,7 @@ static bool plan_add(const struct replica_members_view *view,
         decide(out, REPLICA_MEMBERS_ADD, "adding node %" PRIu32 " as learner", changes[0].node.v);
         propose_changes(view, changes, count, out);
     } else if (absent.v != 0) {
-        decide(out, REPLICA_MEMBERS_ADD, "waiting for node %" PRIu32 ": it does not answer",
+        decide(out, REPLICA_MEMBERS_ADD, "waiting for node %" PRIu32 ", which does not answer",
                absent.v);
     }
     return count > 0 || absent.v != 0;
@@ -173,12 +173,12 @@ static bool plan_catch_up(const struct replica_members_view *view,
         struct replica_members_node node = look(view, member->node);
         if (!node.alive) {
             decide(out, REPLICA_MEMBERS_CATCH_UP,
-                   "waiting for node %" PRIu32 ": it does not answer", member->node.v);
+                   "waiting for node %" PRIu32 ", which does not answer", member->node.v);
             return true;
         }
         if (node.lag == UINT64_MAX) {
             decide(out, REPLICA_MEMBERS_CATCH_UP,
-                   "waiting for node %" PRIu32 ": it has not begun to copy", member->node.v);
+                   "waiting for node %" PRIu32 ": it has not started copying data", member->node.v);
             return true;
         }
         if (node.lag > MEMBERS_LAG_MAX) {
@@ -222,7 +222,7 @@ static bool majority_follows(const struct replica_members_view *view,
         if (node.alive) { named = member->node; }
     }
     if (2 * lacking < voters || named.v == 0) { return true; }
-    decide(out, REPLICA_MEMBERS_ENTER, "waiting for node %" PRIu32 ": its replica is not whole",
+    decide(out, REPLICA_MEMBERS_ENTER, "waiting for node %" PRIu32 ": its replica is incomplete",
            named.v);
     return false;
 }
@@ -239,8 +239,8 @@ static bool joint_is_safe(const struct replica_members_view *view,
         return false;
     }
     decide(out, REPLICA_MEMBERS_ENTER,
-           "waiting: %" PRIu32 " of %" PRIu32 " voters would be alive, now %" PRIu32 " of %" PRIu32
-           " are",
+           "waiting: %" PRIu32 " of %" PRIu32 " voters would be alive, compared with %" PRIu32
+           " of %" PRIu32 " now",
            after.alive, after.voters, before.alive, before.voters);
     return false;
 }
@@ -259,8 +259,7 @@ static void plan_enter(const struct replica_members_view *view,
     if (count == 0) {
         bool all = view->target_count == view->members->count;
         decide(out, all ? REPLICA_MEMBERS_DONE : REPLICA_MEMBERS_ADD,
-               all ? "the members are those that are wanted"
-                   : "waiting for a learner that does not answer");
+               all ? "the membership matches the target" : "waiting for an unreachable learner");
         return;
     }
     out->step = REPLICA_MEMBERS_ENTER;
@@ -381,7 +380,7 @@ static void carry_out(struct replica *self, struct replica_members_decision *dec
         st = replica_propose_membership(self, &decision->next);
     }
     if (st != STATUS_OK) {
-        (void)snprintf(decision->text, sizeof(decision->text), "not yet: %s", status_text(st));
+        (void)snprintf(decision->text, sizeof(decision->text), "waiting: %s", status_text(st));
     }
 }
 

@@ -79,7 +79,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
         if (raft_match_index(replica->raft, from) < match && raft_is_leader(replica->raft)) {
             LOG_WARN("replica.log_lost", LOG_U64("shard", shard.v), LOG_U64("node", from.v),
                      LOG_U64("acknowledged", match),
-                     LOG_STR("why", "its disk lost what was synced, or an old copy was put back"));
+                     LOG_STR("why", "its disk lost synced data, or was restored from an old copy"));
         }
         if (st != STATUS_CORRUPT) { st = STATUS_OK; }
     }

@@ -35,10 +35,10 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
     const struct raft_membership *members = raft_members(self->raft);
     if (raft_membership_is_joint(members) ||
         members->config_epoch != replica_members_committed(self)->config_epoch) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "its members are changing");
+        return err_set(err, STATUS_FAILED_PRECONDITION, "a membership change is in progress");
     }
     if (self->descriptor.epoch + 1 >= SHARD_SPLIT_EPOCH_MAX) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "it has been split too often");
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the shard has been split too many times");
     }
     for (uint32_t i = 0; i < members->count; i++) {
         const struct node_id node = members->members[i].node;

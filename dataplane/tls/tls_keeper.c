@@ -41,7 +41,7 @@ enum status tls_keeper_reload(struct tls_keeper *self, int64_t now_s, struct err
     if (!tls_name_equal(&set->name, &self->name)) {
         char theirs[TLS_URI_SIZE];
         char own[TLS_URI_SIZE];
-        st = err_set(err, STATUS_INVALID_ARGUMENT, "node.crt names %s, but this node is %s",
+        st = err_set(err, STATUS_INVALID_ARGUMENT, "node.crt was issued to %s, but this node is %s",
                      tls_name_format(&set->name, theirs), tls_name_format(&self->name, own));
     } else if (strcmp(set->ca_pem, former->ca_pem) != 0 ||
                strcmp(set->certificate_pem, former->certificate_pem) != 0) {

@@ -65,15 +65,16 @@ bool tls_name_of(const X509 *certificate, struct tls_name *out) {
 static enum status read_open(int fd, bool is_secret, char **out, struct err *err) {
     struct stat info;
     if (fstat(fd, &info) != 0 || !S_ISREG(info.st_mode) || info.st_size > FILE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "is no ordinary file of at most 1 MiB");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "is not a regular file of at most 1 MiB");
     }
     if (is_secret && (info.st_mode & S_IRWXO) != 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "is open to other users (mode %04o): chmod 600", info.st_mode & 07777U);
+                       "is open to other users (mode %04o); run chmod 600 on it",
+                       info.st_mode & 07777U);
     }
     *out = mem_alloc((size_t)info.st_size + 1);
     if (read(fd, *out, (size_t)info.st_size) == info.st_size) { return STATUS_OK; }
-    return err_set(err, STATUS_IO, "cannot be read whole");
+    return err_set(err, STATUS_IO, "cannot be read completely");
 }
 
 static enum status read_file(int dir, const char *name, bool is_secret, char **out,
@@ -124,7 +125,7 @@ static enum status parse_certificates(const char *pem, const char *name, STACK_O
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s is damaged or cut short", name);
     }
     if (sk_X509_num(*out) > 0) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%s holds no certificate in PEM form", name);
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s holds no certificate in PEM format", name);
 }
 
 static enum status parse_cas(struct tls_set *self, struct err *err) {
@@ -144,7 +145,8 @@ static enum status parse_key(struct tls_set *self, const struct tls_files *files
     BIO_free(bio);
     if (self->key == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "%s holds no private key in PEM form, or one with a passphrase", files->key);
+                       "%s holds no private key in PEM format, or the key is encrypted",
+                       files->key);
     }
     if (X509_check_private_key(sk_X509_value(self->chain, 0), self->key) == 1) { return STATUS_OK; }
     return err_set(err, STATUS_INVALID_ARGUMENT, "%s is not the key of %s", files->key,
@@ -173,8 +175,9 @@ static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
         return err_set(err, STATUS_INVALID_ARGUMENT, "no CA in ca.crt has signed %s", name);
     case X509_V_ERR_INVALID_PURPOSE:
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "%s lacks a key usage: clientAuth, and for a node serverAuth too", name);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "%s lacks a key usage: clientAuth is required, and a node also needs serverAuth", name);
     default:
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %s", name,
                        X509_verify_cert_error_string(code));

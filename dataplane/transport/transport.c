@@ -56,7 +56,7 @@ static bool close_oldest_silent(struct transport *self, const struct transport_c
         if (oldest == NULL || conn->id.v < oldest->id.v) { oldest = conn; }
     }
     if (oldest == NULL) { return false; }
-    transport__connection_close(oldest, STATUS_RESOURCE_EXHAUSTED, "a newer one needs the room");
+    transport__connection_close(oldest, STATUS_RESOURCE_EXHAUSTED, "evicted by a newer connection");
     return true;
 }
 
@@ -129,7 +129,7 @@ static enum status advertise(struct transport *self, const struct sockaddr *boun
     }
     if (transport_address_is_any(bound)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "listening on every interface needs an advertise address for the peers");
+                       "an advertise address is required when listening on all interfaces");
     }
     transport_address_format(bound, self->hello.address);
     return STATUS_OK;
@@ -175,7 +175,7 @@ static enum status listen_at_all(struct transport *self, const char *text,
         if (rc != 0) { LOG_INFO("transport.not_listening", LOG_STR("reason", uv_strerror(rc))); }
     }
     if (bound.ss_family == AF_UNSPEC || (rc != 0 && !may_do_without(rc, any_port))) {
-        return err_set(err, STATUS_IO, "listen on %s: %s", text, uv_strerror(rc));
+        return err_set(err, STATUS_IO, "cannot listen on %s: %s", text, uv_strerror(rc));
     }
     return advertise(self, (const struct sockaddr *)&bound, err);
 }
@@ -188,7 +188,7 @@ static enum status listen_on(struct transport *self, const char *text, struct er
     for (uint32_t i = 0; i < places.count && !is_sealed && !self->config.insecure; i++) {
         if (transport_address_is_loopback((const struct sockaddr *)&places.items[i])) { continue; }
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "peer traffic is not encrypted: listening on %s, beyond the loopback, "
+                       "peer traffic is not encrypted: listening on the non-loopback address %s "
                        "needs insecure=true, or tls.dir without tls.plain_peers",
                        text);
     }

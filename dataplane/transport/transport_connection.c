@@ -40,7 +40,7 @@ static void on_timeout(struct transport_timer *timer) {
     conn->transport->stats.connections_timed_out++;
     bool is_open = conn->state == TRANSPORT_OPEN;
     transport__connection_close(conn, STATUS_DEADLINE_EXCEEDED,
-                                is_open ? "idle without an identity" : "no handshake in time");
+                                is_open ? "idle without an identity" : "handshake timed out");
 }
 
 static void add_connection(struct transport *self, struct transport_connection *conn) {
@@ -178,7 +178,7 @@ void transport__connection_dial(struct transport_connection *conn, const char *a
     (void)snprintf(conn->remote, sizeof(conn->remote), "%s", address);
     if (transport_address_parse(address, &parsed) != STATUS_OK || parsed.port == 0) {
         // Announced by the peer itself: what we are given is checked before it gets here.
-        transport__connection_close(conn, STATUS_INVALID_ARGUMENT, "not an address");
+        transport__connection_close(conn, STATUS_INVALID_ARGUMENT, "invalid address");
         return;
     }
     struct sockaddr_storage storage;
@@ -189,7 +189,7 @@ void transport__connection_dial(struct transport_connection *conn, const char *a
     conn->state = TRANSPORT_RESOLVING;
     conn->lookup = transport_resolver_ask(conn->transport->resolver, &parsed, on_resolved, conn);
     if (conn->lookup == NULL) {
-        transport__connection_close(conn, STATUS_UNAVAILABLE, "too many names are being looked up");
+        transport__connection_close(conn, STATUS_UNAVAILABLE, "too many DNS lookups in progress");
     }
 }
 

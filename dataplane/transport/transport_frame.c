@@ -39,7 +39,7 @@ const char *transport_refusal_text(enum transport_refusal refusal) {
     case TRANSPORT_REFUSAL_COUNT:
         break;
     }
-    return "a reason newer than this program";
+    return "unknown reason from a newer release";
 }
 
 enum status transport_refusal_status(enum transport_refusal refusal) {

@@ -36,28 +36,28 @@ enum {
 };
 
 // Why a connection is refused after its hello: X(NAME, text). Part of the protocol by value.
-#define TRANSPORT_REFUSAL_LIST(X)                                                             \
-    X(NONE, "accepted")                                                                       \
-    X(VERSION, "the protocol version is not known here")                                      \
-    X(CLUSTER, "the cluster ids differ")                                                      \
-    X(SELF, "the node id is this node's own")                                                 \
-    X(OLD_BOOT, "a later boot of that node is known")                                         \
-    X(INCARNATION, "that node id belongs to another data directory")                          \
-    X(REMOVED, "that node was removed from the cluster")                                      \
-    X(NOT_READY, "this node has no identity yet")                                             \
-    X(NO_IDENTITY, "a peer connection needs a cluster id and a node id")                      \
-    X(WRONG_NODE, "another node answered at that address")                                    \
-    X(TOO_MANY, "no room for another peer")                                                   \
-    X(TOO_OLD, "that program does not speak the cluster's version: it needs a newer release") \
-    X(OLD_COPY, "that data directory is an old copy of the node's")                           \
-    X(PLAIN, "this node speaks TLS only: the other needs tls.dir")                            \
-    X(CERTIFICATE, "that node id is on record with another name in its certificate")          \
-    X(NO_CERTIFICATE, "the other side showed no certificate")                                 \
-    X(EXPIRED, "the other side's certificate has expired")                                    \
-    X(NOT_YET_VALID, "the other side's certificate is not valid yet")                         \
-    X(UNKNOWN_CA, "no CA in ca.crt has signed the other side's certificate")                  \
-    X(OTHER_CLUSTER, "the other side's certificate names another cluster")                    \
-    X(NOT_A_NODE, "the other side's certificate is not a node's")                             \
+#define TRANSPORT_REFUSAL_LIST(X)                                                            \
+    X(NONE, "accepted")                                                                      \
+    X(VERSION, "unsupported protocol version")                                               \
+    X(CLUSTER, "the cluster ids differ")                                                     \
+    X(SELF, "both nodes have the same node id")                                              \
+    X(OLD_BOOT, "that node has restarted since")                                             \
+    X(INCARNATION, "that node id belongs to another data directory")                         \
+    X(REMOVED, "that node was removed from the cluster")                                     \
+    X(NOT_READY, "this node has no identity yet")                                            \
+    X(NO_IDENTITY, "a peer connection needs a cluster id and a node id")                     \
+    X(WRONG_NODE, "a different node responded at that address")                              \
+    X(TOO_MANY, "too many peers")                                                            \
+    X(TOO_OLD, "that binary does not support the cluster version: it needs a newer release") \
+    X(OLD_COPY, "that data directory is an old copy of the node's data")                     \
+    X(PLAIN, "this node requires TLS: set tls.dir on the other node")                        \
+    X(CERTIFICATE, "that node id is registered with a different certificate name")           \
+    X(NO_CERTIFICATE, "the peer presented no certificate")                                   \
+    X(EXPIRED, "the peer's certificate has expired")                                         \
+    X(NOT_YET_VALID, "the peer's certificate is not valid yet")                              \
+    X(UNKNOWN_CA, "no CA in ca.crt has signed the peer's certificate")                       \
+    X(OTHER_CLUSTER, "the peer's certificate belongs to another cluster")                    \
+    X(NOT_A_NODE, "the peer's certificate is not a node certificate")                        \
     X(TLS, "TLS failed")
 
 enum transport_refusal {

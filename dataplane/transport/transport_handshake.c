@@ -133,7 +133,7 @@ static void accept_hello(struct transport_connection *conn, const struct transpo
     if (peer != NULL) {
         transport__peer_learn(peer, theirs);
         if (peer->in != NULL) {
-            transport__connection_close(peer->in, STATUS_UNAVAILABLE, "the peer dialled again");
+            transport__connection_close(peer->in, STATUS_UNAVAILABLE, "the peer reconnected");
         }
         peer->in = conn;
         conn->peer = peer;
@@ -150,7 +150,7 @@ static void accept_hello(struct transport_connection *conn, const struct transpo
 
 static void check_hello(struct transport_connection *conn, const struct transport_hello *theirs) {
     if (theirs->purpose != purpose_of(conn)) {
-        transport__connection_corrupt(conn, "hello for another purpose");
+        transport__connection_corrupt(conn, "hello has the wrong connection type");
         return;
     }
     struct transport_peer *peer = conn->peer;
@@ -210,7 +210,7 @@ void transport__handshake_frame(struct transport_connection *conn, struct slice 
     struct transport_item item = transport_item_get(&reader);
     bool is_refusal = item.type == TRANSPORT_ITEM_REFUSAL && !is_accepted;
     if (codec_finish(&reader) != STATUS_OK || (item.type != TRANSPORT_ITEM_HELLO && !is_refusal)) {
-        transport__connection_corrupt(conn, "the first frame is no hello");
+        transport__connection_corrupt(conn, "the first frame is not a hello");
         return;
     }
     if (is_refusal) {

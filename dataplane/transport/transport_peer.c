@@ -157,11 +157,11 @@ static void close_older(struct transport_peer *peer, uint32_t boot) {
     peer->boot = boot;
     struct transport_connection *in = peer->in;
     if (in != NULL && in->state == TRANSPORT_OPEN && in->hello.boot < boot) {
-        transport__connection_close(in, STATUS_UNAVAILABLE, "the peer has booted again");
+        transport__connection_close(in, STATUS_UNAVAILABLE, "the peer restarted");
     }
     struct transport_connection *out = peer->out;
     if (out != NULL && out->state == TRANSPORT_OPEN && out->hello.boot < boot) {
-        transport__connection_close(out, STATUS_UNAVAILABLE, "the peer has booted again");
+        transport__connection_close(out, STATUS_UNAVAILABLE, "the peer restarted");
     }
 }
 
@@ -254,7 +254,7 @@ enum status transport_set_peer_incarnation(struct transport *self, struct node_i
     struct transport_peer *peer = transport__peer_get(self, node);
     if (peer == NULL) { return STATUS_RESOURCE_EXHAUSTED; }
     if (peer->incarnation != 0 && peer->incarnation != incarnation) {
-        close_both(peer, "another data directory is on record");
+        close_both(peer, "a different data directory is registered for the peer");
         peer->boot = 0;  // boots are counted by directory
         peer->instance = 0;
         peer->announced_boot = 0;
@@ -282,7 +282,7 @@ void transport_condemn_peer(struct transport *self, struct node_id node) {
     peer->condemned = peer->instance;
     peer->boot = 0;
     peer->instance = 0;
-    close_both(peer, "it runs on an old copy of its data directory");
+    close_both(peer, "the peer is running on an old copy of its data directory");
 }
 
 void transport_remove_peer(struct transport *self, struct node_id node) {

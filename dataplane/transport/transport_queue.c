@@ -87,7 +87,7 @@ struct transport_frame *transport_frame_acquire(struct transport_pool *pool) {
     const uint8_t header[TRANSPORT_FRAME_HEADER_SIZE] = {0};
     buf_reset(&frame->buf);
     if (buf_append(&frame->buf, slice_make(header, sizeof(header))) != STATUS_OK) {
-        FATAL("no memory for a frame's header");
+        FATAL("out of memory for a frame's header");
     }
     frame->next = NULL;
     frame->queue = NULL;

@@ -14,7 +14,7 @@ static void deliver(struct transport_connection *conn, struct bytes *owner,
                     struct transport_item item) {
     struct transport *self = conn->transport;
     if (item.type >= TRANSPORT_ITEM_HELLO) {
-        transport__connection_corrupt(conn, "handshake after the handshake");
+        transport__connection_corrupt(conn, "unexpected second handshake");
         return;
     }
     if (item.type >= PEER_MESSAGE_TYPE_COUNT) {
@@ -33,18 +33,18 @@ static void deliver(struct transport_connection *conn, struct bytes *owner,
         conn->is_named = true;
         handlers->on_join(handlers->ctx, conn->id, owner, item.body);
     } else {
-        transport__connection_corrupt(conn, "a message that needs an identity");
+        transport__connection_corrupt(conn, "message from an unidentified peer");
     }
 }
 
 static void handle_messages(struct transport_connection *conn, struct bytes *owner,
                             struct slice payload) {
     if (conn->role == TRANSPORT_TO_PEER) {
-        transport__connection_corrupt(conn, "messages on a connection for the other direction");
+        transport__connection_corrupt(conn, "messages sent in the wrong direction");
         return;
     }
     if (transport_payload_check(payload) != STATUS_OK) {
-        transport__connection_corrupt(conn, "items do not fill their frame");
+        transport__connection_corrupt(conn, "item sizes do not match the frame size");
         return;
     }
     if (transport__connection_is_stranger(conn)) {
@@ -70,7 +70,7 @@ static void handle_frames(struct transport_connection *conn) {
         struct slice payload = SLICE_EMPTY;
         enum status st = transport_input_next(&conn->input, &ready, &owner, &payload);
         if (st != STATUS_OK) {
-            transport__connection_corrupt(conn, "no frame: wrong size or checksum");
+            transport__connection_corrupt(conn, "invalid frame size or checksum");
             return;
         }
         if (!ready) { return; }
@@ -121,7 +121,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *from) {
     if (size == 0) { return; }  // nothing there after all
     if (size < 0) {
         const char *cause = transport__secure_broken(conn);
-        const char *text = size == UV_EOF ? "closed by the other side" : uv_strerror((int)size);
+        const char *text = size == UV_EOF ? "closed by the peer" : uv_strerror((int)size);
         transport__connection_close(conn, STATUS_UNAVAILABLE, cause != NULL ? cause : text);
         return;
     }

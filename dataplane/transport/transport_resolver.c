@@ -50,7 +50,9 @@ void transport_resolve_by_system(void *ctx, const struct transport_address *addr
         memcpy(&out->items[out->count++], at->ai_addr, at->ai_addrlen);
     }
     freeaddrinfo(found);
-    if (out->count == 0) { (void)snprintf(out->why, sizeof(out->why), "the name has no address"); }
+    if (out->count == 0) {
+        (void)snprintf(out->why, sizeof(out->why), "the host name does not resolve");
+    }
 }
 
 struct transport_resolver *transport_resolver_create(struct loop *loop,

@@ -87,7 +87,7 @@ const char *transport__secure_broken(struct transport_connection *conn) {
         memcpy(secure->plain[secure->plain_next++ % TRANSPORT_PLAIN_MAX], conn->remote,
                sizeof(conn->remote));
     }
-    return "no answer to TLS: perhaps that node has no tls.dir";
+    return "no response to the TLS handshake; that node may not have tls.dir set";
 }
 
 // --- Names

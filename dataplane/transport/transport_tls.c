@@ -124,7 +124,7 @@ static int verify(X509_STORE_CTX *check, void *unused) {
     }
     char uri[TLS_URI_SIZE];
     char now[TLS_TIME_SIZE];
-    (void)snprintf(self->text, sizeof(self->text), "%s; the clock here shows %s",
+    (void)snprintf(self->text, sizeof(self->text), "%s; the local time is %s",
                    is_named ? tls_name_format(&self->peer, uri) : "no name",
                    tls_time_format(self->now_s, now));
     return 0;
@@ -138,7 +138,7 @@ static enum status fail(struct transport_filter *self) {
         const bool is_alert = ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET;
         self->failure = is_bare ? TRANSPORT_REFUSAL_NO_CERTIFICATE : TRANSPORT_REFUSAL_TLS;
         (void)snprintf(self->text, sizeof(self->text), "%s%s",
-                       is_alert ? "refused by the other side: " : "",
+                       is_alert ? "rejected by the peer: " : "",
                        reason != NULL ? reason : "closed");
     }
     ERR_clear_error();

@@ -263,18 +263,12 @@ static struct slice ops_value(const struct engine_cursor *base) {
     return slice_make(value, size);
 }
 
-static bool is_miss(const char *error) {
-    const struct slice text = slice_from_string(error);
-    return slice_has_prefix(text, SLICE_LITERAL("Result incomplete")) ||
-           slice_has_prefix(text, SLICE_LITERAL("Operation timed out"));
-}
-
 static enum status ops_status(const struct engine_cursor *base) {
     const struct rocksdb_cursor *self = const_self_of(base);
     if (self->blind) { return STATUS_NOT_CACHED; }
     char *error = NULL;
     rocksdb_iter_get_error(self->plain, &error);
-    if (error != NULL && self->reach == ENGINE_REACH_CACHE && is_miss(error)) {
+    if (error != NULL && self->reach == ENGINE_REACH_CACHE && rocksdb_engine__is_miss(error)) {
         rocksdb_free(error);
         return STATUS_NOT_CACHED;
     }

@@ -64,6 +64,14 @@ static enum status classify(const char *text) {
     return STATUS_IO;
 }
 
+bool rocksdb_engine__is_miss(const char *error) {
+    return text_starts(error, "Result incomplete") || text_starts(error, "Operation timed out");
+}
+
+bool rocksdb_engine__lacks_compression(const char *error) {
+    return strstr(error, "is not linked with the binary") != NULL;
+}
+
 enum status rocksdb_engine__status(char *errptr, struct err *detail, const char *what) {
     if (errptr == NULL) { return STATUS_OK; }
     const enum status st = classify(errptr);
@@ -151,7 +159,7 @@ static enum status ops_flush(struct engine *base) {
     struct err err = {0};
     const enum status st = flush_and_wait(self, &err);
     if (st != STATUS_OK && st != STATUS_NO_SPACE) {
-        FATAL("the store in %s could not be made durable: %s", self->path, err.message);
+        FATAL("cannot sync the store in %s: %s", self->path, err.message);
     }
     if (st == STATUS_OK) { atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed); }
     return st;

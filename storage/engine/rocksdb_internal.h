@@ -76,6 +76,10 @@ struct slice rocksdb_scratch__key(struct rocksdb_scratch *self, enum engine_fami
 // Translates RocksDB's error text and frees it; NULL is STATUS_OK. detail may be NULL; otherwise it
 // gets "what: text".
 enum status rocksdb_engine__status(char *errptr, struct err *detail, const char *what);
+// RocksDB's C API has no error codes, so these two also go by the text. The first tells whether a
+// read gave up because it needed the disk; the second, whether a compression library is missing.
+bool rocksdb_engine__is_miss(const char *error);
+bool rocksdb_engine__lacks_compression(const char *error);
 
 // Refuses WALs and a MANIFEST that are damaged before their end (rocksdb_wal.c). The directory
 // holds a store that is not open.

@@ -324,12 +324,12 @@ static enum status check_directory(const struct rocksdb_engine_options *options,
     if (kind == DIRECTORY_STORE) { return rocksdb_engine__check_logs(options->path, err); }
     if (kind == DIRECTORY_FOREIGN) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "%s holds files but no CURRENT: a foreign directory, or a store that lost "
-                       "it; nothing was changed",
+                       "%s has files but no CURRENT: it is not a store, or the file was lost; "
+                       "nothing was changed",
                        options->path);
     }
     if (!options->create_if_missing) {
-        return err_set(err, STATUS_NOT_FOUND, "%s holds no store", options->path);
+        return err_set(err, STATUS_NOT_FOUND, "%s does not contain a store", options->path);
     }
     return make_directory(options->path, err);
 }
@@ -341,11 +341,11 @@ static enum status check_format(const struct rocksdb_engine *self, const char *v
     uint8_t record[FORMAT_SIZE] = {0};
     if (size == FORMAT_SIZE) { memcpy(record, value, FORMAT_SIZE); }
     if (size != FORMAT_SIZE || memcmp(record, format_magic, sizeof(format_magic)) != 0) {
-        return err_set(err, STATUS_CORRUPT, "%s: the format record is damaged", self->path);
+        return err_set(err, STATUS_CORRUPT, "%s: the format record is corrupt", self->path);
     }
     if (record[5] > FORMAT_VERSION) {
-        return err_set(err, STATUS_NOT_SUPPORTED, "%s: format %u is newer than this program",
-                       self->path, record[5]);
+        return err_set(err, STATUS_NOT_SUPPORTED,
+                       "%s: format %u is newer than this binary supports", self->path, record[5]);
     }
     if (record[6] != (uint8_t)self->use) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "%s holds %s, not %s", self->path,
@@ -393,8 +393,8 @@ static enum status ensure_format(struct rocksdb_engine *self, struct err *err) {
         return st;
     }
     if (!is_empty(self)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "%s is a RocksDB store, but not ours",
-                       self->path);
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "%s is a RocksDB store that was not created by Lightcone", self->path);
     }
     return write_format(self, err);
 }
@@ -410,7 +410,7 @@ static rocksdb_t *try_open(struct rocksdb_engine *self, char **out_error) {
         rocksdb_options_set_compression(self->options, compressions[i]);
         char *error = NULL;
         db = rocksdb_open(self->options, self->path, &error);
-        if (error != NULL && strstr(error, "is not linked with the binary") != NULL) {
+        if (error != NULL && rocksdb_engine__lacks_compression(error)) {
             rocksdb_free(error);
             continue;
         }

@@ -241,7 +241,7 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
     check(pthread_mutex_init(&ranges->mu, NULL));
     check(pthread_cond_init(&ranges->wake, NULL));
     ranges->running = pthread_create(&ranges->thread, NULL, run, self) == 0;
-    if (!ranges->running) { FATAL("no thread for the store in %s", self->path); }
+    if (!ranges->running) { FATAL("cannot start a thread for the store in %s", self->path); }
 }
 
 void rocksdb_ranges__stop(struct rocksdb_engine *self) {

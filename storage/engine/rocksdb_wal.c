@@ -123,8 +123,9 @@ static enum status judge(struct walk *self, size_t at, struct err *err) {
         if (st != STATUS_OK) { return st; }
     }
     if (!damaged) { return STATUS_OK; }
-    return err_set(err, STATUS_CORRUPT, "%s: damaged at byte %llu, before what was synced later",
-                   self->path, (unsigned long long)place);
+    return err_set(err, STATUS_CORRUPT,
+                   "%s: corrupt at byte %llu, followed by data that was synced later", self->path,
+                   (unsigned long long)place);
 }
 
 static enum status walk_file(struct walk *self, struct err *err) {

@@ -307,7 +307,7 @@ void raftlog_group_write(struct raftlog_group *group) {
     const enum status st = engine_write(group->engine, group->batch, true);
     // Never tried again: after a failed sync nobody knows what the disk holds (ATC 2020).
     if (st != STATUS_OK && !MUTANT(SYNC_ERROR_IGNORED)) {
-        FATAL("the raft log could not be written: %s", status_text(st));
+        FATAL("cannot write the Raft log: %s", status_text(st));
     }
 }
 

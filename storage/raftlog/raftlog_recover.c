@@ -51,16 +51,16 @@ static void recover_entry(struct recovery *self, uint64_t index, struct slice re
         // A start that cannot be read says nothing about what is missing.
         damaged(shard, bounds->last_index + 1,
                 index > bounds->last_index ? "an entry is missing"
-                                           : "an entry of before the start");
+                                           : "an entry precedes the start of the log");
     }
     self->index = index;
     if (index > bounds->last_index) { bounds->last_index = index; }
     if (raftlog__entry_decode(record, index, &entry) != STATUS_OK) {
-        damaged(shard, index, "the record of an entry is damaged");
+        damaged(shard, index, "an entry is corrupt");
         return;
     }
     if (entry.term < self->last_term) {
-        damaged(shard, index, "the term of an entry is below the one before");
+        damaged(shard, index, "an entry has a lower term than the previous one");
     }
     self->last_term = entry.term;
     if (entry.kind == LOG_ENTRY_CONFIG) { raftlog__mark_push(shard, index, entry.payload); }
@@ -99,12 +99,12 @@ static enum status recover_record(struct recovery *self, enum raftlog_key_kind k
     case RAFTLOG_HARD_STATE:
         st = raftlog__hard_state_decode(value, &shard->bounds.hard_state);
         self->has_hard_state = true;
-        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the hard state is damaged"); }
+        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the hard state is corrupt"); }
         break;
     case RAFTLOG_START:
         st = raftlog__start_decode(value, &start);
         if (st == STATUS_OK) { recover_start(self, &start); }
-        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the start of the log is damaged"); }
+        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the start of the log is corrupt"); }
         break;
     case RAFTLOG_TOMBSTONE:
         st = raftlog__tombstone_decode(value, &shard->bounds.removed_incarnation);
@@ -114,10 +114,10 @@ static enum status recover_record(struct recovery *self, enum raftlog_key_kind k
         st = raftlog__damage_decode(value, &known);
         if (st == STATUS_OK) {
             self->known = shard->damage.from == 0 || known.from <= shard->damage.from;
-            damaged(shard, known.from, "damage was found at an earlier start");
+            damaged(shard, known.from, "corruption was found during an earlier startup");
             shard->damage.last = known.last;
         }
-        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the note of damage is damaged"); }
+        if (st == STATUS_CORRUPT) { damaged(shard, 1, "the corruption marker is corrupt"); }
         break;
     case RAFTLOG_ENTRY:
     case RAFTLOG_KEY_END:
@@ -205,7 +205,7 @@ static enum status skip_unreadable(struct recovery *self) {
     uint64_t bad = self->shard != NULL ? self->index + 1 : 0;
     uint64_t step = 1;
     if (self->shard == NULL || self->shard->bounds.last_index != self->index) {
-        return refused(self, STATUS_CORRUPT, "what follows cannot be read");
+        return refused(self, STATUS_CORRUPT, "the following records cannot be read");
     }
     while (step < UINT64_MAX / 4 - bad && !seek_readable(self, bad + step)) {
         step *= 2;
@@ -220,7 +220,7 @@ static enum status skip_unreadable(struct recovery *self) {
         }
     }
     if (!seek_readable(self, good) || !at_entry_of_shard(self)) {
-        return refused(self, STATUS_CORRUPT, "what follows cannot be read, up to another shard");
+        return refused(self, STATUS_CORRUPT, "the records up to the next shard cannot be read");
     }
     MARK("raftlog.unreadable_entries");
     damaged(self->shard, self->index + 1, "entries cannot be read");
@@ -242,8 +242,9 @@ enum status raftlog__recover(struct raftlog *self, struct err *err) {
         if (st == STATUS_OK) { break; }
         if (st == STATUS_CORRUPT) { st = skip_unreadable(&recovery); }
         if (st != STATUS_OK) {
-            return st == STATUS_CORRUPT ? st
-                                        : refused(&recovery, st, "what follows cannot be read");
+            return st == STATUS_CORRUPT
+                       ? st
+                       : refused(&recovery, st, "the following records cannot be read");
         }
     }
     finish_shard(&recovery);

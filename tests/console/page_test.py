@@ -152,7 +152,7 @@ class DevelopmentClusterTest(PageCase):
         browser.shows("#operations tbody tr", rf"shard {shard} moving .*node 4")
         browser.click(f"#operations [data-find='{shard}']")
         browser.shows(f"[data-shard='{shard}']", rf"−{other}")
-        browser.shows(".detail", "waiting for node 4: it does not answer")
+        browser.shows(".detail", "waiting for node 4, which does not answer")
         browser.photograph("hurt")
         browser.click("#only [value=moving]")
         browser.shows("#pager", "1–1 of 1")

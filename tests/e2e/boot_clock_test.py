@@ -70,7 +70,7 @@ class BootClockTest(unittest.TestCase):
                 get(alone, "unknown", b"key")
             self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
             return raised.exception.details()
-        wait(lambda: "the catalogue may be outdated" in refusal(), 30, "an answer from the stored catalogue")
+        wait(lambda: "catalog may be out of date" in refusal(), 30, "an answer from the stored catalogue")
         emit = pb.Mutation(emit=pb.Effect(topic="unknown", key=b"key"))
         for name, call in {
             "watch": lambda: next(alone.data_service.Watch(pb.WatchRequest(keyspace="unknown"), timeout=30)),
@@ -79,7 +79,7 @@ class BootClockTest(unittest.TestCase):
             "shard": lambda: alone.admin.ShardShow(pb.ShardShowRequest(shard=999), timeout=30),
         }.items():
             with self.subTest(name):
-                with self.assertRaisesRegex(grpc.RpcError, "the catalogue may be outdated") as raised:
+                with self.assertRaisesRegex(grpc.RpcError, "catalog may be out of date") as raised:
                     call()
                 self.assertEqual(raised.exception.code(), grpc.StatusCode.UNAVAILABLE)
 
@@ -96,8 +96,8 @@ class BootClockTest(unittest.TestCase):
             with self.assertRaises(grpc.RpcError) as raised:
                 right.data_service.Commit(put_request("t", b"other", b"1"), timeout=2)
             return raised.exception.details()
-        wait(lambda: "no majority has confirmed the leader's clock" in refusal(), 30, "an error that names the clock")
-        wait(lambda: re.search(r"health +unavailable\ncritical +1 shard refusing writes", cli("cluster", "status", address=right.rpc).stdout), 30,
+        wait(lambda: "the leader's clock has not been confirmed" in refusal(), 30, "an error that names the clock")
+        wait(lambda: re.search(r"health +unavailable\ncritical +1 shard rejecting writes", cli("cluster", "status", address=right.rpc).stdout), 30,
              "a critical finding")
         self.assertEqual(cli("node", "skew", "--trust", address=right.rpc, check=False).returncode, 2)
         for _ in range(2):

@@ -283,11 +283,11 @@ class ShowTest(CertCase):
         self.assertEqual((served["source"], served["sha256"]), (address, self.listed("show", "certs/n1/node.crt")[0]["sha256"]))
 
     def test_ports_without_tls(self):
-        self.refused(["show", self.serve(lambda connection: connection.sendall(b"hello, world\n"))], 1, "does not speak TLS")
-        self.refused(["show", self.serve(lambda connection: connection.makefile("rb").read()), "--timeout", 500], 1, "does not answer")
+        self.refused(["show", self.serve(lambda connection: connection.sendall(b"hello, world\n"))], 1, "does not use TLS")
+        self.refused(["show", self.serve(lambda connection: connection.makefile("rb").read()), "--timeout", 500], 1, "handshake in time")
         self.refused(["show", f"127.0.0.1:{free_ports(1)[0]}"], 1, "Connection refused")
         for address in "127.0.0.1:0", "127.0.0.1:65536", "127.0.0.1:", "127.0.0.1:x", ":7401":
-            self.refused(["show", address], 2, "no HOST:PORT")
+            self.refused(["show", address], 2, "or a HOST:PORT")
 
 
 class BadInputTest(CertCase):
@@ -298,9 +298,9 @@ class BadInputTest(CertCase):
             (["ca", "--renew", "--retire"], "--retire cannot be used with"), (["ca", "c", "--dir", ""], "empty"),
             (["ca", "c", "--dir", "d/" * 2000], "too long"),
             (["node"], "expected NAME"), (["node", "n2", "../n3"], "name of a node"), (["node", ".."], "begin with a dot"), (["node", ""], "1 to 63"),
-            (["node", "n2", "n2"], "named twice"), (["client", "*"], "name of a user"), (["client", "zoë"], "name of a user"),
+            (["node", "n2", "n2"], "specified twice"), (["client", "*"], "name of a user"), (["client", "zoë"], "name of a user"),
             (["node", "n2", "--days", 0], "days"), (["node", "n2", "--days", 36501], "days"), (["client", "app", "--host", "h"], "host"),
-            *((["node", "n2", "--host", host], "a host is") for host in ("h:7401", "a,URI:b", "", "a..b", "192.0.2.256", "192.0.2.4 x", "*")),
+            *((["node", "n2", "--host", host], "a host must be") for host in ("h:7401", "a,URI:b", "", "a..b", "192.0.2.256", "192.0.2.4 x", "*")),
             (["show", "certs", "--dir", "certs"], "either"),
         ]:
             with self.subTest(words):
@@ -309,29 +309,29 @@ class BadInputTest(CertCase):
     def test_nothing_is_overwritten_by_accident(self):
         self.make()
         self.refused(["ca", "prod-eu"], 1, "lightcone cert ca --renew")
-        self.refused(["ca", "staging", "--renew"], 1, "of the cluster prod-eu, not of staging")
-        self.refused(["ca", "--renew", "--dir", "certs/n1"], 1, "folder of a node or client")
-        self.refused(["client", "app", "n1"], 1, "certs/n1 is the folder of a node")
-        self.refused(["node", "root"], 1, "certs/root is the folder of a client")
+        self.refused(["ca", "staging", "--renew"], 1, "of cluster prod-eu, not of staging")
+        self.refused(["ca", "--renew", "--dir", "certs/n1"], 1, "node or client directory")
+        self.refused(["client", "app", "n1"], 1, "certs/n1 is already a node directory")
+        self.refused(["node", "root"], 1, "certs/root is already a client directory")
         self.refused(["node", "any"], 1, "lightcone://prod-eu/node/*")
         self.refused(["node", "ca.key"], 1, "certs/ca.key: Not a directory")
         (self.certs / "ca.crt").unlink()
-        self.refused(["ca", "prod-eu"], 1, "holds a CA already")
+        self.refused(["ca", "prod-eu"], 1, "already contains a CA")
 
     def test_missing_and_damaged_files(self):
         for words in ["node", "n1"], ["ca", "--renew"], ["ca", "--retire"]:
-            self.refused(words, 1, "`lightcone cert ca CLUSTER` makes one")
+            self.refused(words, 1, "create one with `lightcone cert ca CLUSTER`")
         self.refused(["show"], 1, "certs: No such file")
-        self.refused(["show", "."], 1, "holds no ca.crt")
+        self.refused(["show", "."], 1, "contains no ca.crt")
         os.mkfifo(self.home / "pipe")
         self.refused(["show", "pipe"], 1, "not a regular file")
         self.make()
         ca, key = (self.certs / "ca.crt").read_text(), (self.certs / "ca.key").read_text()
         for name, content, text in [
-            ("ca.crt", "", "no certificate"), ("ca.crt", ca + ca[:200], "damaged certificate"), ("ca.key", ca, "holds no key"),
-            ("ca.key", self.openssl("pkey", "-in", "certs/ca.key", "-aes128", "-passout", "pass:secret"), "without a password"),
-            ("ca.key", (self.certs / "n1/node.key").read_text(), "belongs to no certificate"),
-            ("ca.crt", self.openssl("req", "-x509", "-key", "certs/ca.key", "-subj", "/CN=foreign"), "names its cluster"),
+            ("ca.crt", "", "no certificate"), ("ca.crt", ca + ca[:200], "corrupt certificate"), ("ca.key", ca, "key in PEM format"),
+            ("ca.key", self.openssl("pkey", "-in", "certs/ca.key", "-aes128", "-passout", "pass:secret"), "no unencrypted key"),
+            ("ca.key", (self.certs / "n1/node.key").read_text(), "does not match any certificate"),
+            ("ca.crt", self.openssl("req", "-x509", "-key", "certs/ca.key", "-subj", "/CN=foreign"), "URI of the form"),
             ("ca.crt", self.openssl("x509", "-in", "certs/ca.crt", "-key", "certs/ca.key", "-days", -1), "has expired"),
         ]:
             with self.subTest(text):

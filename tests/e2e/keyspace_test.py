@@ -70,7 +70,7 @@ class KeyspaceTest(KeyspaceCase):
 
     def test_an_invalid_policy_creates_nothing(self):
         for options, text in (("--voters 2", "odd"), ("--voters 3 --replicas 1", "differ"), ("--survive planet", "zone or region"),
-                              ("--regions a,,b", "different names"), ("--regions a --leaders b", "none of the regions allowed"),
+                              ("--regions a,,b", "distinct names"), ("--regions a --leaders b", "none of the regions allowed"),
                               ("--regions " + "r" * 400, "at most"), ("--regions europe --wait", '"europe"; known regions: region'),
                               ("--regions region1 --replicas 3", "the allowed regions have 1")):
             done = self.command(f"keyspace create invalid {options}", check=False)
@@ -89,8 +89,8 @@ class KeyspaceTest(KeyspaceCase):
     def test_a_policy_that_cannot_be_met_gets_a_warning(self):
         for line, text in (("create typo --regions region1,europe", 'no node is in region "europe"'),
                            ("alter typo --regions any --leaders region1,mars", 'no node is in region "mars"'),
-                           ("create five --voters 5", "the allowed regions have 4"), ("create one --voters 1", "lost with its node"),
-                           ("create narrow --survive region --regions region1,region2", "the policy can use 2")):
+                           ("create five --voters 5", "the allowed regions have 4"), ("create one --voters 1", "losing a node loses its shards"),
+                           ("create narrow --survive region --regions region1,region2", "the policy can use only 2")):
             self.assertRegex(self.command(f"keyspace {line}").stderr, f"warning: .*{text}")
             for report in ("keyspace show", "op why keyspace"):
                 self.assertIn(text, self.command(f"{report} {line.split()[1]}").stdout)

@@ -107,7 +107,7 @@ class LockTest(CommandCase):
                                  ("lock $KS k --ttl 50d -- true", 2, "100ms to 1d"), ("lock $KS k --grace soon -- true", 2, "--grace"),
                                  ("lock $KS k --wait 1s --no-wait -- true", 2, "cannot be used with"), ("lock $KS k ls -l", 2, "-l: no such option"),
                                  ("lock nowhere k -- true", 1, "no keyspace"), (f"lock $KS {'k' * 4097} -- true", 1, "4096"),
-                                 ("lock $KS data -- true", 1, "no lock"), ("elect $KS data --observe", 1, "no lock"),
+                                 ("lock $KS data -- true", 1, "not a lock"), ("elect $KS data --observe", 1, "not a lock"),
                                  (f"elect $KS k --text {'t' * 1025} -- true", 2, "1024"), ("elect $KS k --observe -- true", 2, "with a COMMAND"),
                                  ("elect $KS k --leader --ttl 1s", 2, "applies to candidates"),
                                  ("elect $KS k --leader --observe", 2, "cannot be used with")):
@@ -169,7 +169,7 @@ class LockTest(CommandCase):
         self.assertEqual(holder.line(), "term")
         wait(lambda: not runs(pid), 60, "the end of the command")
         self.assertEqual(holder.end(signal.SIGCONT), 76)
-        self.assertIn("could not be kept within its ttl of 2000 ms", holder.remark())
+        self.assertIn("could not be renewed within its TTL of 2s", holder.remark())
 
     def test_a_lock_is_lost_while_the_cluster_is_silent(self):
         holder, _ = self.hold("--ttl", "2s", "--timeout", "3600000")

@@ -111,7 +111,7 @@ class RebuildTest(unittest.TestCase):
         self.lose_others()
         token = self.plan()["token"]
         confirm = f"cluster unsafe-recover --gone 2,3 --confirm {token} --force --reason fire"
-        self.refused(f"{confirm} {ann}", "needs the role admin")
+        self.refused(f"{confirm} {ann}", "needs the admin role")
         self.survivor.admin.ClusterUnsafeRecover(pb.ClusterUnsafeRecoverRequest(gone=[2, 3], confirm=int(token, 16), reason="fire"), timeout=20)
         self.restart()
         self.assertIn("recovered from node 1", self.command(confirm).stdout)

@@ -124,8 +124,8 @@ class OneNodeTest(Case):
         stranger, open_key = foreign.client("root"), self.pki.client("root")
         (stranger / "ca.crt").write_text(foreign.ca + self.pki.ca)
         (open_key / "client.key").chmod(0o644)
-        for folder, text in ((foreign.client("root"), "signed by no CA in ca.crt"), (foreign.anonymous(), "signed by no CA in ca.crt"),
-                             (stranger, "refused your certificate"), (self.pki.client("root", days=(-9, -2)), "client.crt expired"),
+        for folder, text in ((foreign.client("root"), "not signed by any CA in ca.crt"), (foreign.anonymous(), "not signed by any CA in ca.crt"),
+                             (stranger, "rejected your certificate"), (self.pki.client("root", days=(-9, -2)), "client.crt expired"),
                              (self.pki.client("root", days=(2, 9)), "not valid before"), (open_key, "client.key is open"),
                              (self.cluster.path / "nowhere", "nowhere"), (self.cluster.path, "ca.crt")):
             for certs in (str(folder), f"prefer:{folder}"):
@@ -144,9 +144,9 @@ class OneNodeTest(Case):
     def test_a_client_without_certificates_is_told_to_bring_them(self):
         for words in (["kv", "get", "t", "k"], ["cluster", "init"], ["cluster", "status", "--wait-healthy"], ["watch", "t"],
                       ["outbox", "send", "t", "mail", "--file", self.cluster.path / "mail"]):
-            self.fails(f"{self.node.rpc}: the node speaks TLS", *self.at, *words)
+            self.fails(f"{self.node.rpc}: the node requires TLS", *self.at, *words)
         with visit(self.node) as client:
-            self.assertRegex(client.connected, "^UNAUTHENTICATED .* speaks TLS")
+            self.assertRegex(client.connected, "^UNAUTHENTICATED .* requires TLS")
         self.fails("--certs", *self.at, "--certs", "", "node", "list", code=2)
 
     def test_a_user_with_one_grant_runs_the_ordinary_commands(self):
@@ -179,7 +179,7 @@ class OneNodeTest(Case):
         self.passes(*self.at, "--certs", folder, "kv", "put", "t", "k", "v", LIGHTCONE_TOKEN=token)
         for wrong in ("", token[:-1] + ("1" if token[-1] == "0" else "0")):
             self.fails("LIGHTCONE_TOKEN", *self.at, "--certs", folder, "kv", "get", "t", "k", LIGHTCONE_TOKEN=wrong)
-        self.assertNotIn(token, self.fails("line end", *self.at, "--certs", folder, "node", "list", LIGHTCONE_TOKEN=token + "\n"))
+        self.assertNotIn(token, self.fails("newline", *self.at, "--certs", folder, "node", "list", LIGHTCONE_TOKEN=token + "\n"))
         with visit(self.node, folder, token) as client:
             self.works(client)
             self.passes(*self.root, "grant", "remove", "ci")
@@ -203,7 +203,7 @@ class ChangeTest(Case):
     def test_a_plain_node_gets_plain_calls_by_prefer_only(self):
         with SecureCluster(1, secure=False) as cluster:
             node = cluster.found().create("t", replicas=1).nodes[0]
-            self.fails("does not speak TLS", "--address", node.rpc, "--timeout", TIMEOUT_MS, "--certs", cluster.root, "node", "list")
+            self.fails("does not use TLS", "--address", node.rpc, "--timeout", TIMEOUT_MS, "--certs", cluster.root, "node", "list")
             # A node refuses any token that comes in plain text.
             with visit(node, f"prefer:{cluster.pki.anonymous()}", "lc_1_secret") as client:
                 self.works(client)
@@ -215,7 +215,7 @@ class ChangeTest(Case):
                 node.start()
                 cluster.wait_until_whole()
                 self.works(following, ("once", *VERBS))
-                self.assertRegex(left_behind("put"), "^UNAUTHENTICATED ABORTED .* speaks TLS")
+                self.assertRegex(left_behind("put"), "^UNAUTHENTICATED ABORTED .* requires TLS")
 
     def test_prefer_follows_a_rolling_change_under_load(self):
         with SecureCluster(3, secure=False) as cluster, contextlib.ExitStack() as stack:
@@ -255,7 +255,7 @@ class ChangeTest(Case):
                 wait(lambda: command("--address", node.rpc, "--certs", folder, "kv", "get", "t", "k").returncode == 0, PATIENCE_S)
                 self.works(renewed, ("once", *VERBS))
                 for verb in (*VERBS, "subscribe"):
-                    self.assertRegex(forgotten(verb), "^UNAUTHENTICATED (ABORTED|-) .*signed by no CA", verb)
+                    self.assertRegex(forgotten(verb), "^UNAUTHENTICATED (ABORTED|-) .*not signed by any CA", verb)
                 # Files that do not fit each other change nothing.
                 (folder / "client.key").write_text("half written")
                 node.stop()
@@ -276,7 +276,7 @@ class DevTest(Case):
         self.assertEqual([node["state"] for node in told["nodes"]], ["running"] * 2)
         self.assertIn("root", self.passes("whoami", **self.dev))
         address = told["nodes"][1]["rpc_address"]
-        self.fails("speaks TLS", "--address", address, "node", "list")
+        self.fails("requires TLS", "--address", address, "node", "list")
         self.passes("--address", address, "--certs", told["certs"], "node", "list")
         self.fails("LIGHTCONE_TOKEN", "node", "list", LIGHTCONE_TOKEN="lc_1_wrong", **self.dev)
         self.passes("dev", "down", "--wipe", **self.dev)

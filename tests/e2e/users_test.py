@@ -621,7 +621,7 @@ class PartitionTest(Case):
                 stream = Stream(root, DATA + "Read", read(b"k", keyspace="absent"))
                 self.assertEqual(stream.end()[0], "UNAVAILABLE")
                 return stream.call.details()
-            wait(lambda: "the catalogue may be outdated" in refusal_for_root(), 60, "an answer to root")
+            wait(lambda: "catalog may be out of date" in refusal_for_root(), 60, "an answer to root")
             for caller in app, lasting:
                 grpc.channel_ready_future(caller.channel).result(60)
                 stream = Stream(caller, DATA + "Read", stale)

@@ -95,7 +95,7 @@ class VerdictTest(unittest.TestCase):
             return "won shard=16" in three.log_text().rpartition("daemon.stopping")[2]
         wait(has_led, 60, "a leadership at the full node")
         wait(lambda: all(try_put(one, key) for key in (b"a", b"i", b"z")), 60, "writes to every shard")
-        self.assertIn("full or slow disks: no majority", self.command("node drain 2 --plan", check=False).stdout)
+        self.assertRegex(self.command("node drain 2 --plan", check=False).stdout, "no majority: .*full or slow disks")
         self.assertIn("full or slow disk", self.command("shard place 16 --voters 3", check=False).stderr)
         self.assertEqual(self.command("cluster status --wait-healthy --timeout 1000", check=False).returncode, 1)
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
@@ -159,7 +159,7 @@ class VerdictTest(unittest.TestCase):
         self.command("node decommission 3 --wait")
         three.close()
         self.expect("degraded", placement="3 shards .*--survive.* keyspace t")
-        self.expect("degraded", placement="the catalogue would not survive the loss of a region")
+        self.expect("degraded", placement="the catalog would not survive the loss of a region")
         wait(lambda: not any('peer="3"' in name for name in series(one)), 60, "metrics without node 3")
         self.assertIn('peer_up{peer="2"}', series(one))
 
@@ -187,7 +187,8 @@ class VerdictTest(unittest.TestCase):
     def test_the_first_check_after_a_freeze_fails(self):
         _, two, three = self.begin()
         three.pause()
-        self.assertRegex(self.command("--timeout 3000 cluster status --check", check=False).stdout, "warning +node 3 (was not heard|is unreachable)")
+        self.assertRegex(self.command("--timeout 3000 cluster status --check", check=False).stdout,
+                         "warning +node 3 (sent no heartbeat|is unreachable)")
         two.pause()
         done = self.command("cluster status --check --format json", check=False)
         shown = json.loads(done.stdout)
@@ -245,7 +246,7 @@ class VerdictTest(unittest.TestCase):
             self.command("bench --seconds 1 --warmup 0 --value-size 8 --outstanding 256")
             return series(one)["replication_lag_entries"] > 10000
         wait(lags, 180, "10 000 entries")
-        self.expect("degraded", replication="node 1 sees a replica over 10000 entries behind")
+        self.expect("degraded", replication="node 1 reports a replica more than 10000 entries behind")
         delay_syncs(three, 0)
         self.expect("healthy")
 
@@ -257,7 +258,7 @@ class VerdictTest(unittest.TestCase):
         wait(lambda: try_put(one, b"a"), 60, "a leader of the first shard")
         both = [pb.Mutation(put=pb.Put(key=key, value=b"v")) for key in (b"a", b"z")]
         self.assertRaises(grpc.RpcError, one.data_service.Commit, pb.CommitRequest(keyspace="t", mutations=both), timeout=3)
-        self.expect("unavailable", frozen=three, locks="keys at node [12] have been locked for over 10 s")
+        self.expect("unavailable", frozen=three, locks="keys on node [12] have been locked for over 10 s")
         three.resume()
         wait(lambda: "locked" not in " ".join(self.expect("degraded")), 60, "the release of the lock")
 
@@ -280,7 +281,7 @@ class VerdictTest(unittest.TestCase):
         install(self.cluster.pki.node("n3", days=(-1, 8 / DAY)), tls_dir(node))
         reload(node)
         self.expect("degraded", certificate="node 3 .*has expired")
-        self.assertEqual(page(node, "/readyz"), (503, "the certificate of the node or of its CA has expired\n"))
+        self.assertEqual(page(node, "/readyz"), (503, "the node's certificate or its CA has expired\n"))
         reload(node, "tls.expired")
         install(self.cluster.pki.node("n3", days=(-1, 2)), tls_dir(node))
         reload(node)

@@ -283,7 +283,8 @@ def put(node, keyspace, key, value, timeout=10, **more):
         try:
             return node.data_service.Commit(put_request(keyspace, key, value, **more), timeout=timeout)
         except grpc.RpcError as error:
-            if not (error.details() or "").startswith("writes are slowed down") or time.monotonic() > end:
+            refusal = detail(error)
+            if refusal is None or refusal.status != "OVERLOADED" or time.monotonic() > end:
                 raise
         time.sleep(0.05)
 

@@ -39,7 +39,7 @@ test('keys and values', async () => {
   await db.add('n', 2n ** 62n);
   await db.add('n', -1);
   assert.equal(BigInt(await db.get('n')), 2n ** 62n - 1n);
-  await assert.rejects(db.put('k', 5), /TypeError: the value must be text or bytes, not number/);
+  await assert.rejects(db.put('k', 5), /TypeError: the value must be a string or bytes, not number/);
   await assert.rejects(db.add('n', 0.5), TypeError);
   await assert.rejects(db.add('n', 2n ** 63n), lightcone.InvalidArgument);
 });
@@ -145,7 +145,7 @@ test('effects come in order until they are done', async () => {
     if (turn === 4) break;
   }
   assert.deepEqual(seen, [...Array(3).fill(['1', { to: 'ann' }]), ['2', {}]]);
-  await assert.rejects(db.commit([consume(last)]), { name: 'ConditionFailed', message: /consumed already/ });
+  await assert.rejects(db.commit([consume(last)]), { name: 'ConditionFailed', message: /already consumed/ });
 });
 
 test('a watch shows what follows its start', async () => {

@@ -46,7 +46,7 @@ class CallsTest(LibraryCase):
         db.add("n", 2**62)
         db.add("n", -1)
         self.assertEqual(int(db.get("n")), 2**62 - 1)
-        self.assertRaisesRegex(TypeError, "value must be text or bytes, not int", db.put, "k", 5)
+        self.assertRaisesRegex(TypeError, "value must be a string or bytes, not int", db.put, "k", 5)
         self.assertRaises(lightcone.InvalidArgument, db.add, "n", 2**63)
 
     def test_scans_have_their_prefix_and_all_pages(self):
@@ -160,7 +160,7 @@ class CallsTest(LibraryCase):
             elif len(seen) == 3:
                 effect.working()
                 self.db.transact(lambda txn: txn.consume(effect))
-                self.assertRaisesRegex(lightcone.ConditionFailed, "consumed already", self.db.commit, lightcone.consume(effect))
+                self.assertRaisesRegex(lightcone.ConditionFailed, "already consumed", self.db.commit, lightcone.consume(effect))
                 effect.done()
             else:
                 effect.done()

@@ -52,17 +52,17 @@ test('a transaction takes conditions', async () => {
 });
 
 test('bad arguments are named', async () => {
-  for (const ttlMs of [0, -1, NaN, 1e13]) assert.throws(() => put('k', 'v', { ttlMs }), /InvalidArgument: the ttl must be above 0/);
+  for (const ttlMs of [0, -1, NaN, 1e13]) assert.throws(() => put('k', 'v', { ttlMs }), /InvalidArgument: the ttl must be greater than 0/);
   assert.throws(() => put('k', 'v', { ttlMs: 1, expiresAt: 0n }), /not both/);
   assert.throws(() => put('k', 'v', { expiresAt: new Date('soon') }), /invalid date/);
   for (const end of [60, { ttl: 60 }, { ttlMs: '60' }, { expiresAt: Date.now() }]) assert.throws(() => put('k', 'v', end), TypeError);
-  await assert.rejects(db.lock('l', { ttlMs: 15 }), /ttl of a lock/);
+  await assert.rejects(db.lock('l', { ttlMs: 15 }), /lock TTL/);
   await assert.rejects(db.lock('l', { waitMs: -1 }), /wait must be/);
   await assert.rejects(db.lock(''), /must not be empty/);
   await assert.rejects(db.campaign('l', 'é'.repeat(513)), /1026 bytes/);
   await assert.rejects(db.campaign('l'), TypeError);
   await db.put('data', 'v');
-  for (const call of [db.lock, db.leader]) await assert.rejects(call.call(db, 'data'), /"data": the key holds a value that is no lock/);
+  for (const call of [db.lock, db.leader]) await assert.rejects(call.call(db, 'data'), /"data": the key holds a value that is not a lock/);
 });
 
 test('a signal ends a wait, and no lock', async () => {

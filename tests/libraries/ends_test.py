@@ -73,20 +73,20 @@ class EndsTest(LibraryCase):
     def test_bad_arguments_are_named(self):
         db, wrong = self.db, lightcone.InvalidArgument
         for ttl in (0, -1, math.nan, 1e10):
-            self.assertRaisesRegex(wrong, "ttl must be above 0", put, "k", "v", ttl=ttl)
+            self.assertRaisesRegex(wrong, "ttl must be greater than 0", put, "k", "v", ttl=ttl)
         for end in (-1, 2**64, datetime.datetime(3000, 1, 1)):
             self.assertRaisesRegex(wrong, "range of timestamps", put, "k", "v", expires_at=end)
         self.assertRaisesRegex(wrong, "not both", put, "k", "v", ttl=1, expires_at=0)
         self.assertRaisesRegex(TypeError, "ttl must be seconds", put, "k", "v", ttl="1m")
         self.assertRaisesRegex(TypeError, "timestamp or a datetime", put, "k", "v", expires_at=1.8e9)
-        self.assertRaisesRegex(wrong, "ttl of a lock", db.lock, "k", ttl=math.inf)
+        self.assertRaisesRegex(wrong, "lock TTL", db.lock, "k", ttl=math.inf)
         self.assertRaisesRegex(wrong, "wait must be", db.lock, "k", wait=-1)
         self.assertRaisesRegex(wrong, "must not be empty", db.lock, "")
         self.assertRaisesRegex(wrong, "1026 bytes", db.campaign, "k", "é" * 513)
-        self.assertRaisesRegex(TypeError, "must be text", db.campaign, "k", None)
+        self.assertRaisesRegex(TypeError, "must be a string", db.campaign, "k", None)
         db.put("k", "data")
         for call in (db.lock, db.leader):
-            self.assertRaisesRegex(wrong, '"k": the key holds a value that is no lock', call, "k")
+            self.assertRaisesRegex(wrong, '"k": the key holds a value that is not a lock', call, "k")
 
     def test_a_with_gives_the_lock_back(self):
         with self.assertRaises(KeyError), self.db.campaign("k", "a text", ttl=600) as lock:

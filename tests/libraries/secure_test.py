@@ -102,11 +102,12 @@ class CertificatesTest(SecureCase):
         other = Pki(self.cluster.path / "other")
         foreign = other.client("root")
         shutil.copy(self.cluster.root / "ca.crt", foreign)
-        for folder, text in [(foreign, f"refuses the certificate in {foreign}"), (self.pki.client("root", days=(-9, -2)), "refuses the certificate"),
-                             (other.client("root"), "the node's certificate fails the check")]:
+        for folder, text in [(foreign, f"rejected the certificate in {foreign}"),
+                             (self.pki.client("root", days=(-9, -2)), "rejected the certificate"),
+                             (other.client("root"), "the node's certificate failed verification")]:
             self.fails(self.both(folder), "Unauthenticated", text)
             self.fails(self.both(f"prefer:{folder}"), "Unauthenticated", text, ["add"])
-        self.fails(self.both(""), "Unauthenticated", "speaks TLS only")
+        self.fails(self.both(""), "Unauthenticated", "requires TLS")
         self.assertIsNone(self.cluster_get("x"))
 
     def test_a_wrong_node_is_passed_over(self):
@@ -122,16 +123,16 @@ class CertificatesTest(SecureCase):
         self.addCleanup(self.cluster.directory.cleanup)
         pki = self.cluster.pki
         for name, content, text in [
-            ("ca.crt", "", "ca.crt holds no certificate"), ("ca.crt", pki.ca + pki.ca[:200], "ca.crt holds no certificate"),
-            ("client.key", None, "client.key: "), ("client.crt", "text", "are not a certificate and its key"),
-            ("client.key", (self.cluster.root / "client.key").read_text(), "are not a certificate and its key"),
+            ("ca.crt", "", "ca.crt does not contain a valid"), ("ca.crt", pki.ca + pki.ca[:200], "ca.crt does not contain a valid"),
+            ("client.key", None, "client.key: "), ("client.crt", "text", "are not a certificate and its unencrypted key"),
+            ("client.key", (self.cluster.root / "client.key").read_text(), "are not a certificate and its unencrypted key"),
         ]:
             folder = pki.client("app")
             (folder / name).unlink()
             if content is not None:
                 (folder / name).write_text(content)
             self.check_errors([job.finish()[0] for job in self.both(folder)], "InvalidArgument", text)
-        for certs, token, text in [(pki.anonymous(), "lc_1_secret\n", "stray character"), ("", "lc_1_secret", "over TLS only")]:
+        for certs, token, text in [(pki.anonymous(), "lc_1_secret\n", "invalid character"), ("", "lc_1_secret", "token requires TLS")]:
             lines = [job.finish()[0] for job in self.both(certs, OPTIONS=json.dumps({"token": token}))]
             self.check_errors(lines, "InvalidArgument", text)
             self.assertNotIn("secret", str(lines))
@@ -171,7 +172,7 @@ class ChangeTest(SecureCase):
         self.found(secure=False)
         relay = self.enterContext(contextlib.closing(Relay(self.node.rpc)))
         trust, more = self.pki.anonymous(), {"addresses": [relay.address], "LIGHTCONE_TOKEN": "lc_1_secret"}
-        self.fails(self.both(trust, **more), "Unauthenticated", "does not speak TLS")
+        self.fails(self.both(trust, **more), "Unauthenticated", "does not use TLS")
         self.assertEqual(relay.steps, [])
         self.works(self.both(f"prefer:{trust}", **more))
         self.works(self.both("", **more))
@@ -219,7 +220,7 @@ class ChangeTest(SecureCase):
         self.cluster.wait_until_whole(120)
         self.close_bank()
         self.works(idle)
-        self.fails(stale, "Unauthenticated", "fails the check", ["scan"])
+        self.fails(stale, "Unauthenticated", "failed verification", ["scan"])
 
     def test_new_files_count_once_they_are_whole(self):
         self.found()

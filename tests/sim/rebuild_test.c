@@ -211,11 +211,11 @@ static void test_rebuild_is_refused_with_its_cause(void **state) {
     crash(1);
     expect_refusal(1, "has just started");
     fleet_run(fleet, 4 * SECOND);
-    expect_refusal(4, "no complete replica of the catalogue");
+    expect_refusal(4, "no complete replica of the catalog");
     confirm(1);
-    expect_refusal(1, "under way");
+    expect_refusal(1, "in progress");
     finish(1);
-    expect_refusal(1, "leads the catalogue");
+    expect_refusal(1, "leads the catalog");
 }
 
 static void test_rebuild_that_was_not_stored_changes_nothing(void **state) {

@@ -24,7 +24,7 @@ from stubs import pb, rpc
 from versions import FORMER, LATEST, RELEASES, TABLE, capped
 
 NEW = clusters.LIGHTCONED
-REFUSED_TEXT = "does not speak the cluster's version"
+REFUSED_TEXT = "version: it needs a newer release"
 
 
 def begin(programs):
@@ -98,7 +98,7 @@ class RollingCase(unittest.TestCase):
                 if release < LATEST:
                     refused = upgrade(cluster.nodes[0])
                     self.assertEqual(refused.returncode, 1)
-                    self.assertIn(f"speaks version {release}, not {LATEST}", refused.stderr)
+                    self.assertIn(f"supports cluster version {release}, not {LATEST}", refused.stderr)
                 status = json.loads(cli("cluster", "status", "--format", "json", address=cluster.nodes[0].rpc).stdout)
                 self.assertEqual(status["cluster_version"], release)
                 self.assertEqual(sorted(item["cluster_version"] for item in status["spoken_versions"]),
@@ -436,7 +436,7 @@ class UpgradeTest(RollingCase):
             refuse(old, old_refusal)
             self.assertRaises(grpc.RpcError, old.admin.KeyspaceAlter, alter, timeout=30)
             refuse(new, "cluster upgrade")
-            self.assertRaisesRegex(grpc.RpcError, "cluster upgrade", new.admin.KeyspaceAlter, alter, timeout=30)
+            self.assertRaisesRegex(grpc.RpcError, "TTL requires .*cluster upgrade", new.admin.KeyspaceAlter, alter, timeout=30)
             self.assertRaisesRegex(grpc.RpcError, "cluster upgrade", cluster.create, "other", ttl_ms=1000)
             restart(cluster, old, NEW)
             wait(lambda: clusters.serves(old))

@@ -31,7 +31,7 @@ static enum status load(struct acting *self, const struct command_effect *effect
     const enum status st = engine_get(self->apply->engine, ENGINE_EFFECT,
                                       outbox_key_encode(effect, key), &self->record);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("the data store cannot be read: %s", status_text(st));
+        FATAL("cannot read the data store: %s", status_text(st));
     }
     return st;
 }
@@ -50,7 +50,7 @@ static void bury(struct acting *self, const struct command_act *act) {
     struct codec_writer w = codec_rewrite(&self->burial);
     codec_put_u64(&w, self->position.commit.v);
     codec_put_slice(&w, act->reason);
-    if (w.status != STATUS_OK) { FATAL("no memory for a dead letter"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory for a dead letter"); }
     apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->burial),
                       buf_slice(&self->record));
 }
@@ -60,7 +60,7 @@ static void send_back(const struct acting *self, struct command_effect effect) {
     codec_reader_init(&r, buf_slice(&self->record));
     (void)codec_get_u64(&r);
     (void)codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
-    if (r.status != STATUS_OK) { FATAL("a dead letter does not decode"); }
+    if (r.status != STATUS_OK) { FATAL("cannot decode a dead letter"); }
     if (!MUTANT(BACK_IN_PLACE)) { effect.position = self->position; }
     apply__set_effect(self->apply, self->shard, &effect, SLICE_EMPTY,
                       codec_get_raw(&r, codec_remaining(&r)));

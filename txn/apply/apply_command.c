@@ -55,7 +55,7 @@ static void range_run(struct range_pass *pass, const struct command_mutation *ra
                                    .visit = range_visit,
                                    .ctx = pass};
     const enum status st = mvcc_scan(pass->apply->reader, &scan);
-    if (st != STATUS_OK) { FATAL("the data store cannot be scanned: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot scan the data store: %s", status_text(st)); }
 }
 
 // The reader shows the key with all that was gathered; or, to merges, `merged` shows the rest.
@@ -86,7 +86,7 @@ static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
     show_key(self->apply, key, false);
     const enum status st = mvcc_read_newest(self->apply->reader, key, self->now, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("the data store cannot be read: %s", status_text(st));
+        FATAL("cannot read the data store: %s", status_text(st));
     }
     self->verdict->until = mvcc_sooner(self->verdict->until, newest.expires);
     return newest;
@@ -137,7 +137,7 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
                                      .soonest = &soonest};
     // A span may hold any gathered key.
     const enum status st = mvcc_above(apply_reader(self->apply), &above);
-    if (st != STATUS_OK) { FATAL("the data store cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
     self->verdict->until = mvcc_sooner(self->verdict->until, soonest);
     *out = newer.v == 0 && !hlc_before(self->now, soonest) ? soonest : newer;
     return out->v != 0;

@@ -50,7 +50,7 @@ static uint64_t fence_digest(const struct command_fence *fence) {
     buf_init(&encoded, SNAPSHOT_META_SIZE_MAX);
     codec_writer_init(&w, &encoded);
     command_fence_encode(&w, fence);
-    if (w.status != STATUS_OK) { FATAL("no memory for the digest of a fence"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory for the digest of a fence"); }
     const uint64_t digest = hash64(buf_slice(&encoded), 0);
     buf_deinit(&encoded);
     return digest;

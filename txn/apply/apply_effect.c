@@ -25,7 +25,7 @@ bool apply__has_effect(struct apply *self, const struct command_mutation *consum
     const enum status st = engine_get(self->engine, ENGINE_EFFECT, key, &self->scratch);
     const bool there = st == STATUS_OK || st == STATUS_RESOURCE_EXHAUSTED;  // too large to copy
     if (!there && st != STATUS_NOT_FOUND) {
-        FATAL("the data store cannot be read: %s", status_text(st));
+        FATAL("cannot read the data store: %s", status_text(st));
     }
     return there || MUTANT(CONSUME_BLIND);
 }
@@ -70,7 +70,7 @@ static void emit(struct apply *self, const struct apply_shard *shard,
     codec_writer_init(&w, &traced);
     command_emit_encode(&w, &decoded);
     // Without the header this replica would differ from the others.
-    if (w.status != STATUS_OK) { FATAL("no memory to apply an effect"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory applying an outbox message"); }
     apply__set_effect(self, shard, &effect, txn, buf_slice(&traced));
     buf_deinit(&traced);
 }

@@ -71,7 +71,7 @@ static void backdate_removal(struct apply *self, const struct apply_shard *shard
         }
     }
     const enum status st = engine_cursor_status(cursor);
-    if (st != STATUS_OK) { FATAL("the data store cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
     engine_cursor_destroy(cursor);
 }
 
@@ -94,7 +94,7 @@ void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
     if (st == STATUS_OK) {
         put(self, shard, &record, removes ? record.version : HLC_ZERO);
     } else if (st != STATUS_NOT_FOUND) {
-        FATAL("an effect cannot be kept for a backup: %s", status_text(st));
+        FATAL("cannot retain an outbox message for a backup: %s", status_text(st));
     } else if (hlc_before(record.version, shard->timestamp) && !MUTANT(REMOVAL_NOT_BACKDATED)) {
         backdate_removal(self, shard, record);
     }

@@ -34,7 +34,7 @@ static bool value_at(struct apply *self, struct slice key, struct hlc_ts ts, str
     struct mvcc_version gathered;
     const enum status st = mvcc_read_stored(self->reader, key, ts, out);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("the data store cannot be read: %s", status_text(st));
+        FATAL("cannot read the data store: %s", status_text(st));
     }
     // What is gathered is above what the store shows, or stands in its place.
     if (apply_merged_at(&self->merged, key, ts, &gathered) && !hlc_before(gathered.ts, out->ts)) {
@@ -98,7 +98,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     struct buf merged;
     buf_init(&merged, MERGED_SIZE_MAX);
     st = command_merge_apply(&merge, found ? newest.value : SLICE_EMPTY, found, &merged);
-    if (st == STATUS_CORRUPT) { FATAL("a typed value does not decode"); }
+    if (st == STATUS_CORRUPT) { FATAL("cannot decode a typed value"); }
     enum apply__merge_verdict verdict = APPLY_MERGE_STANDS;
     if (st != STATUS_OK) {
         MARK("apply.merge_is_full");
@@ -137,7 +137,7 @@ static void load_above(struct apply *self, struct slice key, struct hlc_ts ts) {
     const struct mvcc_above above = {
         .start = key, .alone = true, .ts = ts, .visit = load_visit, .ctx = &pass};
     const enum status st = mvcc_above(self->reader, &above);
-    if (st != STATUS_OK) { FATAL("the data store cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
     apply_merged_set_loaded(&self->merged, key, ts);
 }
 
@@ -155,7 +155,7 @@ static void fold(struct apply *self, const struct folding *folding,
     buf_init(&merged, MERGED_SIZE_MAX);
     const enum status st = command_merge_apply(
         &folding->merge, before == NULL ? SLICE_EMPTY : before->value, before != NULL, &merged);
-    if (st == STATUS_CORRUPT) { FATAL("a typed value does not decode"); }
+    if (st == STATUS_CORRUPT) { FATAL("cannot decode a typed value"); }
     if (st == STATUS_OK) {
         out.kind = apply_merge_kind(folding->merge.type);
         out.value = buf_slice(&merged);

@@ -46,7 +46,7 @@ void apply__range_put(struct apply *self, struct apply_shard *shard) {
         codec_put_u64(&w, shard->closed[i].name);
         codec_put_raw(&w, slice_make(shard->closed[i].largest.v, sizeof(struct txn_id)));
     }
-    if (w.status != STATUS_OK) { FATAL("no memory for the range of a shard"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory for the range of a shard"); }
     engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_RANGE, shard->id, key),
                buf_slice(&value));
     buf_deinit(&value);
@@ -98,7 +98,7 @@ void apply__range_load(struct apply *self, struct apply_shard *shard) {
                                 apply__shard_key(APPLY_LOCAL_RANGE, shard->id, key), &value);
     if (st == STATUS_OK) { st = decode(shard, buf_slice(&value)); }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("shard %llu: its range cannot be read: %s", (unsigned long long)shard->id.v,
+        FATAL("shard %llu: cannot read its range: %s", (unsigned long long)shard->id.v,
               status_text(st));
     }
     if (st == STATUS_OK) { note_ranged(self, shard); }
@@ -113,12 +113,12 @@ void apply__ranges_load(struct apply *self) {
          engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
         if (key.data[0] != APPLY_LOCAL_RANGE) { break; }
-        if (key.size != APPLY_SHARD_KEY_SIZE) { FATAL("a record of a range has a wrong key"); }
+        if (key.size != APPLY_SHARD_KEY_SIZE) { FATAL("a range record has an invalid key"); }
         (void)apply__shard(self,
                            (struct shard_id){__builtin_bswap64(codec_load_u64(key.data + 1))});
     }
     const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
-    if (st != STATUS_OK) { FATAL("the ranges of shards cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the ranges of shards: %s", status_text(st)); }
     engine_cursor_destroy(cursor);
 }
 

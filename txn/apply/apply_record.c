@@ -108,7 +108,7 @@ static enum status record_get(struct apply *self, const struct apply_shard *shar
     enum status st = apply__space_get(self, shard, &lookup, &value);
     if (st == STATUS_OK) { st = apply__record_decode(buf_slice(&value), out); }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("shard %llu: the record of a transaction cannot be read: %s",
+        FATAL("shard %llu: cannot read the record of a transaction: %s",
               (unsigned long long)shard->id.v, status_text(st));
     }
     apply__record_place(shard, out);
@@ -172,7 +172,7 @@ void apply__locks_clear(struct apply_shard *shard) {
 static void load_lock(struct apply_shard *shard, struct slice key, struct slice value) {
     struct apply_record record;
     if (key.size != APPLY_OUTCOME_KEY_SIZE || apply__record_decode(value, &record) != STATUS_OK) {
-        FATAL("shard %llu: the record of a transaction does not decode",
+        FATAL("shard %llu: cannot decode the record of a transaction",
               (unsigned long long)shard->id.v);
     }
     if (record.state != COMMAND_TXN_PREPARED || MUTANT(LOCKS_NOT_LOADED)) { return; }
@@ -201,7 +201,7 @@ void apply__locks_load(struct apply *self, struct apply_shard *shard) {
     }
     const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
     if (st != STATUS_OK) {
-        FATAL("shard %llu: its transactions cannot be read: %s", (unsigned long long)shard->id.v,
+        FATAL("shard %llu: cannot read its transactions: %s", (unsigned long long)shard->id.v,
               status_text(st));
     }
     engine_cursor_destroy(cursor);

@@ -125,7 +125,7 @@ static void tell_committed(struct resolving *self) {
 // stands: stopping here would stop every replica, at each start.
 static void tell_contradiction(const struct resolving *self, const char *order) {
     LOG_ERROR("apply.contradiction", LOG_U64("shard", self->shard->id.v), LOG_STR("order", order),
-              LOG_STR("why", "a transaction ended otherwise here than on another of its shards"));
+              LOG_STR("why", "a transaction has different outcomes on this shard and another"));
 }
 
 static void on_commit(struct resolving *self) {

@@ -35,7 +35,7 @@ static void put_held(struct apply *self, const struct apply_shard *shard, struct
     codec_put_u64(&w, timestamp.v);
     codec_put_u64(&w, shard->garbage.newest.v);
     command_held_encode(&w, &shard->held);
-    if (w.status != STATUS_OK) { FATAL("no memory for the pins of a shard"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory for the pins of a shard"); }
     engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HELD, shard->id, key),
                buf_slice(&value));
     buf_deinit(&value);
@@ -66,7 +66,7 @@ void apply__held_load(struct apply *self, struct apply_shard *shard) {
         st = codec_finish(&r);
     }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("shard %llu: its frontier cannot be read: %s", (unsigned long long)shard->id.v,
+        FATAL("shard %llu: cannot read its GC threshold: %s", (unsigned long long)shard->id.v,
               status_text(st));
     }
     buf_deinit(&value);

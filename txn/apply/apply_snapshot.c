@@ -206,7 +206,7 @@ static void meta_encode(const struct apply_shard *shard, struct buf *out) {
     codec_put_u8(&w, holds ? META_FORMAT_HELD : META_FORMAT);
     codec_put_u64(&w, shard->timestamp.v);
     if (holds) { command_held_encode(&w, &shard->held); }
-    if (w.status != STATUS_OK) { FATAL("no memory for the head of a snapshot"); }
+    if (w.status != STATUS_OK) { FATAL("out of memory for a snapshot header"); }
 }
 
 static struct state_export *port_export_open(void *ctx, struct shard_id id) {
@@ -515,7 +515,7 @@ static void port_base(void *ctx, struct shard_id id, struct buf *out) {
     if (st == STATUS_OK) { st = buf_append(out, slice_make(value.data + 1, value.size - 1)); }
     buf_deinit(&value);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("shard %llu: the base of its snapshot cannot be read: %s", (unsigned long long)id.v,
+        FATAL("shard %llu: cannot read the base of its snapshot: %s", (unsigned long long)id.v,
               status_text(st));
     }
 }

@@ -44,7 +44,7 @@ enum status apply__space_get(struct apply *self, const struct apply_shard *shard
             engine_get(self->engine, ENGINE_LOCAL,
                        apply__space_key(lookup->kind, name, lookup->txn, key), out);
         if (st == STATUS_OK) { return st; }
-        if (st != STATUS_NOT_FOUND) { FATAL("the data store cannot be read: %s", status_text(st)); }
+        if (st != STATUS_NOT_FOUND) { FATAL("cannot read the data store: %s", status_text(st)); }
     }
     return STATUS_NOT_FOUND;
 }
@@ -61,7 +61,7 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
     engine_cursor_seek_for_prev(cursor, slice_make(high, sizeof(high)));
     const bool valid = engine_cursor_valid(cursor);
     if (!valid && engine_cursor_status(cursor) != STATUS_OK) {
-        FATAL("the data store cannot be read: %s", status_text(engine_cursor_status(cursor)));
+        FATAL("cannot read the data store: %s", status_text(engine_cursor_status(cursor)));
     }
     const struct slice key = valid ? engine_cursor_key(cursor) : SLICE_EMPTY;
     const bool found = key.size == sizeof(high) && slice_has_prefix(key, prefix);

@@ -52,7 +52,7 @@ struct slice apply__shard_key(uint8_t kind, struct shard_id id, uint8_t *out) {
 static enum status local_get(struct apply *self, struct slice key, struct codec_reader *out) {
     const enum status st = engine_get(self->engine, ENGINE_LOCAL, key, &self->scratch);
     if (st == STATUS_NOT_FOUND) { return st; }
-    if (st != STATUS_OK) { FATAL("the data store cannot be read: %s", status_text(st)); }
+    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
     codec_reader_init(out, buf_slice(&self->scratch));
     if (codec_get_u8(out) != APPLY_LOCAL_FORMAT) { FATAL("a local record has an unknown format"); }
     return STATUS_OK;
@@ -67,7 +67,7 @@ static uint64_t get_index(struct apply *self, uint8_t kind, struct shard_id id,
     const uint64_t index = codec_get_u64(&r);
     out_timestamp->v = codec_get_u64(&r);
     if (codec_finish(&r) != STATUS_OK) {
-        FATAL("shard %llu: its applied index does not decode", (unsigned long long)id.v);
+        FATAL("shard %llu: cannot decode its applied index", (unsigned long long)id.v);
     }
     return index;
 }
@@ -202,7 +202,7 @@ void apply__write_batch(struct apply *self) {
     const enum status st = engine_write(self->engine, self->batch, false);
     const bool skips = st == STATUS_NO_SPACE && MUTANT(FULL_DISK_SKIPS);
     if (st != STATUS_OK && !skips) {
-        FATAL("the data store refuses what the log has committed: %s", status_text(st));
+        FATAL("cannot write committed log entries to the data store: %s", status_text(st));
     }
     engine_batch_clear(self->batch);
     self->reader_stale = true;
@@ -268,7 +268,7 @@ static enum status outcome_get(struct apply *self, struct shard_id shard, struct
         apply__space_get(self, apply__shard(self, shard), &lookup, &self->scratch);
     if (st != STATUS_OK) { return st; }
     if (apply__outcome_decode(buf_slice(&self->scratch), out) != STATUS_OK) {
-        FATAL("shard %llu: an outcome does not decode", (unsigned long long)shard.v);
+        FATAL("shard %llu: cannot decode an outcome", (unsigned long long)shard.v);
     }
     return STATUS_OK;
 }

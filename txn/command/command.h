@@ -36,9 +36,8 @@ enum {
 // bounds of ranges may have an empty user part (the start of the keyspace); an end may also be the
 // prefix of the next keyspace.
 
-// `field` and `position` name the culprit in err ("mutation 3: key has ..."). INVALID_ARGUMENT.
-NODISCARD enum status command_key_check(struct slice key, const char *field, uint32_t position,
-                                        struct err *err);
+// INVALID_ARGUMENT, with the limit in err.
+NODISCARD enum status command_key_check(struct slice key, struct err *err);
 // First key after the keyspace of a full key or bound; empty after the last keyspace.
 struct slice command_keyspace_end(struct slice key, uint8_t out[SHARD_KEYSPACE_PREFIX_SIZE]);
 
@@ -116,6 +115,8 @@ struct command_commit {
 // delete_range of the same commit, are refused, and so is an effect that is consumed twice.
 // INVALID_ARGUMENT; RESOURCE_EXHAUSTED without memory.
 NODISCARD enum status command_commit_check(const struct command_commit *self, struct err *err);
+// Checks one mutation on its own; err does not give its position. INVALID_ARGUMENT.
+NODISCARD enum status command_mutation_check(const struct command_mutation *self, struct err *err);
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self);
 
 // Decoding without allocation: counts and id first, then one operation after the other.

@@ -64,18 +64,23 @@ static enum status condition_check(const struct command_condition *self, uint32_
         return err_set(err, STATUS_INVALID_ARGUMENT, "condition %u: unknown kind %u", position,
                        (unsigned)self->kind);
     }
-    const enum status st = command_key_check(self->key, field_condition, position, err);
+    const enum status st =
+        command__at(command_key_check(self->key, err), field_condition, position, err);
     if (st != STATUS_OK) { return st; }
     if (condition_has_value(self->kind) && self->value.size > SHARD_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "condition %u: value has %zu bytes, limit %d",
-                       position, self->value.size, SHARD_VALUE_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "condition %u: value has %zu bytes; the limit is %d", position,
+                       self->value.size, SHARD_VALUE_SIZE_MAX);
     }
     return STATUS_OK;
 }
 
 static enum status read_check(const struct command_span *self, uint32_t position, struct err *err) {
-    if (self->end.size == 0) { return command_key_check(self->start, field_read, position, err); }
-    return command__range_check(self->start, self->end, field_read, position, err);
+    if (self->end.size == 0) {
+        return command__at(command_key_check(self->start, err), field_read, position, err);
+    }
+    return command__at(command__range_check(self->start, self->end, err), field_read, position,
+                       err);
 }
 
 static bool operation_decodes(const struct command_mutation *self) {
@@ -89,30 +94,26 @@ static bool operation_decodes(const struct command_mutation *self) {
     return command_consume_decode(self->value, &consume) == STATUS_OK;
 }
 
-static enum status mutation_check(const struct command_mutation *self, uint32_t position,
-                                  struct err *err) {
+enum status command_mutation_check(const struct command_mutation *self, struct err *err) {
     if (self->kind < COMMAND_PUT || self->kind >= COMMAND_MUTATION_KIND_COUNT) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown kind %u", position,
-                       (unsigned)self->kind);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unknown kind %u", (unsigned)self->kind);
     }
     if (self->kind != COMMAND_PUT && self->expiry.kind != COMMAND_EXPIRES_NEVER) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: only a put can expire",
-                       position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "only a put can expire");
     }
     if (self->kind == COMMAND_DELETE_RANGE) {
-        return command__range_check(self->key, self->value, field_mutation, position, err);
+        return command__range_check(self->key, self->value, err);
     }
-    const enum status st = command_key_check(self->key, field_mutation, position, err);
+    const enum status st = command_key_check(self->key, err);
     if (st != STATUS_OK) { return st; }
     if (self->kind >= COMMAND_MERGE && !operation_decodes(self)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: its operation does not decode",
-                       position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "cannot decode its operation");
     }
     if (self->kind == COMMAND_PUT && self->value.size > SHARD_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: value has %zu bytes, limit %d",
-                       position, self->value.size, SHARD_VALUE_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "value has %zu bytes; the limit is %d",
+                       self->value.size, SHARD_VALUE_SIZE_MAX);
     }
-    return command_expiry_check(self->expiry, position, err);
+    return command_expiry_check(self->expiry, err);
 }
 
 static size_t expiry_size(struct command_expiry self) {
@@ -159,18 +160,20 @@ static enum status sorted_check(const struct command_commit *self,
         if (command_is_of_effect(sorted[i]->kind)) {
             if (i == 0 || !command_mutation_equal(sorted[i], sorted[i - 1])) { continue; }
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "mutation %u: same effect as mutation %u; a commit may consume it once",
+                           "mutation %u: same outbox message as mutation %u; a commit can only "
+                           "consume it once",
                            position, (uint32_t)(sorted[i - 1] - self->mutations));
         }
         if (i > 0 && slice_equal(sorted[i]->key, sorted[i - 1]->key)) {
-            return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "mutation %u: same key as mutation %u; a commit may change a key once",
-                           position, (uint32_t)(sorted[i - 1] - self->mutations));
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "mutation %u: same key as mutation %u; a commit can only change a key once",
+                position, (uint32_t)(sorted[i - 1] - self->mutations));
         }
         if (range_end.size > 0 && slice_compare(sorted[i]->key, range_end) < 0) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
-                           "mutation %u: its key lies in the delete_range of mutation %u", position,
-                           range_position);
+                           "mutation %u: its key is within the delete_range of mutation %u",
+                           position, range_position);
         }
         if (sorted[i]->kind == COMMAND_DELETE_RANGE) {
             range_end = sorted[i]->value;
@@ -189,7 +192,7 @@ static enum status disjoint_check(const struct command_commit *self, struct err 
         allocated = (const struct command_mutation **)mem_try_alloc(self->mutation_count *
                                                                     sizeof(sorted[0]));
         if (allocated == NULL) {
-            return err_set(err, STATUS_RESOURCE_EXHAUSTED, "no memory to check the mutations");
+            return err_set(err, STATUS_RESOURCE_EXHAUSTED, "out of memory checking the mutations");
         }
         sorted = allocated;
     }
@@ -220,7 +223,8 @@ static enum status operations_check(const struct command_commit *self, size_t *o
         size += condition_size(&self->conditions[i]);
     }
     for (uint32_t i = 0; i < self->mutation_count; i++) {
-        const enum status st = mutation_check(&self->mutations[i], i, err);
+        const enum status st =
+            command__at(command_mutation_check(&self->mutations[i], err), field_mutation, i, err);
         if (st != STATUS_OK) { return st; }
         size += mutation_size(&self->mutations[i]);
     }
@@ -233,24 +237,24 @@ enum status command_commit_check(const struct command_commit *self, struct err *
     ASSERT_IF(self->condition_count > 0, self->conditions != NULL);
     ASSERT_IF(self->mutation_count > 0, self->mutations != NULL);
     if (txn_id_is_zero(self->txn)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "transaction id: must not be all zero");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "transaction id: must not be all zeros");
     }
     const uint64_t count =
         (uint64_t)self->read_count + self->condition_count + self->mutation_count;
     if (count == 0 || count > COMMAND_OPS_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "commit has %llu reads, conditions and mutations, it has 1 to %d",
+                       "commit has %llu reads, conditions and mutations; expected 1 to %d",
                        (unsigned long long)count, COMMAND_OPS_MAX);
     }
     if ((self->read_count > 0) != (self->snapshot.v != 0)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "snapshot: it comes with the reads that were made at it, and only then");
+                       "snapshot: must be set if and only if the commit has reads");
     }
     size_t size = 0;
     enum status st = operations_check(self, &size, err);
     if (st != STATUS_OK) { return st; }
     if (size > SHARD_COMMIT_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "commit has %zu bytes, limit %d", size,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "commit has %zu bytes; the limit is %d", size,
                        SHARD_COMMIT_SIZE_MAX);
     }
     return disjoint_check(self, err);
@@ -399,7 +403,7 @@ enum status command_commit_next_mutation(struct command_commit_reader *self,
         mutation.value = codec_get_slice(r, COMMAND_MERGE_SIZE_MAX);
     }
     if (mutation.kind == COMMAND_PUT) { mutation.expiry = command__get_expiry(r); }
-    if (r->status == STATUS_OK && mutation_check(&mutation, 0, NULL) != STATUS_OK) {
+    if (r->status == STATUS_OK && command_mutation_check(&mutation, NULL) != STATUS_OK) {
         codec_fail(r);
     }
     self->mutations_left--;

@@ -8,20 +8,20 @@
 
 enum { EXPIRY_MARK = 0x40, US_PER_MS = 1000 };
 
-enum status command_expiry_check(struct command_expiry self, uint32_t position, struct err *err) {
+enum status command_expiry_check(struct command_expiry self, struct err *err) {
     if ((unsigned)self.kind >= COMMAND_EXPIRY_KIND_COUNT) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown kind of expiry %u",
-                       position, (unsigned)self.kind);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unknown kind of expiry %u",
+                       (unsigned)self.kind);
     }
     if (self.kind == COMMAND_EXPIRES_AT) {
         if (self.at.v != 0 && !hlc_equal(self.at, HLC_MAX)) { return STATUS_OK; }
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: expires_at %llu is no timestamp",
-                       position, (unsigned long long)self.at.v);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "expires_at %llu is not a valid timestamp",
+                       (unsigned long long)self.at.v);
     }
     if (self.kind != COMMAND_EXPIRES_NEVER &&
         (self.ttl_ms == 0 || self.ttl_ms > COMMAND_TTL_MS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: ttl_ms is %llu, it is 1 to %llu (3660 days)", position,
+                       "ttl_ms is %llu; expected 1 to %llu (3660 days)",
                        (unsigned long long)self.ttl_ms, (unsigned long long)COMMAND_TTL_MS_MAX);
     }
     return STATUS_OK;

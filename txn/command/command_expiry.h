@@ -29,8 +29,7 @@ struct command_expiry {
     };
 };
 
-// Names the mutation at `position` and the limit in err. INVALID_ARGUMENT.
-NODISCARD enum status command_expiry_check(struct command_expiry self, uint32_t position,
-                                           struct err *err);
+// Names the limit in err. INVALID_ARGUMENT.
+NODISCARD enum status command_expiry_check(struct command_expiry self, struct err *err);
 // Returns when the value ends if it is committed at `commit`; zero = never.
 struct hlc_ts command_expiry_time(struct command_expiry self, struct hlc_ts commit);

@@ -30,8 +30,14 @@ enum command_fence_decision {
     COMMAND_FENCE_DECISION_COUNT
 };
 
-// The one-byte payload of an UNAVAILABLE that a fence has caused.
-enum command_barrier { COMMAND_BARRIER_NONE, COMMAND_BARRIER_RESTORE, COMMAND_BARRIER_SEAL };
+// The one-byte payload of an UNAVAILABLE that a fence, or an unconfirmed clock, has caused.
+// Released gateways ignore it.
+enum command_barrier {
+    COMMAND_BARRIER_NONE,
+    COMMAND_BARRIER_RESTORE,
+    COMMAND_BARRIER_SEAL,
+    COMMAND_BARRIER_CLOCK
+};
 
 struct command_note {
     uint8_t size;

@@ -11,7 +11,7 @@
 static const char *of_key(struct slice key) {
     const struct slice user = shard_user_key(key);
     const bool high = user.size >= 2 && user.data[0] == 0xFF && user.data[1] == 0xFF;
-    return high ? "keys that begin with FF FF need" NEEDS_UPGRADE : NULL;
+    return high ? "keys that begin with FF FF require" NEEDS_UPGRADE : NULL;
 }
 
 static const char *of_mutation(const struct command_mutation *mutation) {
@@ -19,7 +19,7 @@ static const char *of_mutation(const struct command_mutation *mutation) {
     const bool assigns = mutation->kind == COMMAND_MERGE &&
                          command_merge_decode(mutation->value, &merge) == STATUS_OK &&
                          merge.assigns;
-    return assigns ? "writing a whole counter, set or register needs" NEEDS_UPGRADE
+    return assigns ? "assigning a counter, set or register requires" NEEDS_UPGRADE
                    : of_key(mutation->key);
 }
 
@@ -88,7 +88,7 @@ static const char *needs_version_10(enum command_kind kind, struct slice payload
     const bool expires = prepares ? command_prepare_decode(payload, &prepare) == STATUS_OK &&
                                         has_expiry(prepare.part)
                                   : kind == COMMAND_COMMIT && has_expiry(payload);
-    return expires ? "keys that expire need cluster version 10: run `lightcone cluster upgrade`"
+    return expires ? "key expiry (TTL) requires cluster version 10: run `lightcone cluster upgrade`"
                    : NULL;
 }
 
@@ -103,7 +103,7 @@ static bool uses_fence(enum command_kind kind, struct slice payload) {
 
 const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version) {
     if (version < CLUSTER_VERSION_FENCE && uses_fence(kind, payload)) {
-        return "fences need cluster version 11: run `lightcone cluster upgrade`";
+        return "fencing a keyspace requires cluster version 11: run `lightcone cluster upgrade`";
     }
     const char *why =
         version < CLUSTER_VERSION_TYPED_VALUES ? needs_version_5(kind, payload) : NULL;

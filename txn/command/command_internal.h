@@ -8,9 +8,15 @@
 
 #include "txn/command/command.h"
 
-// [start, end) of one keyspace, start < end. `field` and `position` name the culprit.
-NODISCARD enum status command__range_check(struct slice start, struct slice end, const char *field,
-                                           uint32_t position, struct err *err);
+// Returns st. If it is a failure, prefixes err with the item that was checked ("mutation 3: ").
+static inline enum status command__at(enum status st, const char *field, uint32_t position,
+                                      struct err *err) {
+    if (st != STATUS_OK) { err_wrap(err, "%s %u", field, position); }
+    return st;
+}
+
+// [start, end) of one keyspace, start < end.
+NODISCARD enum status command__range_check(struct slice start, struct slice end, struct err *err);
 // A full key from the reader, within all limits; otherwise the reader fails.
 struct slice command__get_key(struct codec_reader *r);
 // u8 below `count` and at least `first`; otherwise the reader fails and `first` comes back.

@@ -35,14 +35,15 @@ static enum status counter_check(const struct command_merge *self, uint32_t posi
                                  struct err *err) {
     if (self->type == COMMAND_MERGE_GROW_COUNTER && self->amount < 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: a grow-only counter cannot be lowered", position);
+                       "mutation %u: a grow-only counter cannot be decremented", position);
     }
     if (self->has_min && self->has_max && self->min > self->max) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: min lies above max", position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: min is greater than max",
+                       position);
     }
     if (self->element.size > 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: a counter has no element",
-                       position);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "mutation %u: a counter does not take an element", position);
     }
     return STATUS_OK;
 }
@@ -68,12 +69,13 @@ static bool is_of_type(enum command_merge_type type, struct slice value) {
 static enum status assignment_check(const struct command_merge *self, uint32_t position,
                                     struct err *err) {
     if (self->element.size > SHARD_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: value has %zu bytes, limit %d",
-                       position, self->element.size, SHARD_VALUE_SIZE_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "mutation %u: value has %zu bytes; the limit is %d", position,
+                       self->element.size, SHARD_VALUE_SIZE_MAX);
     }
     const bool bare = self->amount == 0 && !self->has_min && !self->has_max && !self->removes;
     if (bare && is_of_type(self->type, self->element)) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: the value does not fit its type",
+    return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: the value is not valid for its type",
                    position);
 }
 
@@ -90,13 +92,13 @@ enum status command_merge_check(const struct command_merge *self, uint32_t posit
                        "mutation %u: only counters have an amount and bounds", position);
     }
     if (self->removes && self->type != COMMAND_MERGE_SET) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: nothing is removed from it",
-                       position);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "mutation %u: this type does not support removal", position);
     }
     const size_t most = is_set(self->type) ? COMMAND_MERGE_ELEMENT_SIZE_MAX : SHARD_VALUE_SIZE_MAX;
     if (self->element.size > most || (is_set(self->type) && self->element.size == 0)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: element has %zu bytes, limit %zu", position,
+                       "mutation %u: element has %zu bytes; the limit is %zu", position,
                        self->element.size, most);
     }
     return STATUS_OK;

@@ -29,7 +29,8 @@ enum {
 };
 
 // What a client is told when its merge could not be made.
-#define COMMAND_TYPE_TEXT "merge: the key holds a value of another type, or one that is full"
+#define COMMAND_TYPE_TEXT \
+    "merge: the key holds a value of another type, or the value has reached its size limit"
 
 struct command_merge {
     enum command_merge_type type;

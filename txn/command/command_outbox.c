@@ -21,10 +21,10 @@ static struct command_outbox_place get_place(struct codec_reader *r) {
 
 enum status command_outbox_check(const struct command_outbox *self, struct err *err) {
     if (self->limit == 0 || self->limit > COMMAND_OUTBOX_EFFECTS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "limit is %u, it is 1 to %d", self->limit,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "limit is %u; expected 1 to %d", self->limit,
                        COMMAND_OUTBOX_EFFECTS_MAX);
     }
-    return command__range_check(self->from.key, self->end, "range", 0, err);
+    return command__at(command__range_check(self->from.key, self->end, err), "range", 0, err);
 }
 
 void command_outbox_encode(struct codec_writer *w, const struct command_outbox *self) {

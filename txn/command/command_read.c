@@ -29,14 +29,13 @@ bool command_consistency_is_strong(enum command_consistency consistency) {
 
 static enum status staleness_check(const struct command_snapshot *self, struct err *err) {
     if (self->consistency != COMMAND_BOUNDED && self->staleness_us != 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "staleness: it is set, and only a bounded read has one");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "staleness: only allowed for bounded reads");
     }
     if (self->consistency == COMMAND_BOUNDED &&
         (self->staleness_us == 0 || self->staleness_us > COMMAND_STALENESS_US_MAX)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "staleness: is %llu us, it is 1 to %llu us",
-                       (unsigned long long)self->staleness_us,
-                       (unsigned long long)COMMAND_STALENESS_US_MAX);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT, "staleness: got %llu us; expected 1 to %llu us",
+            (unsigned long long)self->staleness_us, (unsigned long long)COMMAND_STALENESS_US_MAX);
     }
     return STATUS_OK;
 }
@@ -48,15 +47,15 @@ enum status command_snapshot_check(const struct command_snapshot *self, struct e
     }
     if (self->consistency == COMMAND_AT && self->at.v == 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "at: is zero, a read at a timestamp names one from 1");
+                       "at: a read at a timestamp requires a nonzero timestamp");
     }
     if (self->at.v != 0 && hlc_before(self->at, self->at_least)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "at: lies below at_least");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "at: must not be earlier than at_least");
     }
     if (self->contact.v != 0 &&
         (self->at.v == 0 || !command_consistency_is_strong(self->consistency))) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "contact: it is set, and only a strong read at a timestamp has one");
+                       "contact: only allowed for strong reads at a timestamp");
     }
     return staleness_check(self, err);
 }
@@ -114,11 +113,11 @@ enum status command_read_check(const struct command_read *self, struct err *err)
     enum status st = command_snapshot_check(&self->snapshot, err);
     if (st != STATUS_OK) { return st; }
     if (self->key_count == 0 || self->key_count > COMMAND_READ_KEYS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "read has %u keys, it has 1 to %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "read has %u keys; expected 1 to %d",
                        self->key_count, COMMAND_READ_KEYS_MAX);
     }
     for (uint32_t i = 0; st == STATUS_OK && i < self->key_count; i++) {
-        st = command_key_check(self->keys[i], "key", i, err);
+        st = command__at(command_key_check(self->keys[i], err), "key", i, err);
     }
     return st;
 }
@@ -159,18 +158,20 @@ enum status command_scan_check(const struct command_scan *self, struct err *err)
     enum status st = command_snapshot_check(&self->snapshot, err);
     if (st != STATUS_OK) { return st; }
     if (self->row_limit == 0 || self->row_limit > COMMAND_SCAN_ROWS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "row limit is %u, it is 1 to %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "row limit is %u; expected 1 to %d",
                        self->row_limit, COMMAND_SCAN_ROWS_MAX);
     }
-    if (self->end.size > 0) { return command__range_check(self->start, self->end, "scan", 0, err); }
+    if (self->end.size > 0) {
+        return command__at(command__range_check(self->start, self->end, err), "scan", 0, err);
+    }
     // The end of the last keyspace has no name: an empty end is checked as the start alone.
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE] = {0};
     struct slice end = SLICE_EMPTY;
     if (self->start.size >= SHARD_KEYSPACE_PREFIX_SIZE) {
         end = command_keyspace_end(self->start, next);
     }
-    return end.size > 0 ? command__range_check(self->start, end, "scan", 0, err)
-                        : command_key_check(self->start, "scan", 0, err);
+    return end.size > 0 ? command__at(command__range_check(self->start, end, err), "scan", 0, err)
+                        : command__at(command_key_check(self->start, err), "scan", 0, err);
 }
 
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self) {

@@ -9,15 +9,16 @@ enum { REFUSALS_MAX = 1000, VISIBILITY_MS_MIN = 100, VISIBILITY_MS_MAX = 12 * 36
 
 enum status command_topic_check(const struct command_topic *self, struct err *err) {
     if (self->refusals_max > REFUSALS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "refusals_max is %u, it is 0 (never) to %d",
-                       self->refusals_max, REFUSALS_MAX);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "refusals_max is %u; expected 0 (unlimited) to %d", self->refusals_max,
+                       REFUSALS_MAX);
     }
     if (self->visibility_ms < VISIBILITY_MS_MIN || self->visibility_ms > VISIBILITY_MS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %u ms, it is 100 ms to 12 h",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %u ms; expected 100 ms to 12 h",
                        self->visibility_ms);
     }
     if (self->bytes_max == 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "bytes_max is 0, it is at least 1");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "bytes_max must be at least 1");
     }
     return STATUS_OK;
 }

@@ -10,18 +10,19 @@ enum status command_versions_check(const struct command_versions *self, struct e
     enum status st = command_snapshot_check(&self->snapshot, err);
     if (st != STATUS_OK) { return st; }
     if (!command_consistency_is_strong(self->snapshot.consistency) || self->snapshot.at.v != 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "consistency: versions are read at the leader, as they are now");
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "consistency: version history can only be read from the leader, at the current time");
     }
     if (self->limit == 0 || self->limit > COMMAND_VERSIONS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "limit is %u, it is 1 to %d", self->limit,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "limit is %u; expected 1 to %d", self->limit,
                        COMMAND_VERSIONS_MAX);
     }
     if (self->value_size_max > COMMAND_VERSIONS_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "value size is %u, it is at most %d",
+        return err_set(err, STATUS_INVALID_ARGUMENT, "value size is %u; it must be at most %d",
                        self->value_size_max, COMMAND_VERSIONS_VALUE_SIZE_MAX);
     }
-    return command_key_check(self->key, "key", 0, err);
+    return command__at(command_key_check(self->key, err), "key", 0, err);
 }
 
 void command_versions_encode(struct codec_writer *w, const struct command_versions *self) {

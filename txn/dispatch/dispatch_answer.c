@@ -85,8 +85,9 @@ void dispatch__timed_out(struct dispatch_line *line) {
     metrics_count(METRIC_outbox_deliveries_total, "timed_out");
     line->taker->suspect_ns =
         dispatch__now(line->queue->dispatch) + SUSPECT_TIMES * visibility_ns(line);
-    dispatch__park(line, &(struct command_act){
-                             .reason = SLICE_LITERAL("no answer within the visibility time")});
+    dispatch__park(line,
+                   &(struct command_act){
+                       .reason = SLICE_LITERAL("not acknowledged within the visibility timeout")});
 }
 
 // --- Answers ---

@@ -156,7 +156,8 @@ static void check_obstacles(struct fence_job *self, const struct command_held *h
     const bool floors = config->goal == FENCE_FLOOR;
     if (held->fence.raised && (floors || holder != config->order.restore.id)) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,
-                      "the keyspace is fenced by restore %" PRIu32 ": resume or abort that first",
+                      "the keyspace is fenced by restore %" PRIu32
+                      ": resume or abort that restore first",
                       holder);
     } else if (floors && held->pin_count > 0) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,

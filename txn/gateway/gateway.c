@@ -147,9 +147,12 @@ void gateway__start(struct gateway *self, struct router_call *call) {
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
     } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {
-        gateway__end_call(
-            call, STATUS_FAILED_PRECONDITION,
-            "the cluster's version is too old for this: run `lightcone cluster upgrade`");
+        const struct command_traits traits = command_traits(call->kind);
+        struct err err;
+        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                      "%s requires cluster version %d: run `lightcone cluster upgrade`",
+                      traits.feature, traits.version);
+        gateway__end_call(call, err.status, err.message);
     } else if (too_new != NULL) {
         gateway__end_call(call, STATUS_INVALID_ARGUMENT, too_new);
     } else if (is_kept_out(self, call)) {

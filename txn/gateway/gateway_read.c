@@ -175,11 +175,11 @@ static void finish(struct gateway_read *read) {
     codec_writer_init(&w, &read->gateway->told);
     const enum status st = read->shape->join(read, &w);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
-        end_text(read, st, "the values read exceed 16 MiB together; read fewer keys");
+        end_text(read, st, "the values read exceed 16 MiB in total; read fewer keys");
         return;
     }
     if (st != STATUS_OK) {
-        end_text(read, STATUS_UNAVAILABLE, "a shard's rows do not decode");
+        end_text(read, STATUS_UNAVAILABLE, "cannot decode a shard's rows");
         return;
     }
     struct router_result result = {.status = STATUS_OK,
@@ -208,7 +208,8 @@ static bool another_round(struct gateway_read *read) {
     read->gateway->stats.read_rounds++;
     if (++read->rounds < GATEWAY_READ_ROUNDS_MAX) { return true; }
     MARK("gateway.read_rounds");
-    end_text(read, STATUS_ABORTED_RETRY, "what is read changes too fast for one snapshot");
+    end_text(read, STATUS_ABORTED_RETRY,
+             "the data is changing too quickly to read at a single snapshot");
     return false;
 }
 
@@ -375,7 +376,8 @@ static void part_done(struct router_call *call, const struct router_result *resu
     const enum status st = stale ? STATUS_OK : take_rows(part, result);
     if (st != STATUS_OK) {
         end_text(read, st,
-                 st == STATUS_CORRUPT ? "a shard's rows do not decode" : "no memory for the rows");
+                 st == STATUS_CORRUPT ? "cannot decode a shard's rows"
+                                      : "out of memory for the rows");
         return;
     }
     if (read->calling == 0 && !read->starting) { end_round(read); }
@@ -425,7 +427,7 @@ static void ask_part(struct gateway_read_part *part) {
     if (!read->shape->pins || read->round != GATEWAY_READ_ROWS) { part->call.epoch = part->epoch; }
     read->shape->encode(part, &snapshot, &w);
     if (w.status != STATUS_OK) {
-        end_text(read, STATUS_RESOURCE_EXHAUSTED, "no memory to read");
+        end_text(read, STATUS_RESOURCE_EXHAUSTED, "out of memory for the read");
         return;
     }
     part->call.payload = buf_slice(&part->request);
@@ -523,7 +525,7 @@ static void split_and_begin(struct gateway_read *read) {
         read->due_ns = gateway__now(self) + gateway__backoff_ns(self, read->waits++);
         set_timer(read);
     } else if (st != STATUS_OK) {
-        end_text(read, STATUS_INVALID_ARGUMENT, "the read does not decode");
+        end_text(read, STATUS_INVALID_ARGUMENT, "cannot decode the read");
     } else {
         begin(read);
     }
@@ -533,7 +535,7 @@ void gateway__read_start(struct gateway *self, struct router_call *call) {
     struct gateway_read *read = take_read(self);
     if (read == NULL) {
         self->stats.overloaded++;
-        gateway__end_call(call, STATUS_OVERLOADED, "too many reads over several shards");
+        gateway__end_call(call, STATUS_OVERLOADED, "too many cross-shard reads in flight");
         return;
     }
     read->call = call;
@@ -553,8 +555,8 @@ void gateway__read_on_timer(struct gateway_read *read) {
     ASSERT(read->call != NULL);
     if (now >= read->call->deadline_ns) {
         end_text(read, STATUS_DEADLINE_EXCEEDED,
-                 read->round == GATEWAY_READ_SPLIT ? "no shard is known that holds a key"
-                                                   : "not all shards have answered");
+                 read->round == GATEWAY_READ_SPLIT ? "no known shard holds one of the keys"
+                                                   : "not all shards have responded");
     } else if (read->round == GATEWAY_READ_SPLIT) {
         split_and_begin(read);
     } else {

@@ -84,7 +84,7 @@ static void conclude(struct gateway_settling *self) {
         tell(gateway, call, self);
     } else if (self->problem != STATUS_OK) {
         gateway__end_call(call, self->problem,
-                          "a shard of the keyspace could not say whether it knows the transaction");
+                          "a shard of the keyspace could not report the status of the transaction");
     } else {
         router_start(gateway->config.router, call);
     }

@@ -39,13 +39,13 @@ void gateway_split_deinit(struct gateway_split *self) {
 
 static enum status too_many(struct err *err) {
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "the transaction touches more than %d shards, or the borders of shards cut it "
-                   "into more than %d pieces",
+                   "the transaction touches more than %d shards, or shard boundaries split it into "
+                   "more than %d operations",
                    COMMAND_PARTICIPANTS_MAX, GATEWAY_OPS_MAX);
 }
 
 static enum status nowhere(struct err *err) {
-    return err_set(err, STATUS_UNAVAILABLE, "no shard is known that holds a key of the request");
+    return err_set(err, STATUS_UNAVAILABLE, "no known shard holds one of the keys");
 }
 
 // The part of a shard, made when it is the first operation there.
@@ -289,7 +289,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     self->trace = command_trace_of(encoded);
     self->restore = command_commit_restore(encoded);
     if (!lay_out(self)) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "no memory to split the commit");
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED, "out of memory splitting the commit");
     }
     walk.placing = true;
     walk.pieces = 0;

@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char text_reused[] = "transaction id: it was used before with another commit";
-static const char text_settled[] = "transaction id: it was asked for while it was unknown, and was "
-                                   "settled as aborted; try again with another id";
+static const char text_reused[] = "transaction id: already used for a different commit";
+static const char text_settled[] = "transaction id: a status check settled it as aborted before "
+                                   "the commit arrived; retry with a new id";
 static const char text_horizon[] = "the transaction began too long ago";
 
 void gateway__key_text(struct slice key, char out[GATEWAY_KEY_TEXT_SIZE]) {
@@ -78,7 +78,9 @@ static void end_outcome(struct gateway_txn *txn, const struct command_outcome *o
     result.certificate.timestamp = outcome->timestamp;
     result.payload = buf_slice(&self->told);
     if (outcome->status == STATUS_RESOURCE_EXHAUSTED) {
-        result.detail = SLICE_LITERAL("delete_range: more than 10000 keys lie in it");
+        result.detail = SLICE_LITERAL(
+            "delete_range: the range contains more than 10000 keys, so nothing was changed; delete "
+            "it in batches, as `lightcone kv delete --start --end` does");
     }
     if (outcome->status == STATUS_FAILED_PRECONDITION) {
         result.detail = SLICE_LITERAL(COMMAND_TYPE_TEXT);
@@ -141,7 +143,7 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
         (void)snprintf(out, GATEWAY_TEXT_SIZE, "key \"%s\" was changed after it was read", key);
     } else if (txn->coordinator.too_late) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE,
-                       "a key that was read or required expired during the commit; attempts: %u",
+                       "a key in the reads or conditions expired during the commit; attempts: %u",
                        txn->attempts);
     } else if (reason == COMMAND_REASON_LOCKED) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE,
@@ -149,8 +151,7 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
                        txn->attempts);
     } else {
         (void)snprintf(out, GATEWAY_TEXT_SIZE,
-                       "another attempt or a recovery of the transaction came between; attempts: "
-                       "%u",
+                       "interrupted by another attempt or by transaction recovery; attempts: %u",
                        txn->attempts);
     }
     return out;
@@ -199,7 +200,7 @@ void gateway__tell_open(struct gateway_txn *txn, enum status otherwise) {
         for (uint32_t i = 0; i < txn->coordinator.count; i++) {
             known += txn->participants[i].state != COMMAND_TXN_NONE ? 1 : 0;
         }
-        (void)snprintf(text, sizeof(text), "%u of %u shards have answered; attempts: %u", known,
+        (void)snprintf(text, sizeof(text), "%u of %u shards have responded; attempts: %u", known,
                        txn->coordinator.count, txn->attempts);
         const bool lies = MUTANT(UNKNOWN_TOLD_ABORTED);
         end_text(txn, lies ? STATUS_ABORTED_RETRY : STATUS_UNKNOWN_OUTCOME, false, text);
@@ -211,5 +212,5 @@ void gateway__tell_open(struct gateway_txn *txn, enum status otherwise) {
     }
     end_text(txn, otherwise, false,
              txn->attempts > 0 ? "every attempt was aborted"
-                               : "no shard is known that holds a key");
+                               : "no known shard holds one of the keys");
 }

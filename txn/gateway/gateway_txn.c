@@ -310,7 +310,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     gateway__tell_refused(txn, st,
                           st == STATUS_INVALID_ARGUMENT
                               ? "a part of the transaction is too large for one shard"
-                              : "no memory to prepare the transaction");
+                              : "out of memory preparing the transaction");
     gateway__txn_release(txn);
 }
 
@@ -366,7 +366,7 @@ void gateway__txn_start(struct gateway *self, struct router_call *call) {
     if (txn == NULL) {
         MARK("gateway.overloaded");
         self->stats.overloaded++;
-        gateway__end_call(call, STATUS_OVERLOADED, "too many transactions over several shards");
+        gateway__end_call(call, STATUS_OVERLOADED, "too many cross-shard transactions in flight");
         return;
     }
     txn->call = call;

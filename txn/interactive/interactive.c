@@ -54,7 +54,7 @@ uint32_t interactive_mutations(const struct interactive *self) {
 
 enum status interactive__no_memory(struct interactive_refusal *out) {
     out->limit = 0;
-    return err_set(&out->err, STATUS_RESOURCE_EXHAUSTED, "no memory to keep the transaction");
+    return err_set(&out->err, STATUS_RESOURCE_EXHAUSTED, "out of memory buffering the transaction");
 }
 
 enum status interactive__grow(void **list, uint32_t *capacity, uint32_t count) {
@@ -73,13 +73,13 @@ enum status interactive__admit(const struct interactive *self, size_t bytes,
         MARK("interactive.too_many");
         out->limit = COMMAND_OPS_MAX;
         return err_set(&out->err, STATUS_INVALID_ARGUMENT,
-                       "a transaction has at most %d mutations and reads", COMMAND_OPS_MAX);
+                       "a transaction can have at most %d mutations and reads", COMMAND_OPS_MAX);
     }
     if (bytes > self->bytes_max || self->bytes > self->bytes_max - bytes) {
         MARK("interactive.too_large");
         out->limit = self->bytes_max;
         return err_set(&out->err, STATUS_INVALID_ARGUMENT,
-                       "the keys and values of a transaction have at most %zu bytes",
+                       "the keys and values of a transaction must total at most %zu bytes",
                        self->bytes_max);
     }
     return STATUS_OK;
@@ -281,7 +281,7 @@ static enum status join_counters(const struct command_merge *first,
                                  struct interactive_refusal *refusal) {
     *out = *second;
     if (__builtin_add_overflow(first->amount, second->amount, &out->amount)) {
-        return refuse_merge(refusal, "the amounts of one key exceed 64 bits together");
+        return refuse_merge(refusal, "the combined amounts for one key overflow 64 bits");
     }
     if (first->has_min) {
         const int64_t min = add_saturating(first->min, second->amount);
@@ -294,16 +294,19 @@ static enum status join_counters(const struct command_merge *first,
         out->has_max = true;
     }
     if (out->has_min && out->has_max && out->min > out->max) {
-        return refuse_merge(refusal, "the bounds of two of one key can never hold together");
+        return refuse_merge(refusal, "two merges on the same key have incompatible bounds");
     }
     return STATUS_OK;
 }
 
 static enum status join(const struct command_merge *first, const struct command_merge *second,
                         struct command_merge *out, struct interactive_refusal *refusal) {
-    if (first->assigns) { return refuse_merge(refusal, "the transaction has assigned the key"); }
+    if (first->assigns) {
+        return refuse_merge(refusal, "the transaction has already assigned the key");
+    }
     if (first->type != second->type) {
-        return refuse_merge(refusal, "the transaction has one of another type for the key");
+        return refuse_merge(refusal,
+                            "the transaction already has a merge of another type for the key");
     }
     switch (first->type) {
     case COMMAND_MERGE_COUNTER:
@@ -312,7 +315,7 @@ static enum status join(const struct command_merge *first, const struct command_
     case COMMAND_MERGE_GROW_SET:
     case COMMAND_MERGE_SET:
         if (!slice_equal(first->element, second->element)) {
-            return refuse_merge(refusal, "a transaction changes one element of a set");
+            return refuse_merge(refusal, "a transaction can change only one element of a set");
         }
         *out = *second;
         return STATUS_OK;
@@ -355,8 +358,8 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     ASSERT(st == STATUS_OK);
     if (entry == NULL || second.assigns) { return write_key(self, mutation, out); }
     if (entry->mutation.kind != COMMAND_MERGE) {
-        return refuse_merge(out, "the transaction has put or deleted the key, and a commit changes "
-                                 "a key once");
+        return refuse_merge(out, "the transaction has already put or deleted the key, and a commit "
+                                 "can only change a key once");
     }
     st = command_merge_decode(entry->mutation.value, &first);
     ASSERT(st == STATUS_OK);

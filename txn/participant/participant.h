@@ -29,7 +29,8 @@ enum {
     PARTICIPANT_PAUSE_NS = 100000000
 };
 
-#define PARTICIPANT_IN_DOUBT_TEXT "no majority has confirmed the leader's clock; see `node skew`"
+#define PARTICIPANT_IN_DOUBT_TEXT \
+    "the leader's clock has not been confirmed by a quorum; see `node skew`"
 
 struct participant_config {
     struct node_id self;

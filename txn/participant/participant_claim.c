@@ -83,8 +83,7 @@ bool participant__exec_claim(struct participant_exec *self, struct replica *repl
     struct command_claim claim;
     if (command_claim_decode(self->payload, &claim) != STATUS_OK ||
         !shard_descriptor_contains(replica_descriptor(replica), claim.key)) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT,
-                            "the request to hold a key makes no sense");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "invalid request to lock a key");
         return true;
     }
     if (claim.kind != COMMAND_CLAIM_RELEASE) { return take(self, &claim, out); }

@@ -191,7 +191,8 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->waiter.txn = (struct txn_id){{0}};
     self->waiter.attempt = (struct txn_attempt){0};
     if (needs_confirmed_time(self)) {
-        *out = (struct command_response){0};
+        static const uint8_t barrier = COMMAND_BARRIER_CLOCK;
+        *out = (struct command_response){.payload = slice_make(&barrier, 1)};
         participant__refuse(out, STATUS_UNAVAILABLE, PARTICIPANT_IN_DOUBT_TEXT);
         return true;
     }
@@ -199,7 +200,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
         *out = (struct command_response){0};
         participant__refuse(
             out, STATUS_CLOCK_AHEAD,
-            "this node's clock is too far ahead of the gateway's to prepare anything");
+            "this node's clock is too far ahead of the gateway's to prepare the transaction");
         return true;
     }
     const bool ended = participant__exec_again(self, out);

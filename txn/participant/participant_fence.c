@@ -85,11 +85,11 @@ bool participant__exec_fence(struct participant_exec *self, struct replica *repl
     const struct command_fence *fence = participant__fence(self);
     struct command_fence_order order;
     if (command_fence_order_decode(self->payload, &order) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the order for a fence does not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the fence request");
         return true;
     }
     if (!env_has_version(participant->config.env, CLUSTER_VERSION_FENCE)) {
-        participant__refuse(out, STATUS_UNAVAILABLE, "the leader has not heard of the upgrade yet");
+        participant__refuse(out, STATUS_UNAVAILABLE, "the upgrade has not reached the leader yet");
         return true;
     }
     if (order.action == COMMAND_FENCE_RAISE && fence->raised &&

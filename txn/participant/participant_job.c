@@ -72,7 +72,7 @@ static void detach(struct participant_job *self) {
 static void refuse_overloaded(struct command_response *out) {
     MARK("participant.jobs_overloaded");
     participant__refuse(out, STATUS_OVERLOADED,
-                        "too many reads wait for the disk of this node (read.waiting_max)");
+                        "too many reads are waiting for this node's disk (read.waiting_max)");
 }
 
 static void done(struct job *job) {
@@ -183,7 +183,7 @@ void participant__jobs_on_time(struct participant *self, uint64_t now_ns) {
         if (exec->lasting || now_ns < exec->deadline_ns) { continue; }
         participant__job_end(exec);
         struct command_response response = {0};
-        participant__refuse(&response, STATUS_UNAVAILABLE, "the store was not read in time");
+        participant__refuse(&response, STATUS_UNAVAILABLE, "timed out reading from the store");
         participant__exec_answer(exec, &response);
     }
 }

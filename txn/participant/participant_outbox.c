@@ -13,14 +13,14 @@ enum status participant__effect_rows(struct participant_exec *self,
                                      const char **out_detail) {
     if (self->kind == COMMAND_EXPORT) { return participant__export_rows(self, out_detail); }
     struct command_outbox request;
-    *out_detail = "the request for effects does not decode, or is of another shard";
+    *out_detail = "the outbox request is malformed or belongs to another shard";
     if (command_outbox_decode(self->payload, &request) != STATUS_OK ||
         !shard_descriptor_contains(descriptor, request.from.key)) {
         return STATUS_INVALID_ARGUMENT;
     }
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
-    *out_detail = "the effects cannot be read";
+    *out_detail = "cannot read the outbox messages";
     if (self->kind == COMMAND_TALLY) {
         return dispatch_tally(self->participant->config.dispatch, descriptor, &request, &w);
     }
@@ -52,7 +52,7 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
     const struct slice acts = self->payload;
     if (!acts_fit(acts, replica_descriptor(replica))) {
         participant__refuse(out, STATUS_INVALID_ARGUMENT,
-                            "the acts do not decode, or are of another shard");
+                            "the acknowledgments are malformed or belong to another shard");
         return true;
     }
     struct buf entry = participant__buf_take(self->participant);
@@ -83,7 +83,7 @@ bool participant__refuses_emits(const struct participant_exec *self, struct txn_
         return false;
     }
     participant__refuse(out, STATUS_RESOURCE_EXHAUSTED,
-                        "the shard's outbox is beyond the topic's bytes_max: "
-                        "`lightcone outbox topics list` tells what waits");
+                        "the shard's outbox exceeds the topic's bytes_max; see `lightcone outbox "
+                        "topics list` for the backlog");
     return true;
 }

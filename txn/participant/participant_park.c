@@ -115,7 +115,7 @@ bool participant__keep(struct participant_exec *self) {
 void participant__answer_later(const struct participant_exec *self, enum waitroom_line line,
                                struct command_response *out) {
     participant__refuse(out, STATUS_UNAVAILABLE,
-                        line == WAITROOM_NOT_IN_LINE ? "a prepared transaction is in the way"
+                        line == WAITROOM_NOT_IN_LINE ? "blocked by a prepared transaction"
                                                      : "another transaction has locked the key");
     out->leader = self->participant->config.self;
 }
@@ -182,7 +182,7 @@ bool participant__park(struct participant_exec *self, struct txn_id holder,
     }
     if (wait_until(self, WAITROOM_NOT_IN_LINE, holder, UINT64_MAX) != STATUS_OK) {
         participant__refuse(out, STATUS_OVERLOADED,
-                            "too many requests wait for prepared transactions on this node");
+                            "too many requests are waiting for prepared transactions on this node");
         return true;
     }
     MARK("participant.waits_for_lock");

@@ -42,13 +42,14 @@ static struct hlc_ts commit_timestamp(const struct participant_exec *self,
 static const char *commit_detail(enum status status) {
     switch ((int)status) {
     case STATUS_INVALID_ARGUMENT:
-        return "transaction id: it was used before with another commit";
+        return "transaction id: already used for a different commit";
     case STATUS_RESOURCE_EXHAUSTED:
-        return "delete_range: more than 10000 keys lie in it";
+        return "delete_range: the range contains more than 10000 keys, so nothing was changed; "
+               "delete it in batches, as `lightcone kv delete --start --end` does";
     case STATUS_FAILED_PRECONDITION:
         return COMMAND_TYPE_TEXT;
     case STATUS_CANCELLED:
-        return "transaction id: it was settled as aborted; try again with another id";
+        return "transaction id: already settled as aborted; retry with a new id";
     case STATUS_ABORTED_RETRY:
         return "a key that the transaction read has a newer version";
     default:
@@ -310,8 +311,8 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     if (!command_commit_fits(self->payload, replica_descriptor(replica))) {
         const bool decodes = command_commit_verify(self->payload) == STATUS_OK;
         participant__refuse(out, STATUS_INVALID_ARGUMENT,
-                            decodes ? "a key of the commit lies outside the shard"
-                                    : "the commit does not decode");
+                            decodes ? "a key of the commit is outside the shard"
+                                    : "cannot decode the commit");
         return true;
     }
     struct command_commit_reader reader;
@@ -436,12 +437,12 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
                                struct command_response *out) {
     struct command_prepare_view prepare;
     if (command_prepare_decode(self->payload, &prepare) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the prepare does not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the prepare");
         return true;
     }
     if (!command_commit_fits(prepare.part, replica_descriptor(replica))) {
         participant__refuse(out, STATUS_INVALID_ARGUMENT,
-                            "a key of this part of the transaction lies outside the shard");
+                            "a key of this part of the transaction is outside the shard");
         return true;
     }
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
@@ -485,7 +486,7 @@ static bool adopt_decided(struct participant_exec *self) {
 bool participant__exec_resolve(struct participant_exec *self, struct replica *replica,
                                struct command_response *out) {
     if (!adopt_decided(self)) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the resolutions do not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the resolutions");
         return true;
     }
     return participant__propose(self, replica, out);

@@ -59,11 +59,11 @@ static bool take_snapshot(struct participant_exec *self, struct command_response
     self->snapshot = (struct command_snapshot){0};
     if (self->kind == COMMAND_TXN_STATUS) {
         if (self->payload.size == sizeof(struct txn_id)) { return false; }
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the transaction id has 16 bytes");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the transaction id must be 16 bytes");
         return true;
     }
     if (command_snapshot_peek(self->payload, &self->snapshot) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the read does not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the read");
         return true;
     }
     const struct command_snapshot *snapshot = &self->snapshot;
@@ -137,8 +137,8 @@ static enum status check_frontier(struct participant_exec *self, const char **ou
     MARK("participant.too_old");
     *out_detail =
         gap_end.v != 0
-            ? "the timestamp lies within a restore, or before the keyspace was created"
-            : "the timestamp is older than the retention of the keyspace; see `shard show`";
+            ? "the timestamp falls within a restore, or before the keyspace was created"
+            : "the timestamp is older than the retention period of the keyspace; see `shard show`";
     return STATUS_SNAPSHOT_TOO_OLD;
 }
 

@@ -5,7 +5,7 @@
 
 enum status participant__export_rows(struct participant_exec *self, const char **out_detail) {
     struct command_export request;
-    *out_detail = "the request for records does not decode";
+    *out_detail = "cannot decode the request for records";
     if (command_export_decode(self->payload, &request) != STATUS_OK) {
         return STATUS_INVALID_ARGUMENT;
     }
@@ -14,8 +14,8 @@ enum status participant__export_rows(struct participant_exec *self, const char *
     const enum status st =
         apply_records_page(self->participant->config.apply, self->shard, &request, &w);
     *out_detail = st == STATUS_SNAPSHOT_TOO_OLD
-                      ? "no pin has kept the outbox's changes since that time"
-                      : "the records cannot be read";
+                      ? "no pin has retained the outbox changes since that time"
+                      : "cannot read the records";
     return st;
 }
 
@@ -40,7 +40,7 @@ bool participant__exec_import(struct participant_exec *self, struct replica *rep
     struct participant *participant = self->participant;
     struct command_import import;
     if (command_import_decode(self->payload, &import) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the records do not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the records");
         return true;
     }
     if (hlc_observe(participant->config.hlc, import.at, participant__wall(participant)) !=

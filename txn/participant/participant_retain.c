@@ -5,11 +5,10 @@
 
 void participant__answer_space(struct participant_exec *self, struct command_response *out) {
     if (out->status == STATUS_SNAPSHOT_TOO_OLD) {
-        out->detail =
-            SLICE_LITERAL("at: the timestamp is older than the retention of the keyspace, "
-                          "or than its creation, or lies within a restore");
+        out->detail = SLICE_LITERAL("at: the timestamp is older than the retention period, "
+                                    "predates the keyspace, or falls within a restore");
     } else if (out->status == STATUS_RESOURCE_EXHAUSTED) {
-        out->detail = SLICE_LITERAL("the shard has 64 pins; see `pin list`");
+        out->detail = SLICE_LITERAL("the shard has reached its limit of 64 pins; see `pin list`");
     }
     if (out->status != STATUS_OK) { return; }
     struct command_space space;
@@ -29,7 +28,7 @@ bool participant__exec_retain(struct participant_exec *self, struct replica *rep
     }
     struct command_retain order;
     if (command_retain_decode(self->payload, &order) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the order for a pin does not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the pin request");
         return true;
     }
     if (order.action != COMMAND_RETAIN_LOOK) { return participant__propose(self, replica, out); }

@@ -85,7 +85,7 @@ static enum status read_one(struct participant_walk *self, struct slice key, boo
     bool newest = false;
     const enum status st = read_version(self, key, &version, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        *out_detail = "the store cannot be read";
+        *out_detail = "cannot read the store";
         return st;
     }
     mvcc_forget_delete(&version, self->gc);
@@ -97,10 +97,10 @@ static enum status read_one(struct participant_walk *self, struct slice key, boo
                                     .expires = version.expires};
     command_read_row_encode(w, &row);
     if (!row_fits(w)) {
-        *out_detail = "the values read exceed 16 MiB together; read fewer keys";
+        *out_detail = "the values read exceed 16 MiB in total; read fewer keys";
         return STATUS_RESOURCE_EXHAUSTED;
     }
-    *out_detail = "the store cannot be read";
+    *out_detail = "cannot read the store";
     return newest ? STATUS_OK : note_uncertain(self, key, SLICE_EMPTY, true);
 }
 
@@ -109,13 +109,13 @@ static enum status read_rows(struct participant_walk *self,
     struct command_read_reader reader;
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
-    *out_detail = "the read does not decode";
+    *out_detail = "cannot decode the read";
     if (command_read_open(&reader, self->payload) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     for (uint32_t i = 0; i < reader.key_count; i++) {
         struct slice key;
         if (command_read_next(&reader, &key) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
         if (!shard_descriptor_contains(descriptor, key)) {
-            *out_detail = "a key of the read lies outside the shard";
+            *out_detail = "a key of the read is outside the shard";
             return STATUS_INVALID_ARGUMENT;
         }
         const enum status st = read_one(self, key, reader.snapshot.ignores_fence, &w, out_detail);
@@ -211,7 +211,7 @@ static void scan_bound(struct command_scan *scan, uint8_t next[SHARD_KEYSPACE_PR
 static enum status scan_rows(struct participant_walk *self,
                              const struct shard_descriptor *descriptor, const char **out_detail) {
     struct command_scan scan;
-    *out_detail = "the scan does not decode";
+    *out_detail = "cannot decode the scan";
     if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
     scan_bound(&scan, next);
@@ -225,19 +225,19 @@ static enum status scan_rows(struct participant_walk *self,
     }
     enum status st = mvcc_scan(self->reader, &part);
     if (st != STATUS_OK) {
-        *out_detail = "the store cannot be read";
+        *out_detail = "cannot read the store";
         return st;
     }
     st = scan_uncertain(self, &page, &part);
     if (st != STATUS_OK) {
-        *out_detail = "the store cannot be read";
+        *out_detail = "cannot read the store";
         return st;
     }
     page_end(&page, &part);
     self->resume = page.resume.size > 0 ? participant__place(page.resume) : 0;
     // A page is bounded far below what the rows may hold.
     ASSERT(page.w.status == STATUS_OK || page.w.status == STATUS_RESOURCE_EXHAUSTED);
-    *out_detail = "no memory for the rows";
+    *out_detail = "out of memory for the rows";
     return page.w.status;
 }
 

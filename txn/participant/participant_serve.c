@@ -57,7 +57,8 @@ static void serve(struct participant *self, struct node_id from,
     struct participant_served *served = self->served_free;
     if (served == NULL) {
         self->stats.overloaded++;
-        refuse(self, from, request->id, STATUS_OVERLOADED, "the node serves too many requests");
+        refuse(self, from, request->id, STATUS_OVERLOADED,
+               "the node has too many requests in flight");
         return;
     }
     self->served_free = served->next_free;

@@ -110,7 +110,8 @@ static void on_proposed(struct replica_proposal *proposal,
                &response);
     } else if (st == STATUS_OK || st == STATUS_ABORTED_RETRY) {
         // A prepare was on its way through the log. The router asks again, within the same pause.
-        participant__refuse(&response, STATUS_UNAVAILABLE, "a transaction was prepared after all");
+        participant__refuse(&response, STATUS_UNAVAILABLE,
+                            "a transaction was prepared during the split");
         response.leader = participant->config.self;
     } else {
         participant__answer_route(self, st, &response);
@@ -136,12 +137,12 @@ static enum status begin_pause(struct participant_exec *self, const struct repli
     struct bytes *key = request->key.size > 0 ? bytes_copy(request->key)
                                               : apply_middle_key(config->apply, self->shard);
     if (key == NULL) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "it has fewer than two keys");
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the shard has fewer than two keys");
     }
     const struct shard_range range = shard_range_of(shard);
     if (!shard_range_splits_at(&range, bytes_slice(key))) {
         bytes_unref(key);
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the key lies outside the shard");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key is outside the shard");
     }
     const uint64_t now_ns = participant__now(participant);
     struct participant_pause *pause = mem_alloc(sizeof(*pause));
@@ -186,7 +187,7 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     struct command_split request;
     struct err err = {0};
     if (command_split_decode(self->payload, &request) != STATUS_OK) {
-        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the request to split does not decode");
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the split request");
         return true;
     }
     if (!replica_is_ready(replica)) { return wait_a_moment(self, "the leader is not ready", out); }
@@ -198,7 +199,7 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     const struct participant_pause *pause = *find_pause(participant, self->shard);
     if (pause != NULL && !shard_id_equal(pause->right, request.right)) {
         if (now_ns < pause->until_ns) {
-            return wait_a_moment(self, "another split is under way", out);
+            return wait_a_moment(self, "another split is in progress", out);
         }
         participant__end_pause(participant, self->shard);
         pause = NULL;
@@ -206,13 +207,15 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     if (pause == NULL) {
         const enum status st = begin_pause(self, replica, &request, &err);
         if (st == STATUS_UNAVAILABLE) {
-            return wait_a_moment(self, "the catalogue does not show the last split yet", out);
+            return wait_a_moment(self, "the previous split has not reached the catalog yet", out);
         }
         if (st != STATUS_OK) { return refuse(self, &err, out); }
         pause = participant->pauses;
     }
     if (!is_prepared(self)) { return propose(self, replica, pause, out); }
-    if (now_ns < pause->until_ns) { return wait_a_moment(self, "a transaction is prepared", out); }
+    if (now_ns < pause->until_ns) {
+        return wait_a_moment(self, "blocked by a prepared transaction", out);
+    }
     MARK("participant.split_given_up");
     (void)err_set(
         &err, STATUS_ABORTED_RETRY,

@@ -41,11 +41,11 @@ enum status participant__version_rows(struct participant_walk *self,
                                       const struct shard_descriptor *descriptor,
                                       const char **out_detail) {
     struct command_versions versions;
-    *out_detail = "the request for versions does not decode";
+    *out_detail = "cannot decode the request for versions";
     if (command_versions_decode(self->payload, &versions) != STATUS_OK) {
         return STATUS_INVALID_ARGUMENT;
     }
-    *out_detail = "the key lies outside the shard";
+    *out_detail = "the key is outside the shard";
     if (!shard_descriptor_contains(descriptor, versions.key)) { return STATUS_INVALID_ARGUMENT; }
     struct walk walk = {.snapshot = self->timestamp,
                         .gc = self->gc,
@@ -54,11 +54,11 @@ enum status participant__version_rows(struct participant_walk *self,
     codec_writer_init(&walk.w, &self->rows);
     const struct mvcc_above above = {
         .start = versions.key, .alone = true, .visit = add_version, .ctx = &walk};
-    *out_detail = "the store cannot be read";
+    *out_detail = "cannot read the store";
     const enum status st = mvcc_above(self->reader, &above);
     if (st != STATUS_OK) { return st; }
     command_version_end_encode(&walk.w, walk.more);
-    *out_detail = "no memory for the rows";
+    *out_detail = "out of memory for the rows";
     return walk.w.status;
 }
 

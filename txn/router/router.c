@@ -100,7 +100,7 @@ void router_start(struct router *self, struct router_call *call) {
     struct router_slot *slot = self->slots_free;
     if (slot == NULL) {
         self->stats.overloaded++;
-        end_unstarted(call, STATUS_OVERLOADED, "too many calls in flight at this node");
+        end_unstarted(call, STATUS_OVERLOADED, "too many calls in flight on this node");
         return;
     }
     self->slots_free = slot->next;

@@ -160,7 +160,7 @@ void router__give_back(struct router_slot *slot) {
     if (call->recut == NULL) {
         router__finish_text(
             slot, router_route_give_up(call->kind, slot->maybe_applied, STATUS_STALE_SHARD_MAP),
-            "the keys of the request lie in several shards");
+            "the keys of the request span several shards");
         return;
     }
     MARK("router.given_back");
@@ -182,12 +182,12 @@ void router__give_up(struct router_slot *slot, enum status otherwise) {
     const enum status status = router_route_give_up(kind, maybe, otherwise);
     char detail[DETAIL_SIZE];
     if (slot->attempts == 0 && slot->shard.v == 0) {
-        (void)snprintf(detail, sizeof(detail), "no shard is known that holds the key");
+        (void)snprintf(detail, sizeof(detail), "no known shard holds the key");
     } else if (slot->leader_in_doubt) {
         (void)snprintf(detail, sizeof(detail), PARTICIPANT_IN_DOUBT_TEXT);
     } else {
         (void)snprintf(detail, sizeof(detail),
-                       "%u attempts at shard %llu; last asked: node %u; last answer: %s",
+                       "%u attempts on shard %llu; last tried node %u; last status: %s",
                        slot->attempts, (unsigned long long)slot->shard.v, slot->target.v,
                        slot->last_status == STATUS_OK ? "none" : status_name(slot->last_status));
     }
@@ -359,17 +359,16 @@ static bool on_answer(struct router_slot *slot, struct node_id from,
         finish_with(slot, verdict.status, response);
         return false;
     }
-    if (response->status == STATUS_UNAVAILABLE && response->payload.size == 1) {
+    const bool barred = response->status == STATUS_UNAVAILABLE && response->payload.size == 1;
+    const bool in_doubt = barred && response->payload.data[0] == COMMAND_BARRIER_CLOCK;
+    if (barred && !in_doubt) {
         on_fenced(slot, response);
         return false;
     }
     participant_finish(&slot->exec);
     slot->maybe_applied = verdict.maybe_applied;
     slot->last_status = response->status;
-    if (response->status != STATUS_NOT_LEADER) {
-        slot->leader_in_doubt =
-            slice_equal(response->detail, SLICE_LITERAL(PARTICIPANT_IN_DOUBT_TEXT));
-    }
+    if (response->status != STATUS_NOT_LEADER) { slot->leader_in_doubt = in_doubt; }
     slot->anywhere = false;
     if (waits_for_lock(from, response)) {
         // It is the right one to ask, and has waited already.

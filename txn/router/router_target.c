@@ -186,7 +186,7 @@ bool router__route(struct router_slot *slot) {
     uint8_t scan_key[SHARD_KEY_SIZE_MAX];
     struct slice key;
     if (!router__routing_key(slot->call, scan_key, &key)) {
-        router__finish_text(slot, STATUS_INVALID_ARGUMENT, "the scan does not decode");
+        router__finish_text(slot, STATUS_INVALID_ARGUMENT, "cannot decode the scan");
         return false;
     }
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, key);

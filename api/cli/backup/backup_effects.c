@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+// Stored in dead letters, where a later restore recognizes it. Do not reword it.
 #define UNDONE "its commit was undone by a restore"
 enum { PAGE_EFFECTS = 512 };
 

@@ -101,13 +101,7 @@ enum status session_try(const struct session_addresses *addresses, const struct 
                         ProtobufCMessage **out_response, struct err *err) {
     struct lc_admin_call own = *call;
     own.certs = addresses->certs;
-    const enum status st =
-        lc_admin_first(addresses->items, addresses->count, &own, out_response, err);
-    if (st != STATUS_OK && addresses->count == 1 &&
-        strstr(err->message, addresses->items[0]) == NULL) {
-        err_wrap(err, "%.100s", addresses->items[0]);
-    }
-    return st;
+    return lc_admin_first(addresses->items, addresses->count, &own, out_response, err);
 }
 
 enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,

@@ -5,7 +5,7 @@
 try {
   require.resolve('@grpc/grpc-js');
 } catch (cause) {
-  throw new Error('lightcone-db lacks its dependencies. Install a folder with `npm install --install-links FOLDER`', { cause });
+  throw new Error('lightcone-db is missing its dependencies. To install from a directory, use `npm install --install-links DIR`', { cause });
 }
 const { connect } = require('./lib/database.js');
 const { timeOf } = require('./lib/expiry.js');

@@ -9,7 +9,7 @@ import { paintMap, shardAt } from './shard_map.js';
 const PAGE = 10;
 const CATALOGUE = 'shard/1'; // `shard list` leaves it out
 const TITLES = ['Shard', 'Keyspace', 'Start key', 'End key', 'Leader', 'Replicas', '>Term', '>Committed', '>Lag', '>Closed', 'Held back by', '>Requests/s'];
-const REPLICA_STATES = { whole: 'healthy', hollow: 'awaiting snapshot' };
+const REPLICA_STATES = { whole: 'healthy', hollow: 'awaiting snapshot', outrun: 'behind the truncated log' };
 const FILTERS = {
   all: ['All shards', () => true],
   trouble: ['Leaderless or under-replicated', shard => !shard.leader || shard.short],

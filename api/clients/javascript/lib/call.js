@@ -15,7 +15,7 @@ const DAY_MS = 86400000;
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 function checkTimeout(timeoutMs) {
-  if (typeof timeoutMs !== 'number' || !(timeoutMs > 0)) throw new InvalidArgument(`the timeout must be a number above 0, not ${timeoutMs}`);
+  if (typeof timeoutMs !== 'number' || !(timeoutMs > 0)) throw new InvalidArgument(`the timeout must be a number greater than 0, not ${timeoutMs}`);
   return timeoutMs;
 }
 

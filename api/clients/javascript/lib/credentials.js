@@ -5,6 +5,7 @@ const { X509Certificate, createPrivateKey } = require('node:crypto');
 const fs = require('node:fs');
 const path = require('node:path');
 const tls = require('node:tls');
+const { getSystemErrorMap } = require('node:util');
 const { InvalidArgument } = require('./errors.js');
 
 const HOST = 'node.lightcone'; // Every node's certificate has this name, whatever its address.
@@ -18,7 +19,7 @@ function read(folder) {
     try {
       return { file, text: fs.readFileSync(file, 'latin1') };
     } catch (cause) {
-      throw new InvalidArgument(`${file}: ${/^\w+: ([^,]+)/.exec(cause.message)?.[1] ?? cause.message}`, { cause });
+      throw new InvalidArgument(`${file}: ${getSystemErrorMap().get(cause.errno)?.[1] ?? cause.message}`, { cause });
     }
   });
 }
@@ -29,7 +30,7 @@ function check(folder, contents) {
   try {
     ca.text.match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g).forEach((text) => new X509Certificate(text));
   } catch {
-    throw new InvalidArgument(`${ca.file} holds no certificate in PEM form, or a damaged one`);
+    throw new InvalidArgument(`${ca.file} does not contain a valid PEM certificate`);
   }
   const anonymous = tls.createSecureContext({ ca: ca.text });
   if (!key) return { folder, contents, anonymous, context: anonymous, hasPair: false };
@@ -41,7 +42,7 @@ function check(folder, contents) {
   } catch (error) {
     cause = error;
   }
-  throw new InvalidArgument(`${certificate.file} and ${path.basename(key.file)} are not a certificate and its key, in PEM form without a password`, { cause });
+  throw new InvalidArgument(`${certificate.file} and ${path.basename(key.file)} are not a certificate and its unencrypted key in PEM format`, { cause });
 }
 
 class Credentials {
@@ -51,8 +52,8 @@ class Credentials {
 
   constructor(certs, token) {
     this.allowsPlain = certs.startsWith('prefer:');
-    if (certs === 'prefer:') throw new InvalidArgument('prefer: names no folder');
-    if (!/^[!-~]*$/.test(token)) throw new InvalidArgument('the token has a blank, a line end or another stray character');
+    if (certs === 'prefer:') throw new InvalidArgument('expected a directory after prefer:');
+    if (!/^[!-~]*$/.test(token)) throw new InvalidArgument('the token contains a space, newline or other invalid character');
     this.#token = token;
     const folder = path.resolve(certs.replace(/^prefer:/, '')); // Links stay: swapping one exchanges all files at once.
     this.#files = check(folder, read(folder));
@@ -83,7 +84,7 @@ class Credentials {
 function choose(given, token) {
   if ([given, token].some((value) => typeof (value ?? '') !== 'string')) throw new TypeError('certs and token must be strings');
   const certs = given || process.env.LIGHTCONE_CERTS;
-  if (token && !certs) throw new InvalidArgument('a token travels over TLS only: name a folder with ca.crt');
+  if (token && !certs) throw new InvalidArgument('a token requires TLS: specify a directory that contains ca.crt');
   return certs ? new Credentials(certs, token || process.env.LIGHTCONE_TOKEN || '') : undefined;
 }
 

@@ -105,7 +105,7 @@ class Database {
   }
 
   async campaign(key, text, options) {
-    if (typeof text !== 'string') throw new TypeError(`the text must be text, not ${typeof text}`);
+    if (typeof text !== 'string') throw new TypeError(`the text must be a string, not ${typeof text}`);
     return lock.take(this.#call(options), toBytes(key, 'key'), text, options);
   }
 

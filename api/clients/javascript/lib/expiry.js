@@ -27,7 +27,7 @@ function endOf(options = {}) {
   if (expiresAt !== undefined) throw new InvalidArgument('a put takes ttlMs or expiresAt, not both');
   if (toMs(ttlMs, 'ttlMs') === Infinity) return { expiresAt: '0' };
   if (!(ttlMs > 0 && ttlMs <= TTL_DAYS_MAX * 86400000)) {
-    throw new InvalidArgument(`the ttl must be above 0 and at most ${TTL_DAYS_MAX} days, or infinite, not ${ttlMs} ms`);
+    throw new InvalidArgument(`the ttl must be greater than 0 and at most ${TTL_DAYS_MAX} days, or infinite, not ${ttlMs} ms`);
   }
   return { ttlMs: String(Math.ceil(ttlMs)) };
 }

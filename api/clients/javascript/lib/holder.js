@@ -13,7 +13,7 @@ async function read(call, key) {
   call.nodes.observe(header.certificate.timestamp);
   if (!row.found) return { header };
   const [, owner, text = ''] = VALUE.exec(String(row.value)) ?? [];
-  if (!owner) throw new InvalidArgument(`"${key}": the key holds a value that is no lock`, { key });
+  if (!owner) throw new InvalidArgument(`"${key}": the key holds a value that is not a lock`, { key });
   return { header, leader: { owner, text, expiresAt: BigInt(row.expiresAt) } };
 }
 

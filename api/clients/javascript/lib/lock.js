@@ -45,7 +45,7 @@ class Lock {
 
   get held() {
     if (!this.#isOver && this.#left() <= 0) {
-      this.#lose(new DeadlineExceeded(`"${this.key}": the lock could not be kept within its ttl`, { key: this.key }));
+      this.#lose(new DeadlineExceeded(`"${this.key}": the lock could not be renewed within its TTL`, { key: this.key }));
     }
     return !this.#isOver;
   }
@@ -121,7 +121,7 @@ class Lock {
       if (this.held) this.#sent = sent; // An answer after the deadline revives nothing.
       this.#plan();
     } catch (error) {
-      if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`"${this.key}": the lock has ended, or is another's`, { key: this.key }));
+      if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`"${this.key}": the lock expired or has a new owner`, { key: this.key }));
       else if (error instanceof NotFound) this.#lose(error);
       else this.#plan(Math.min(PAUSE_MS, this.#ttlMs / 10));
     }
@@ -140,11 +140,11 @@ async function awaitFree(call, key, end, signal) {
 
 async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal } = {}) {
   if (!(toMs(ttlMs, 'ttlMs') >= TTL_MIN_MS && ttlMs <= TTL_MAX_MS)) {
-    throw new InvalidArgument(`the ttl of a lock must be ${TTL_MIN_MS} to ${TTL_MAX_MS} ms, not ${ttlMs}`);
+    throw new InvalidArgument(`the lock TTL must be ${TTL_MIN_MS} to ${TTL_MAX_MS} ms, not ${ttlMs}`);
   }
   if (!(toMs(waitMs, 'waitMs') >= 0)) throw new InvalidArgument(`the wait must be 0 or more, not ${waitMs}`);
-  if (key.length === 0) throw new InvalidArgument('the key of a lock must not be empty');
-  if (Buffer.byteLength(text ?? '') > TEXT_MAX) throw new InvalidArgument(`the text has ${Buffer.byteLength(text)} bytes, and may have ${TEXT_MAX}`);
+  if (key.length === 0) throw new InvalidArgument('the lock key must not be empty');
+  if (Buffer.byteLength(text ?? '') > TEXT_MAX) throw new InvalidArgument(`the text has ${Buffer.byteLength(text)} bytes; the limit is ${TEXT_MAX}`);
   for (const end = now() + waitMs; ;) {
     signal?.throwIfAborted();
     const lock = new Lock(call, key, ttlMs, text);
@@ -154,7 +154,7 @@ async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal 
         await lock.release();
       }
       await awaitFree(call, key, end, signal);
-      if (lock.token && now() >= end) throw new LockBusy(`"${key}" had ended before the node answered: the ttl is too short`, { key });
+      if (lock.token && now() >= end) throw new LockBusy(`"${key}" expired before the node responded: the TTL is too short`, { key });
     } catch (error) {
       if (!mayRepeat(error) || now() >= end) throw error;
       await sleep(PAUSE_MS);

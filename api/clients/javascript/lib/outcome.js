@@ -28,7 +28,7 @@ async function settle(call, txnId, key) {
     try {
       const answer = await call.once('TxnStatus', request);
       if (answer.known) return answer;
-      throw new Unavailable('the transaction is prepared, and not decided yet');
+      throw new Unavailable('the transaction is prepared but not decided yet');
     } catch (error) {
       await call.recover(error);
     }
@@ -40,15 +40,15 @@ const resolve = (call, txnId, key) => settle(call.sequel(), txnId, key).catch((e
 
 // Returns the error to tell of a commit that was settled as aborted.
 function withoutDoubt(error) {
-  return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit was not decided in time, and is aborted', { address: error.address }) : error;
+  return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit timed out and was aborted', { address: error.address }) : error;
 }
 
 function conditionFailed(position, { conditions = [], mutations = [] } = {}) {
   const failed = (key, what) => new ConditionFailed(`"${key}": ${what}`, { key });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
-  if (!mutation) return new ConditionFailed('a counter would leave its bounds, or an effect is consumed already');
-  return failed(keyOf(mutation), mutation.consume ? 'the effect is consumed already' : 'the counter would leave its bounds');
+  if (!mutation) return new ConditionFailed('a counter would go out of bounds, or an outbox message was already consumed');
+  return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
 }
 
 // Returns the timestamp of what was committed, or throws why it was not.
@@ -56,7 +56,7 @@ function timestampOf(call, outcome, request) {
   call.nodes.observe(outcome.timestamp);
   if (outcome.result === COMMITTED) return BigInt(outcome.timestamp);
   if (outcome.result === 'COMMIT_RESULT_CONDITION_FAILED') throw conditionFailed(outcome.failedCondition, request);
-  throw new FailedPrecondition('the commit was refused: a key holds a value of another type');
+  throw new FailedPrecondition('the commit was rejected: a key holds a value of another type');
 }
 
 // Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last.

@@ -38,19 +38,19 @@ async function examine(address, files, timeoutMs) {
   const deadline = performance.now() + timeoutMs;
   if (!files) {
     const { isGreeted } = await greet(address, { rejectUnauthorized: false }, Math.min(deadline, performance.now() + HINT_PATIENCE_MS));
-    return isGreeted ? { cause: 'the node speaks TLS only: name a folder of certificates by ?tls=DIR or LIGHTCONE_CERTS' } : {};
+    return isGreeted ? { cause: 'the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS' } : {};
   }
   const greetWith = (secureContext) => greet(address, { secureContext, rejectUnauthorized: true }, deadline);
   const { isGreeted, distrust } = await greetWith(files.context);
   if (isGreeted) return {};
-  if (distrust) return { cause: `the node's certificate fails the check against ${files.contents[0].file}: ${distrust}` };
+  if (distrust) return { cause: `the node's certificate failed verification against ${files.contents[0].file}: ${distrust}` };
   if (files.hasPair && (await greetWith(files.anonymous)).isGreeted) {
     // The node may have come up between the two, so the certificate gets a second chance. A timer may fire a moment early.
     if ((await greetWith(files.context)).isGreeted || performance.now() + 2 >= deadline) return {};
-    return { cause: `the node refuses the certificate in ${files.folder}: it has expired, or the node does not trust its CA; see \`lightcone cert show\`` };
+    return { cause: `the node rejected the certificate in ${files.folder}: it has expired, or the node does not trust its CA; see \`lightcone cert show\`` };
   }
   if (!(await greet(address, undefined, deadline)).isGreeted) return {};
-  return { cause: 'the node does not speak TLS; prefer:DIR allows that while a cluster changes over', isPlain: true };
+  return { cause: 'the node does not use TLS; use prefer:DIR while migrating a cluster to TLS', isPlain: true };
 }
 
 module.exports = { examine };

@@ -38,7 +38,7 @@ class Attempt {
   }
 
   #check() {
-    if (this.#isOver) throw new FailedPrecondition('the transaction has ended: use it inside its function only, and await each call');
+    if (this.#isOver) throw new FailedPrecondition('the transaction has ended: use it only inside its function, and await each call');
     if (this.failure) throw this.failure;
   }
 

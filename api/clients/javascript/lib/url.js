@@ -10,7 +10,7 @@ const wrong = (reason) => new InvalidArgument(`${reason}; the form is lightcone:
 
 function address(text) {
   const [, host, port = PORT] = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$/.exec(text) ?? [];
-  if (!host || Number(port) < 1 || Number(port) > 65535) throw wrong(`"${text}" in the URL is no HOST[:PORT]`);
+  if (!host || Number(port) < 1 || Number(port) > 65535) throw wrong(`"${text}" in the URL is not a valid HOST[:PORT]`);
   return `${host}:${Number(port)}`;
 }
 
@@ -22,12 +22,12 @@ function parse(url) {
   const [, hosts, keyspace, query] = parts;
   const options = query.split('&').filter(Boolean);
   const unknown = options.map((option) => option.split('=')[0]).filter((name) => name !== 'tls');
-  if ((hosts + keyspace + (unknown.length > 0 ? query : '')).includes('@')) throw wrong('the URL names a user, which only a certificate or a token does');
-  if (unknown.length > 0) throw wrong(`the URL has the unknown option "${unknown[0]}"`);
+  if ((hosts + keyspace + (unknown.length > 0 ? query : '')).includes('@')) throw wrong('the URL must not contain a user; use a certificate or a token');
+  if (unknown.length > 0) throw wrong(`the URL has an unknown option "${unknown[0]}"`);
   const tls = unescape(options[0]?.slice('tls='.length) ?? '');
-  if (options.length > 0 && (options.length > 1 || !tls || tls.includes('\0'))) throw wrong('tls in the URL must name one folder');
-  if (!keyspace) throw wrong('the URL names no keyspace');
-  if (!/^[a-z0-9_-]{1,63}$/.test(keyspace)) throw wrong(`"${keyspace}" in the URL is no keyspace: 1 to 63 of a-z, 0-9, _ and -`);
+  if (options.length > 0 && (options.length > 1 || !tls || tls.includes('\0'))) throw wrong('tls in the URL must specify one directory');
+  if (!keyspace) throw wrong('the URL has no keyspace');
+  if (!/^[a-z0-9_-]{1,63}$/.test(keyspace)) throw wrong(`"${keyspace}" in the URL is not a valid keyspace name (1 to 63 characters: a-z, 0-9, _ and -)`);
   return { addresses: hosts.split(',').map(address), keyspace, tls };
 }
 

@@ -7,7 +7,7 @@ const { InvalidArgument } = require('./errors.js');
 // Copies, so that a repeat sends what the first try sent.
 function toBytes(data, name) {
   if (typeof data === 'string' || isUint8Array(data)) return Buffer.from(data);
-  throw new TypeError(`the ${name} must be text or bytes, not ${typeof data}`);
+  throw new TypeError(`the ${name} must be a string or bytes, not ${typeof data}`);
 }
 
 function toKeys(keys) {
@@ -18,13 +18,13 @@ function toKeys(keys) {
 // Numbers of 64 bits cross the schema's loader as decimal text.
 function toInt64(number, name) {
   if (typeof number !== 'bigint' && !Number.isSafeInteger(number)) throw new TypeError(`the ${name} must be a safe integer or a BigInt`);
-  if (BigInt.asIntN(64, BigInt(number)) !== BigInt(number)) throw new InvalidArgument(`the ${name} does not fit into 64 bits`);
+  if (BigInt.asIntN(64, BigInt(number)) !== BigInt(number)) throw new InvalidArgument(`the ${name} does not fit in 64 bits`);
   return String(number);
 }
 
 function toTimestamp(timestamp = 0n) {
   if (typeof timestamp !== 'bigint') throw new TypeError(`a timestamp must be a BigInt, not ${typeof timestamp}`);
-  if (BigInt.asUintN(64, timestamp) !== timestamp) throw new InvalidArgument(`${timestamp} is no timestamp`);
+  if (BigInt.asUintN(64, timestamp) !== timestamp) throw new InvalidArgument(`${timestamp} is not a valid timestamp`);
   return String(timestamp);
 }
 

@@ -18,17 +18,17 @@ const METHODS = {
 
 function encode(method, request) {
   const data = METHODS[method].requestSerialize(request);
-  if (data.length > MESSAGE_MAX) throw new InvalidArgument(`the request has ${data.length} bytes, and a node takes ${MESSAGE_MAX}`, { limit: MESSAGE_MAX });
+  if (data.length > MESSAGE_MAX) throw new InvalidArgument(`the request has ${data.length} bytes; the limit is ${MESSAGE_MAX}`, { limit: MESSAGE_MAX });
   return data;
 }
 
-const silence = ({ address }) => new DeadlineExceeded('the node gave no answer in time', { address });
+const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
 function translate(nodes, link, error) {
   const [detail] = error.metadata?.get('lightcone-error-bin') ?? [];
   if (detail) return fromDetail(SCHEMA['lightcone.v1.ErrorDetail'].deserialize(detail), link.address);
   if (nodes.isClosed) return new Cancelled('the database is closed');
-  if (link.isFrozen) return new Unavailable('the node does not answer', { address: link.address });
+  if (link.isFrozen) return new Unavailable('the node is not responding', { address: link.address });
   if (error.code === grpc.status.DEADLINE_EXCEEDED) return silence(link);
   return new Unavailable(`the node cannot be reached: ${error.details ?? error.message}`, { address: link.address });
 }
@@ -99,7 +99,7 @@ class Stream {
     const { value, done } = await this.#messages.next()
       .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, error); })
       .finally(() => clearTimeout(alarm));
-    if (done) throw new Unavailable('the node has ended the stream', { address: this.link.address });
+    if (done) throw new Unavailable('the node closed the stream', { address: this.link.address });
     this.link.answers += 1;
     return value;
   }

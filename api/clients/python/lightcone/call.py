@@ -20,7 +20,7 @@ _TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-
 
 def check_timeout(timeout: float) -> float:
     if not timeout > 0:
-        raise InvalidArgument(f"the timeout must be above 0, not {timeout}")
+        raise InvalidArgument(f"the timeout must be greater than 0, not {timeout}")
     return timeout
 
 

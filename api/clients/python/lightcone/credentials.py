@@ -38,9 +38,9 @@ class Files:
             try:
                 self.context.load_cert_chain(folder / certificate, folder / key, password="")
             except OSError:
-                raise InvalidArgument(f"{folder / certificate} and {key} are not a certificate and its key, in PEM form without a password") from None
+                raise InvalidArgument(f"{folder / certificate} and {key} are not a certificate and its unencrypted key in PEM format") from None
             if _read(folder) != contents:  # The check above has read the files by itself.
-                raise InvalidArgument(f"{folder} has changed while it was read")
+                raise InvalidArgument(f"{folder} changed while it was being read")
 
     def _trusting(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -48,7 +48,7 @@ class Files:
         try:
             context.load_verify_locations(cadata=self.ca.decode("ascii", "ignore"))
         except (ssl.SSLError, ValueError):
-            raise InvalidArgument(f"{self.folder / 'ca.crt'} holds no certificate in PEM form, or a damaged one") from None
+            raise InvalidArgument(f"{self.folder / 'ca.crt'} does not contain a valid PEM certificate") from None
         return context
 
 
@@ -56,9 +56,9 @@ class Credentials:
     def __init__(self, certs: str, token: str) -> None:
         self.allows_plain = certs.startswith("prefer:")
         if certs == "prefer:":
-            raise InvalidArgument("prefer: names no folder")
+            raise InvalidArgument("expected a directory after prefer:")
         if not re.fullmatch(r"[!-~]*", token):
-            raise InvalidArgument("the token has a blank, a line end or another stray character")
+            raise InvalidArgument("the token contains a space, newline or other invalid character")
         self.token = token
         folder = pathlib.Path(certs.removeprefix("prefer:")).absolute()  # Links stay: swapping one exchanges all files at once.
         self._files = Files(folder, _read(folder))
@@ -79,5 +79,5 @@ def choose(certs: str, token: str | None) -> Credentials | None:
     """Takes from the environment what the caller has not given. None stands for plain connections."""
     certs = certs or os.environ.get("LIGHTCONE_CERTS", "")
     if token and not certs:
-        raise InvalidArgument("a token travels over TLS only: name a folder with ca.crt")
+        raise InvalidArgument("a token requires TLS: specify a directory that contains ca.crt")
     return Credentials(certs, token or os.environ.get("LIGHTCONE_TOKEN") or "") if certs else None

@@ -137,7 +137,7 @@ class Database:
                  timeout: float | None = None, traceparent: str | None = None) -> Lock:
         """Like `lock`, but publishes `text`, such as the leader's address."""
         if not isinstance(text, str):
-            raise TypeError(f"the text must be text, not {type(text).__name__}")
+            raise TypeError(f"the text must be a string, not {type(text).__name__}")
         return lock.take(self._call(timeout, traceparent), to_bytes(key, "key"), text, ttl=ttl, wait=wait, on_lost=on_lost)
 
     def leader(self, key: Data, *, timeout: float | None = None, traceparent: str | None = None) -> Leader | None:

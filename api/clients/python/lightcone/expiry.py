@@ -23,7 +23,7 @@ def to_seconds(duration: Duration, name: str) -> float:
 
 def to_ttl_ms(seconds: float) -> int:
     if not 0 < seconds <= _TTL_DAYS_MAX * 86400:
-        raise InvalidArgument(f"the ttl must be above 0 and at most {_TTL_DAYS_MAX} days, or infinite, not {seconds} s")
+        raise InvalidArgument(f"the ttl must be greater than 0 and at most {_TTL_DAYS_MAX} days, or infinite, not {seconds} s")
     return max(1, math.ceil(round(seconds * 1000, 3)))
 
 
@@ -33,7 +33,7 @@ def to_end(end: End) -> int:
     elif isinstance(end, bool) or not isinstance(end, int):
         raise TypeError(f"expires_at must be a timestamp or a datetime, not {type(end).__name__}")
     if not 0 <= end < 2**64:
-        raise InvalidArgument("expires_at lies outside the range of timestamps")
+        raise InvalidArgument("expires_at is outside the range of timestamps")
     return end
 
 

@@ -34,7 +34,7 @@ def read(call: Call, key: bytes) -> tuple[Leader | None, pb.ResponseHeader]:
     if not row.found:
         return None, answer.header
     if not (parts := _VALUE.fullmatch(row.value)):
-        raise InvalidArgument(f"{named(key)}: the key holds a value that is no lock", key=key)
+        raise InvalidArgument(f"{named(key)}: the key holds a value that is not a lock", key=key)
     return Leader(parts[1].decode(), (parts[2] or b"").decode(errors="replace"), row.expires_at), answer.header
 
 

@@ -139,13 +139,13 @@ def _await_free(call: Call, key: bytes, end: float) -> None:
 def take(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Duration, on_lost: Callable[[], object] | None) -> Lock:
     ttl, wait = to_seconds(ttl, "ttl"), to_seconds(wait, "wait")
     if not _TTL_MIN <= ttl <= _TTL_MAX:
-        raise InvalidArgument(f"the ttl of a lock must be {_TTL_MIN} to {_TTL_MAX} s, not {ttl}")
+        raise InvalidArgument(f"the lock TTL must be {_TTL_MIN} to {_TTL_MAX} s, not {ttl}")
     if not wait >= 0:
         raise InvalidArgument(f"the wait must be 0 or more, not {wait}")
     if not key:
-        raise InvalidArgument("the key of a lock must not be empty")
+        raise InvalidArgument("the lock key must not be empty")
     if text is not None and len(text.encode()) > _TEXT_MAX:
-        raise InvalidArgument(f"the text has {len(text.encode())} bytes, and may have {_TEXT_MAX}")
+        raise InvalidArgument(f"the text has {len(text.encode())} bytes; the limit is {_TEXT_MAX}")
     end = _now() + wait
     while True:
         lock = Lock(call, key, ttl, text)
@@ -153,7 +153,7 @@ def take(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Durat
             if not lock._take():
                 _await_free(call, key, end)
                 if lock.token and _now() >= end:
-                    raise LockBusy(f"{holder.named(key)} had ended before the node answered: the ttl is too short", key=key)
+                    raise LockBusy(f"{holder.named(key)} expired before the node responded: the TTL is too short", key=key)
                 continue
         except LightconeError as error:
             if not may_repeat(error) or _now() >= end:

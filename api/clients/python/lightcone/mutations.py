@@ -15,7 +15,7 @@ def _int64(number: int, name: str) -> int:
     if not isinstance(number, int):
         raise TypeError(f"the {name} must be an integer, not {type(number).__name__}")
     if not -2**63 <= number < 2**63:
-        raise InvalidArgument(f"the {name} does not fit into 64 bits")
+        raise InvalidArgument(f"the {name} does not fit in 64 bits")
     return number
 
 

@@ -35,7 +35,7 @@ def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
             answer: pb.TxnStatusResponse = call.once("TxnStatus", request)
             if answer.known:
                 return answer
-            raise Unavailable("the transaction is prepared, and not decided yet")
+            raise Unavailable("the transaction is prepared but not decided yet")
         except LightconeError as error:
             call.recover(error)
 
@@ -51,18 +51,19 @@ def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
 def without_doubt(error: LightconeError) -> LightconeError:
     """Returns the error to tell of a commit that was settled as aborted."""
     if isinstance(error, UnknownOutcome):
-        return DeadlineExceeded("the commit was not decided in time, and is aborted", address=error.address)
+        return DeadlineExceeded("the commit timed out and was aborted", address=error.address)
     return error
 
 
 def _condition_failed(position: int, request: pb.CommitRequest | None) -> ConditionFailed:
     if request is None or position >= len(request.conditions) + len(request.mutations):
-        return ConditionFailed("a counter would leave its bounds, or an effect is consumed already")
+        return ConditionFailed("a counter would go out of bounds, or an outbox message was already consumed")
     if position < len(request.conditions):
         key, what = request.conditions[position].key, "the condition does not hold"
     else:
         mutation = request.mutations[position - len(request.conditions)]
-        key, what = _key_of(mutation), "the effect is consumed already" if mutation.HasField("consume") else "the counter would leave its bounds"
+        key = _key_of(mutation)
+        what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
     return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}', key=key)
 
 
@@ -73,7 +74,7 @@ def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None 
         return outcome.timestamp
     if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
         raise _condition_failed(outcome.failed_condition, request)
-    raise FailedPrecondition("the commit was refused: a key holds a value of another type")
+    raise FailedPrecondition("the commit was rejected: a key holds a value of another type")
 
 
 def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> int:

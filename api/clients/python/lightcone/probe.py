@@ -46,7 +46,7 @@ def examine(address: str, files: Files | None, timeout: float) -> Finding:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.set_alpn_protocols(["h2"])
         if _is_greeted(address, context, min(deadline, time.monotonic() + _HINT_PATIENCE)):
-            return Finding("the node speaks TLS only: name a folder of certificates by ?tls=DIR or LIGHTCONE_CERTS")
+            return Finding("the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS")
         return Finding()
     try:
         if _is_greeted(address, files.context, deadline):
@@ -55,10 +55,10 @@ def examine(address: str, files: Files | None, timeout: float) -> Finding:
             # The node may have come up between the two, so the certificate gets a second chance.
             if _is_greeted(address, files.context, deadline) or time.monotonic() >= deadline:
                 return Finding()
-            return Finding(f"the node refuses the certificate in {files.folder}: it has expired, or the node does not trust its CA; "
+            return Finding(f"the node rejected the certificate in {files.folder}: it has expired, or the node does not trust its CA; "
                            "see `lightcone cert show`")
     except ssl.SSLCertVerificationError as error:
-        return Finding(f"the node's certificate fails the check against {files.folder / 'ca.crt'}: {error.verify_message}")
+        return Finding(f"the node's certificate failed verification against {files.folder / 'ca.crt'}: {error.verify_message}")
     if _is_greeted(address, None, deadline):
-        return Finding("the node does not speak TLS; prefer:DIR allows that while a cluster changes over", is_plain=True)
+        return Finding("the node does not use TLS; use prefer:DIR while migrating a cluster to TLS", is_plain=True)
     return Finding()

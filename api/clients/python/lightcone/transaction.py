@@ -95,7 +95,7 @@ class Transaction:
 
     def _check(self) -> None:
         if self._is_over:
-            raise FailedPrecondition("the transaction has ended: use it inside its function only")
+            raise FailedPrecondition("the transaction has ended: use it only inside its function")
         if self._failure is not None:
             raise self._failure
 
@@ -127,7 +127,7 @@ class Transaction:
                 self._failure = error
                 raise
             except BaseException:  # Answers are left in the stream, and would be taken for those of later requests.
-                self._failure = FailedPrecondition("a call of the transaction was interrupted")
+                self._failure = FailedPrecondition("an earlier call in this transaction was interrupted")
                 raise
 
     def _exchange(self, requests: list[pb.TransactRequest]) -> pb.TransactResponse:
@@ -169,7 +169,7 @@ def run(call: Call, function: Callable[[Transaction], Result], when: list[pb.Con
         try:
             result = function(txn)
             if inspect.iscoroutine(result) or inspect.isgenerator(result):
-                raise TypeError("the function of a transaction must do its work before it returns: no coroutine, no generator")
+                raise TypeError("a transaction function must be synchronous, not a coroutine or generator")
             if (committed := txn._commit(when)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested)
             return result

@@ -10,12 +10,12 @@ def to_bytes(data: Data, name: str) -> bytes:
         return data.encode()
     if isinstance(data, (bytes, bytearray, memoryview)):
         return bytes(data)
-    raise TypeError(f"the {name} must be text or bytes, not {type(data).__name__}")
+    raise TypeError(f"the {name} must be a string or bytes, not {type(data).__name__}")
 
 
 def to_keys(keys: Iterable[Data]) -> list[bytes]:
     if isinstance(keys, str):
-        raise TypeError("the keys must be a list, not one text")
+        raise TypeError("the keys must be a list, not a single string")
     return [to_bytes(key, "key") for key in keys]
 
 

@@ -31,18 +31,18 @@ _METHODS: dict[str, tuple[str, Any]] = {
 def encode(request: Any) -> bytes:
     data: bytes = request.SerializeToString()
     if len(data) > _MESSAGE_MAX:
-        error = InvalidArgument(f"the request has {len(data)} bytes, and a node takes {_MESSAGE_MAX}")
+        error = InvalidArgument(f"the request has {len(data)} bytes; the limit is {_MESSAGE_MAX}")
         error.limit = _MESSAGE_MAX
         raise error
     return data
 
 
 def _silence(link: Link) -> LightconeError:
-    return DeadlineExceeded("the node gave no answer in time", address=link.address)
+    return DeadlineExceeded("the node did not respond in time", address=link.address)
 
 
 def _frozen(link: Link) -> LightconeError:
-    return Unavailable("the node does not answer", address=link.address)
+    return Unavailable("the node is not responding", address=link.address)
 
 
 @contextlib.contextmanager
@@ -126,7 +126,7 @@ class Stream:
         finally:
             alarm.cancel()
         if message is None:
-            raise Unavailable("the node has ended the stream", address=self.link.address)
+            raise Unavailable("the node closed the stream", address=self.link.address)
         self.link.answers += 1
         return message
 

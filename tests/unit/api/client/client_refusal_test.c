@@ -100,7 +100,7 @@ static void test_client_checks_its_credentials(void **state) {
     const struct world *world = *state;
     struct err err = {0};
     assert_int_equal(connect_with(world, "", "lc_1_secret", &err), STATUS_INVALID_ARGUMENT);
-    assert_non_null(strstr(err.message, "over TLS only"));
+    assert_non_null(strstr(err.message, "token requires TLS"));
     assert_int_equal(connect_with(world, "prefer:", "", &err), STATUS_INVALID_ARGUMENT);
     assert_int_equal(connect_with(world, "prefer:no-such-folder", "", &err), STATUS_NOT_FOUND);
     assert_non_null(strstr(err.message, "no-such-folder"));

@@ -357,7 +357,7 @@ static void test_identity_foreign_files_are_refused_untouched(void **state) {
     struct fixture *f = *state;
     assert_int_equal(mkdir(f->dir, 0700), 0);
     write_file(f, "other", "precious", 8);
-    open_fails(f, STATUS_FAILED_PRECONDITION, "not empty (\"other\")");
+    open_fails(f, STATUS_FAILED_PRECONDITION, "not empty (found \"other\")");
     assert_false(exists(f, IDENTITY_LOCK));
     assert_false(exists(f, IDENTITY_FILE));
     uint8_t bytes[FILE_SIZE];
@@ -372,7 +372,7 @@ static void test_identity_lost_identity_is_refused(void **state) {
     char path[PATH_SIZE];
     path_of(f, IDENTITY_FILE, path);
     assert_int_equal(unlink(path), 0);
-    open_fails(f, STATUS_FAILED_PRECONDITION, "without identity");
+    open_fails(f, STATUS_FAILED_PRECONDITION, "has no identity");
     assert_false(exists(f, IDENTITY_FILE));
 }
 
@@ -491,19 +491,19 @@ static void test_identity_sound_envelope_bad_content(void **state) {
     seal_identity(f, 3, 'I', slice_make(good, 13));
     open_fails(f, STATUS_NOT_SUPPORTED, "newer version");
     seal_identity(f, 1, 'J', slice_make(good, 13));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', slice_make(good, 12));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', slice_make(good, 14));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', SLICE_LITERAL("\0\0\0\0\0\0\0\0\7\0\0\0\0"));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\0\0\0\0\0"));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\7\0\0\0\2"));
-    open_fails(f, STATUS_CORRUPT, "damaged");
+    open_fails(f, STATUS_CORRUPT, "corrupt");
     seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\xff\xff\xff\xff\0"));
-    open_fails(f, STATUS_FAILED_PRECONDITION, "4294967295 times");
+    open_fails(f, STATUS_FAILED_PRECONDITION, "4294967295 starts");
 }
 
 static void test_identity_not_a_file(void **state) {
@@ -513,10 +513,10 @@ static void test_identity_not_a_file(void **state) {
     path_of(f, IDENTITY_FILE, path);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(mkdir(path, 0700), 0);
-    open_fails(f, STATUS_CORRUPT, "no regular file");
+    open_fails(f, STATUS_CORRUPT, "not a regular file");
     assert_int_equal(rmdir(path), 0);
     assert_int_equal(mkfifo(path, 0600), 0);
-    open_fails(f, STATUS_CORRUPT, "no regular file");
+    open_fails(f, STATUS_CORRUPT, "not a regular file");
     assert_int_equal(unlink(path), 0);
     assert_int_equal(symlink(IDENTITY_LOCK, path), 0);
     open_fails(f, STATUS_IO, "symbolic link");

@@ -40,9 +40,9 @@ static void test_node_room_text_names_disk_and_threshold(void **state) {
     (void)state;
     char text[160];
     node_room_text((struct node_id){3}, 91 * MIB + 5, RESERVE, text, sizeof(text));
-    assert_string_equal(text,
-                        "disk of node 3: 91 MiB are free, and 256 MiB (disk.reserve_mb) are kept "
-                        "for deletes and what must go on");
+    assert_string_equal(text, "not enough space on the disk of node 3: 91 MiB are free, and 256 "
+                              "MiB (disk.reserve_mb) are reserved "
+                              "for deletes and internal writes");
 }
 
 int main(void) {

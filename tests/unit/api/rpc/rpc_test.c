@@ -667,7 +667,7 @@ static void test_rpc_reflection_lists_and_finds(void **state) {
     assert_true(contains(answer, "HealthCheckRequest"));
     bytes_unref(answer);
     answer = reflect(stream, SLICE_LITERAL("\x22\x7f"));
-    assert_true(contains(answer, "does not decode"));
+    assert_true(contains(answer, "cannot decode"));
     bytes_unref(answer);
     test_stream_half_close(stream);
     assert_null(test_stream_receive(stream));

@@ -147,7 +147,7 @@ static void test_catalog_check_keyspace_replicas(void **state) {
         if (replicas % 2 == 1 || replicas == 0) {
             accepted_keyspace(&command);
         } else {
-            refused_keyspace(&command, "even");
+            refused_keyspace(&command, "odd");
         }
     }
     command.replicas = 10;

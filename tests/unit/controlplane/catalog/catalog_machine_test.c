@@ -264,7 +264,7 @@ static void test_catalog_machine_damaged_store_is_corrupt(void **state) {
             struct err err = {STATUS_OK, ""};
             enum status st = boot(f, &err);
             assert_true(st == STATUS_CORRUPT || st == STATUS_NOT_SUPPORTED);
-            assert_non_null(strstr(err.message, "catalogue"));
+            assert_non_null(strstr(err.message, "catalog"));
             catalog_destroy(f->catalog);
             value.data[at] ^= 1;
         }
@@ -315,7 +315,7 @@ static void test_catalog_machine_rotten_block_is_corrupt(void **state) {
                      STATUS_OK);
     struct err err = {STATUS_OK, ""};
     assert_int_equal(boot(f, &err), STATUS_CORRUPT);
-    assert_non_null(strstr(err.message, "catalogue"));
+    assert_non_null(strstr(err.message, "catalog"));
     catalog_destroy(f->catalog);
     engine_close(f->engine);
     f->engine = sim_engine_create(&(struct sim_engine_options){0, false});

@@ -123,17 +123,18 @@ static void test_catalog_place_refusals_name_the_field(void **state) {
     struct catalog_place_shard bad = place_voters(catalog, unknown);
     assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets: node 77 is unknown");
     bad = place_voters(catalog, twice);
-    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets[2].node: node 2 stands twice");
+    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT,
+                   "targets[2].node: node 2 is listed twice");
     bad = place_voters(catalog, even);
-    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets: 2 voters; an odd number");
+    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets: got 2 voters; an odd number");
     bad.target_count = 0;
-    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets: 0 voters");
+    assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets: got 0 voters");
     bad = place;
     bad.targets[1].role = SHARD_LEAVING;
     assert_refused(catalog, &bad, STATUS_INVALID_ARGUMENT, "targets[1].role: 2");
     bad = place;
     bad.config_epoch = 9;
-    assert_refused(catalog, &bad, STATUS_FAILED_PRECONDITION, "config_epoch: 9 expected");
+    assert_refused(catalog, &bad, STATUS_FAILED_PRECONDITION, "config_epoch: expected 9");
     bad = place;
     bad.shard.v = 999;
     assert_refused(catalog, &bad, STATUS_NOT_FOUND, "shard: there is no shard 999");
@@ -141,10 +142,12 @@ static void test_catalog_place_refusals_name_the_field(void **state) {
     const uint32_t same[] = {shard->replicas[2].node.v, shard->replicas[0].node.v,
                              shard->replicas[1].node.v, 0};
     bad = place_voters(catalog, same);
-    assert_refused(catalog, &bad, STATUS_ALREADY_EXISTS, "targets: the members are these already");
+    assert_refused(catalog, &bad, STATUS_ALREADY_EXISTS,
+                   "targets: the shard already has these members");
     assert_int_equal(kit_place(catalog, &place).status, STATUS_OK);
     bad = place_move(catalog, 1);
-    assert_refused(catalog, &bad, STATUS_FAILED_PRECONDITION, "shard: an operation is under way");
+    assert_refused(catalog, &bad, STATUS_FAILED_PRECONDITION,
+                   "shard: an operation has been in progress");
 }
 
 // Goal: the catalogue's own group is not moved.
@@ -156,7 +159,7 @@ static void test_catalog_place_refuses_the_catalogue(void **state) {
     assert_int_equal(kit_register(catalog, &node).status, STATUS_OK);
     struct catalog_place_shard place = {
         .shard = SHARD_CATALOG, .config_epoch = 1, .target_count = 1, .targets = {{{1}, 0}}};
-    assert_refused(catalog, &place, STATUS_INVALID_ARGUMENT, "shard: the members of the catalogue");
+    assert_refused(catalog, &place, STATUS_INVALID_ARGUMENT, "shard: the catalogue's replicas");
     struct catalog_report_shard report = {.shard = SHARD_CATALOG, .config_epoch = 2};
     assert_int_equal(kit_report(catalog, &report).status, STATUS_INVALID_ARGUMENT);
     catalog_destroy(catalog);

@@ -83,7 +83,7 @@ static void test_catalog_register_wrong_claims_are_refused(void **state) {
     struct catalog_register_node invented = kit_node(9, 78);
     answer = kit_register(catalog, &invented);
     assert_int_equal(answer.status, STATUS_FAILED_PRECONDITION);
-    assert_non_null(strstr(answer.detail, "never given out"));
+    assert_non_null(strstr(answer.detail, "never assigned"));
     assert_int_equal(catalog_digest(catalog), before);
     catalog_destroy(catalog);
 }

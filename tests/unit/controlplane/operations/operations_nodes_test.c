@@ -29,7 +29,9 @@ static void test_operations_replace_a_node_after_its_grace_only(void **state) {
     world->nodes[4].down = true;
     world_run(world, 290);
     assert_int_equal(world_state_of(world, 4), CATALOG_NODE_SUSPECT);
-    assert_true(world_says(world, OPERATIONS_NODE, 4, "silent for 290 s, and dead after 300 s"));
+    assert_true(
+        world_says(world, OPERATIONS_NODE, 4,
+                   "unreachable for 4 min 50 s; it will be declared dead after 5 min 00 s"));
     world->nodes[4].down = false;
     world_run(world, 2);
     assert_int_equal(world_state_of(world, 4), CATALOG_NODE_LIVE);
@@ -65,12 +67,13 @@ static void test_operations_trust_the_other_voters_and_check_new_nodes(void **st
     world->nodes[4].deaf_to = 1;
     world_run(world, 400);
     assert_int_equal(world_state_of(world, 4), CATALOG_NODE_LIVE);
-    assert_true(world_says(world, OPERATIONS_NODE, 4, "has not told its health"));
+    assert_true(world_says(world, OPERATIONS_NODE, 4, "has not reported its health"));
     world->nodes[4].deaf_to = 0;
     world->nodes[4].health.sickness = OPERATIONS_SICK_CLOCK;
     assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
     world_run(world, 60);
-    assert_true(world_says(world, OPERATIONS_NODE, 3, "node 4 gets no replica: its clock is off"));
+    assert_true(
+        world_says(world, OPERATIONS_NODE, 3, "node 4 is not eligible: its clock is out of sync"));
     assert_int_equal(world_holds(world, 4), 0);
     world->nodes[4].health.sickness = OPERATIONS_WELL;
     world_run(world, 20);
@@ -130,7 +133,7 @@ static void test_operations_decommission_gives_up_nothing_whole(void **state) {
     world->nodes[3].health.replicas = 1;  // which the catalogue does not show
     world_run(world, 60);
     assert_int_equal(world->moves, 12);
-    assert_true(world_says(world, OPERATIONS_NODE, 3, "1 replica waits to hear"));
+    assert_true(world_says(world, OPERATIONS_NODE, 3, "1 replica has yet to be notified"));
     assert_int_equal(world_state_of(world, 3), CATALOG_NODE_LEAVING);
     world->nodes[3].health.replicas = 0;
     world_run(world, 3);
@@ -150,7 +153,7 @@ static void test_operations_spare_and_empty_full_disks(void **state) {
     assert_int_equal(world->moves, 0);
     world->nodes[3].health.free_percent = 6;
     world_run(world, 2);
-    assert_true(world_says(world, OPERATIONS_SHARD, 21, "node 5 receives 2 replicas"));
+    assert_true(world_says(world, OPERATIONS_SHARD, 21, "node 5 is receiving 2 replicas"));
     world_run(world, 30);
     assert_int_equal(world_holds(world, 3), 0);
     assert_int_equal(world_holds(world, 5), 6);
@@ -224,7 +227,7 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
     operations_bear_sickness(world->nodes[2].operations, false);
     world_run(world, 2);
     assert_int_equal(world_leads(world, 3), 9);
-    assert_true(world_says(world, OPERATIONS_NODE, 2, "turns of its loop are slow"));
+    assert_true(world_says(world, OPERATIONS_NODE, 2, "event loop is overloaded"));
     world_destroy(world);
 }
 

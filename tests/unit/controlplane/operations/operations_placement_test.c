@@ -218,7 +218,7 @@ static void test_operations_switches_stop_each_part(void **state) {
     world_join(world, "aaa");
     world_run(world, 200);
     assert_int_equal(world->moves, 0);
-    assert_true(world_says(world, OPERATIONS_SHARD, FIRST, "the setting repair is off"));
+    assert_true(world_says(world, OPERATIONS_SHARD, FIRST, "the `repair` setting is off"));
     world_set(world, CATALOG_KEY_REPAIR, 1);
     world_run(world, 2000);
     assert_int_equal(world->moves, 24);
@@ -388,7 +388,7 @@ static void test_operations_list_a_shard_that_is_too_large(void **state) {
     assert_false(world_says(world, OPERATIONS_ALL, 0, "ranges.size_max_mb"));
     world->shards[FIRST].mib = 600;
     world_run(world, 2);
-    assert_true(world_says(world, OPERATIONS_ALL, 0, "600 MiB exceed ranges.size_max_mb"));
+    assert_true(world_says(world, OPERATIONS_ALL, 0, "600.0 MiB exceeds ranges.size_max_mb"));
     world_set(world, CATALOG_KEY_SPLITS, 0);
     assert_false(world_says(world, OPERATIONS_ALL, 0, "ranges.size_max_mb"));
     world_destroy(world);

@@ -70,8 +70,24 @@ static void test_err_set_may_quote_itself(void **state) {
     assert_string_equal(err.message, "outer (inner)");
 }
 
+// A message must stay valid UTF-8, or clients cannot decode the error that carries it.
+static void test_err_not_found_quotes_only_printable_names(void **state) {
+    (void)state;
+    struct err err = {0};
+    assert_int_equal(err_not_found(&err, "topic", SLICE_LITERAL("mail")), STATUS_NOT_FOUND);
+    assert_string_equal(err.message, "no such topic \"mail\"");
+    char long_name[ERR_MESSAGE_SIZE] = "";
+    memset(long_name, 'a', sizeof(long_name) - 1);
+    const char *const hidden[] = {"", "a\xff", "a\nb", long_name};
+    for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
+        (void)err_not_found(&err, "topic", slice_from_string(hidden[i]));
+        assert_string_equal(err.message, "no such topic");
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_err_not_found_quotes_only_printable_names),
         cmocka_unit_test(test_err_set_formats_and_returns_status),
         cmocka_unit_test(test_err_null_is_accepted),
         cmocka_unit_test(test_err_wrap_puts_prefix_and_keeps_status),

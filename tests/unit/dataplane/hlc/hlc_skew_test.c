@@ -128,7 +128,8 @@ static void test_skew_beyond_the_bound_is_degraded(void **state) {
     assert_true(w.skew.verdict.majority);
     // The reason says what is wrong, not that all is well.
     char text[HLC_SKEW_TEXT_SIZE];
-    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "a clock may be 102 ms off this one"));
+    assert_non_null(
+        strstr(hlc_skew_reason(&w.skew, text), "may differ from this one by up to 102 ms"));
     w.clock_us[1] = 0;
     w.clock_us[2] = 0;
     pass(&w, S_NS);
@@ -223,7 +224,7 @@ static void test_skew_quarantine_outlasts_silence(void **state) {
     }
     assert_false(w.skew.verdict.majority);
     char text[HLC_SKEW_TEXT_SIZE];
-    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "is not heard any more"));
+    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "is now unreachable"));
     // One that contradicts it is no majority either.
     (void)exchange(&w, 1, MS, MS);
     assert_int_equal(hlc_skew_judge(&w.skew, w.now_ns), HLC_SKEW_QUARANTINED);
@@ -267,7 +268,7 @@ static void test_skew_unsure_at_the_start(void **state) {
     (void)exchange(&w, 1, MS, MS);
     assert_int_equal(hlc_skew_judge(&w.skew, w.now_ns), HLC_SKEW_QUARANTINED);
     assert_string_equal(hlc_skew_reason(&w.skew, text),
-                        "unsure: 2 of 5 clocks are known since the start");
+                        "unconfirmed: 2 of 5 clocks measured since startup");
     (void)exchange(&w, 2, MS, MS);
     assert_int_equal(hlc_skew_judge(&w.skew, w.now_ns), HLC_SKEW_SYNCED);
 

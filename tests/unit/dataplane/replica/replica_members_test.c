@@ -135,7 +135,7 @@ static void test_members_wait_names_the_node(void **state) {
     plan.sight.dead[4] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ADD);
     assert_false(plan.decision.propose);
-    assert_string_equal(plan.decision.text, "waiting for node 4: it does not answer");
+    assert_string_equal(plan.decision.text, "waiting for node 4, which does not answer");
     plan.sight.dead[4] = false;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ADD);
     take(&plan);
@@ -145,10 +145,10 @@ static void test_members_wait_names_the_node(void **state) {
     assert_string_equal(plan.decision.text, "waiting for node 4: 12034 entries behind");
     plan.sight.lag[4] = UINT64_MAX;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_CATCH_UP);
-    assert_string_equal(plan.decision.text, "waiting for node 4: it has not begun to copy");
+    assert_string_equal(plan.decision.text, "waiting for node 4: it has not started copying data");
     plan.sight.dead[4] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_CATCH_UP);
-    assert_string_equal(plan.decision.text, "waiting for node 4: it does not answer");
+    assert_string_equal(plan.decision.text, "waiting for node 4, which does not answer");
 }
 
 // Goal: a dead node is replaced; a live one is not given away while another is dead and the
@@ -168,7 +168,7 @@ static void test_members_keep_a_majority_alive(void **state) {
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
     assert_false(plan.decision.propose);
     assert_string_equal(plan.decision.text,
-                        "waiting: 1 of 3 voters would be alive, now 3 of 5 are");
+                        "waiting: 1 of 3 voters would be alive, compared with 3 of 5 now");
     // Four of five alive: one may fail. Of 1, 2, 3 with 3 dead none may.
     plan.sight.dead[2] = false;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
@@ -190,7 +190,7 @@ static void test_members_keep_a_majority_whole(void **state) {
     plan.sight.lag[3] = UINT64_MAX;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
     assert_false(plan.decision.propose);
-    assert_string_equal(plan.decision.text, "waiting for node 3: its replica is not whole");
+    assert_string_equal(plan.decision.text, "waiting for node 3: its replica is incomplete");
     start(&plan, 5, "123");
     plan.sight.gone[2] = plan.sight.gone[3] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
@@ -290,7 +290,7 @@ static void test_members_learners_need_no_joint(void **state) {
     assert_int_equal(plan.members.count, 4);
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ADD);
     assert_false(plan.decision.propose);
-    assert_string_equal(plan.decision.text, "waiting for a learner that does not answer");
+    assert_string_equal(plan.decision.text, "waiting for an unreachable learner");
     plan.view.target_count = parse("123", plan.targets);
     assert_int_equal(step(&plan), REPLICA_MEMBERS_ENTER);
     take(&plan);

@@ -145,7 +145,7 @@ static void test_tls_goes_by_the_given_time(void **state) {
         assert_int_equal(carry(ends, ROOM), STATUS_CORRUPT);
         assert_int_equal(transport_tls_failure(ends[0].filter, text),
                          days < 0 ? TRANSPORT_REFUSAL_NOT_YET_VALID : TRANSPORT_REFUSAL_EXPIRED);
-        assert_non_null(strstr(text, "lightcone://test/node/n2; the clock here shows"));
+        assert_non_null(strstr(text, "lightcone://test/node/n2; the local time is"));
         assert_int_equal(ends[1].plain.size, 0);
         ends_deinit(ends);
     }

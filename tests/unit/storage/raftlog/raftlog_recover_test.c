@@ -126,7 +126,7 @@ static void test_raftlog_flipped_byte_damages_the_shard(void **state) {
         assert_int_equal(read_count(f, A, 1, 9), 3);
         assert_int_equal(read_status(f, A, 4, 5), STATUS_CORRUPT);
         assert_entries(f, A, 5, 10, 5);
-        assert_damaged(f, 4, 10, "the record of an entry is damaged");
+        assert_damaged(f, 4, 10, "an entry is corrupt");
         assert_entries(f, A, 5, 10, 5);
         f->store->remove(f->store->ctx, A, 0);
         f->store->remove(f->store->ctx, B, 0);
@@ -168,7 +168,7 @@ static void test_raftlog_entry_under_another_index_damages_the_shard(void **stat
     damage(f, entry_key(4, key), &e.record);
     log_entry_unref(&e);
     assert_int_equal(read_status(f, A, 4, 5), STATUS_CORRUPT);
-    assert_damaged(f, 4, 10, "the record of an entry is damaged");
+    assert_damaged(f, 4, 10, "an entry is corrupt");
 }
 
 static void test_raftlog_falling_term_damages_the_shard(void **state) {
@@ -178,7 +178,7 @@ static void test_raftlog_falling_term_damages_the_shard(void **state) {
     write_ten(f);
     damage(f, entry_key(4, key), &e.record);
     log_entry_unref(&e);
-    assert_damaged(f, 4, 10, "the term of an entry is below the one before");
+    assert_damaged(f, 4, 10, "an entry has a lower term than the previous one");
 }
 
 static void test_raftlog_trailing_bytes_damage_the_shard(void **state) {
@@ -191,7 +191,7 @@ static void test_raftlog_trailing_bytes_damage_the_shard(void **state) {
     const struct slice record = slice_make(bytes, e.record.size + 1);
     log_entry_unref(&e);
     damage(f, entry_key(4, key), &record);
-    assert_damaged(f, 4, 10, "the record of an entry is damaged");
+    assert_damaged(f, 4, 10, "an entry is corrupt");
 }
 
 // A lost vote is damage even of an empty log, and of each byte.
@@ -208,7 +208,7 @@ static void test_raftlog_damaged_hard_state_damages_the_shard(void **state) {
         const struct slice flipped = buf_slice(&value);
         damage(f, shard_key(RAFTLOG_HARD_STATE, key), &flipped);
         value.data[at] ^= 4;
-        assert_damaged(f, 1, 10, "the hard state is damaged");
+        assert_damaged(f, 1, 10, "the hard state is corrupt");
         assert_entries(f, A, 1, 10, 5);
         f->store->remove(f->store->ctx, A, 0);
         f->store->remove(f->store->ctx, B, 0);
@@ -216,7 +216,7 @@ static void test_raftlog_damaged_hard_state_damages_the_shard(void **state) {
     }
     const struct slice cut = slice_make(value.data, value.size - 1);
     damage(f, shard_key(RAFTLOG_HARD_STATE, key), &cut);
-    assert_damaged(f, 1, 10, "the hard state is damaged");
+    assert_damaged(f, 1, 10, "the hard state is corrupt");
     assert_healed_by_base(f, 10);
     // A base alone heals it too: the hard state is written with it.
     damage(f, shard_key(RAFTLOG_HARD_STATE, key), &cut);
@@ -262,7 +262,7 @@ static void test_raftlog_damaged_start_damages_the_shard(void **state) {
         value.data[at] ^= 0x10;
         const struct slice flipped = buf_slice(&value);
         damage(f, name, &flipped);
-        assert_damaged(f, 1, 10, "the start of the log is damaged");
+        assert_damaged(f, 1, 10, "the start of the log is corrupt");
         assert_entries(f, A, 3, 10, 5);
         f->store->remove(f->store->ctx, A, 0);
         f->store->remove(f->store->ctx, B, 0);
@@ -284,16 +284,16 @@ static void test_raftlog_damage_stays_until_the_log_begins_anew(void **state) {
     reopen(f);
     submit_hard_state(f, A, 6);
     raftlog_turn(f->log);
-    assert_damaged(f, 1, 10, "damage was found at an earlier start");
+    assert_damaged(f, 1, 10, "corruption was found during an earlier startup");
     submit(f, A, 5, 6, 7);  // cuts 7..10
     assert_int_equal(bounds_of(f, A).damaged_from, 10);
     assert_int_equal(bounds_of(f, A).last_index, 6);
     raftlog_turn(f->log);
-    assert_damaged(f, 10, 6, "damage was found at an earlier start");
+    assert_damaged(f, 10, 6, "corruption was found during an earlier startup");
     submit(f, A, 7, 12, 7);
     assert_int_equal(bounds_of(f, A).damaged_from, 1);
     raftlog_turn(f->log);
-    assert_damaged(f, 1, 12, "damage was found at an earlier start");
+    assert_damaged(f, 1, 12, "corruption was found during an earlier startup");
     f->store->trim(f->store->ctx, A, 12, 7);
     raftlog_turn(f->log);
     reopen(f);

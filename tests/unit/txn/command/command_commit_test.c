@@ -70,7 +70,7 @@ static void test_command_commit_key_sizes_hold_their_limits(void **state) {
     put.key = slice_make(key, SHARD_KEY_SIZE_MAX);
     assert_accepted(&commit);
     put.key = slice_make(key, SHARD_KEY_SIZE_MAX + 1);
-    assert_refused(&commit, "mutation 0: key has 4097 bytes, limit 4096");
+    assert_refused(&commit, "mutation 0: key has 4097 bytes; the limit is 4096");
     put.key = slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE);
     assert_refused(&commit, "mutation 0: key is empty");
     put.key = slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE - 1);
@@ -122,14 +122,14 @@ static void test_command_commit_value_sizes_hold_their_limits(void **state) {
     put.value = slice_make(value, SHARD_VALUE_SIZE_MAX);
     assert_accepted(&commit);
     put.value = slice_make(value, SHARD_VALUE_SIZE_MAX + 1);
-    assert_refused(&commit, "mutation 0: value has 1048577 bytes, limit 1048576");
+    assert_refused(&commit, "mutation 0: value has 1048577 bytes; the limit is 1048576");
     struct command_condition condition = {.kind = COMMAND_VALUE_EQUALS, .key = KEY("a")};
     const struct command_commit other = {
         .txn = id_one, .conditions = &condition, .condition_count = 1};
     condition.value = slice_make(value, SHARD_VALUE_SIZE_MAX);
     assert_accepted(&other);
     condition.value = slice_make(value, SHARD_VALUE_SIZE_MAX + 1);
-    assert_refused(&other, "condition 0: value has 1048577 bytes, limit 1048576");
+    assert_refused(&other, "condition 0: value has 1048577 bytes; the limit is 1048576");
     mem_free(value);
 }
 
@@ -192,7 +192,7 @@ static void test_command_commit_total_size_holds_its_limit(void **state) {
     puts[PUTS - 1].value = slice_make(value, exact - 1);
     assert_accepted(&commit);
     puts[PUTS - 1].value = slice_make(value, exact + 1);
-    assert_refused(&commit, "commit has 16777217 bytes, limit 16777216");
+    assert_refused(&commit, "commit has 16777217 bytes; the limit is 16777216");
     mem_free(puts);
     mem_free(value);
 }
@@ -203,9 +203,9 @@ static void test_command_commit_ranges_must_run_forward_in_one_keyspace(void **s
     const struct command_commit commit = commit_of(&range, 1);
     range.key = KEY("b");
     range.value = KEY("a");
-    assert_refused(&commit, "mutation 0: the start of the range must lie before its end");
+    assert_refused(&commit, "mutation 0: the start of the range must be before its end");
     range.value = KEY("b");
-    assert_refused(&commit, "mutation 0: the start of the range must lie before its end");
+    assert_refused(&commit, "mutation 0: the start of the range must be before its end");
     range.value = KEY("b\0");
     assert_accepted(&commit);
     range.key = SLICE_LITERAL("\0\0\0\1");
@@ -213,9 +213,9 @@ static void test_command_commit_ranges_must_run_forward_in_one_keyspace(void **s
     range.value = SLICE_LITERAL("\0\0\0\2");
     assert_accepted(&commit);
     range.value = SLICE_LITERAL("\0\0\0\2\0");
-    assert_refused(&commit, "mutation 0: the range leaves its keyspace");
+    assert_refused(&commit, "mutation 0: the range extends beyond its keyspace");
     range.value = SLICE_LITERAL("\0\0\0\3");
-    assert_refused(&commit, "mutation 0: the range leaves its keyspace");
+    assert_refused(&commit, "mutation 0: the range extends beyond its keyspace");
     range.value = SLICE_EMPTY;
     assert_refused(&commit, "mutation 0: end key has 0 bytes");
     range.key = KEY("\xff\xff");
@@ -266,13 +266,14 @@ static void test_command_commit_a_key_twice_is_refused(void **state) {
     const struct command_mutation pair[] = {{COMMAND_PUT, KEY("a"), .value = SLICE_EMPTY},
                                             {COMMAND_PUT, KEY("b"), .value = SLICE_EMPTY},
                                             {COMMAND_DELETE, KEY("a"), .value = SLICE_EMPTY}};
-    assert_overlap(pair, 3, "mutation 2: same key as mutation 0; a commit may change a key once");
+    assert_overlap(pair, 3,
+                   "mutation 2: same key as mutation 0; a commit can only change a key once");
     // Also among so many that they are sorted outside the stack.
     uint8_t *keys = mem_alloc((size_t)8 * COMMAND_OPS_MAX);
     struct command_mutation *puts = many_puts(COMMAND_OPS_MAX, keys);
     puts[9999].key = puts[17].key;
     assert_overlap(puts, COMMAND_OPS_MAX,
-                   "mutation 9999: same key as mutation 17; a commit may change a key once");
+                   "mutation 9999: same key as mutation 17; a commit can only change a key once");
     mem_free(puts);
     mem_free(keys);
 }
@@ -281,14 +282,15 @@ static void test_command_commit_a_key_in_a_deleted_range_is_refused(void **state
     (void)state;
     struct command_mutation pair[] = {{COMMAND_PUT, KEY("c"), .value = SLICE_EMPTY},
                                       {COMMAND_DELETE_RANGE, KEY("b"), .value = KEY("d")}};
-    assert_overlap(pair, 2, "mutation 0: its key lies in the delete_range of mutation 1");
+    assert_overlap(pair, 2, "mutation 0: its key is within the delete_range of mutation 1");
     pair[0].key = KEY("b");
-    assert_overlap(pair, 2, "mutation 1: same key as mutation 0; a commit may change a key once");
+    assert_overlap(pair, 2,
+                   "mutation 1: same key as mutation 0; a commit can only change a key once");
     pair[0].kind = COMMAND_DELETE;
     pair[0].key = KEY("cc");
-    assert_overlap(pair, 2, "mutation 0: its key lies in the delete_range of mutation 1");
+    assert_overlap(pair, 2, "mutation 0: its key is within the delete_range of mutation 1");
     pair[0] = (struct command_mutation){COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("bb")};
-    assert_overlap(pair, 2, "mutation 1: its key lies in the delete_range of mutation 0");
+    assert_overlap(pair, 2, "mutation 1: its key is within the delete_range of mutation 0");
     const struct command_commit commit = commit_of(pair, 2);
     pair[0].value = KEY("b");
     assert_accepted(&commit);
@@ -484,7 +486,7 @@ static void test_command_commit_reads_travel_with_their_snapshot(void **state) {
     commit.mutation_count = 0;
     assert_accepted(&commit);
     commit.snapshot = HLC_ZERO;
-    assert_refused(&commit, "snapshot: it comes with the reads");
+    assert_refused(&commit, "snapshot: must be set if and only if");
     commit.read_count = 0;
     commit.mutation_count = 1;
     commit.snapshot.v = 1;  // it has no place in the encoding
@@ -500,9 +502,9 @@ static void test_command_commit_bad_reads_are_named(void **state) {
         .txn = id_one, .snapshot = {77}, .read_count = 1, .reads = &read};
     assert_refused(&commit, "read 0: key is empty");
     read = (struct command_span){KEY("c"), KEY("b")};
-    assert_refused(&commit, "read 0: the start of the range must lie before its end");
+    assert_refused(&commit, "read 0: the start of the range must be before its end");
     read = (struct command_span){KEY("c"), SLICE_LITERAL("\0\0\0\2x")};
-    assert_refused(&commit, "read 0: the range leaves its keyspace");
+    assert_refused(&commit, "read 0: the range extends beyond its keyspace");
 }
 
 static void test_command_commit_mutated_bytes_never_crash(void **state) {

@@ -96,7 +96,7 @@ static void test_admission_and_decoding_refuse_the_same(void **state) {
     put.expiry = AT(0);
     assert_refused(put, "expires_at 0");
     put.expiry = AT(UINT64_MAX);
-    assert_refused(put, "is no timestamp");
+    assert_refused(put, "is not a valid timestamp");
     put.expiry.kind = COMMAND_EXPIRY_KIND_COUNT;
     assert_refused(put, "unknown kind of expiry");
     assert_refused((struct command_mutation){COMMAND_DELETE, KEY("a"), .expiry = AFTER(1)},

@@ -57,12 +57,12 @@ static void test_command_read_counts_hold_their_limits(void **state) {
     (void)state;
     struct err err = {0};
     assert_int_equal(check_read(0, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "read has 0 keys, it has 1 to 1000");
+    assert_string_equal(err.message, "read has 0 keys; expected 1 to 1000");
     assert_int_equal(check_read(1, &err), STATUS_OK);
     assert_int_equal(check_read(COMMAND_READ_KEYS_MAX - 1, &err), STATUS_OK);
     assert_int_equal(check_read(COMMAND_READ_KEYS_MAX, &err), STATUS_OK);
     assert_int_equal(check_read(COMMAND_READ_KEYS_MAX + 1, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "read has 1001 keys, it has 1 to 1000");
+    assert_string_equal(err.message, "read has 1001 keys; expected 1 to 1000");
 }
 
 static void test_command_read_keys_are_checked_by_position(void **state) {
@@ -118,7 +118,7 @@ static void test_command_scan_limits_hold(void **state) {
     assert_int_equal(check_scan(&scan, &err), STATUS_OK);
     scan.row_limit = 0;
     assert_int_equal(check_scan(&scan, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "row limit is 0, it is 1 to 10000");
+    assert_string_equal(err.message, "row limit is 0; expected 1 to 10000");
     scan.row_limit = COMMAND_SCAN_ROWS_MAX - 1;
     assert_int_equal(check_scan(&scan, &err), STATUS_OK);
     scan.row_limit = COMMAND_SCAN_ROWS_MAX;
@@ -371,20 +371,21 @@ static void test_command_snapshot_fields_fit_the_consistency(void **state) {
     refuses((struct command_snapshot){.consistency = COMMAND_CONSISTENCY_COUNT},
             "consistency: unknown value 7");
     refuses((struct command_snapshot){.consistency = COMMAND_AT},
-            "at: is zero, a read at a timestamp names one from 1");
+            "at: a read at a timestamp requires a nonzero timestamp");
     accepts((struct command_snapshot){.at = {7}, .at_least = {7}});
-    refuses((struct command_snapshot){.at = {7}, .at_least = {8}}, "at: lies below at_least");
+    refuses((struct command_snapshot){.at = {7}, .at_least = {8}},
+            "at: must not be earlier than at_least");
     refuses((struct command_snapshot){.contact = {9}},
-            "contact: it is set, and only a strong read at a timestamp has one");
+            "contact: only allowed for strong reads at a timestamp");
     refuses((struct command_snapshot){.consistency = COMMAND_AT, .at = {7}, .contact = {9}},
-            "contact: it is set, and only a strong read at a timestamp has one");
+            "contact: only allowed for strong reads at a timestamp");
     refuses((struct command_snapshot){.consistency = COMMAND_BOUNDED},
-            "staleness: is 0 us, it is 1 to 86400000000 us");
+            "staleness: got 0 us; expected 1 to 86400000000 us");
     refuses((struct command_snapshot){.consistency = COMMAND_BOUNDED,
                                       .staleness_us = COMMAND_STALENESS_US_MAX + 1},
-            "staleness: is 86400000001 us, it is 1 to 86400000000 us");
+            "staleness: got 86400000001 us; expected 1 to 86400000000 us");
     refuses((struct command_snapshot){.staleness_us = 1},
-            "staleness: it is set, and only a bounded read has one");
+            "staleness: only allowed for bounded reads");
 }
 
 static void test_command_snapshot_has_one_encoding(void **state) {

@@ -48,11 +48,11 @@ static void test_versions_limits_are_held(void **state) {
     assert_int_equal(check(&versions, &err), STATUS_OK);
     versions.value_size_max++;
     assert_int_equal(check(&versions, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "value size is 4097, it is at most 4096");
+    assert_string_equal(err.message, "value size is 4097; it must be at most 4096");
     versions.value_size_max = 0;
     versions.limit++;
     assert_int_equal(check(&versions, &err), STATUS_INVALID_ARGUMENT);
-    assert_string_equal(err.message, "limit is 1001, it is 1 to 1000");
+    assert_string_equal(err.message, "limit is 1001; expected 1 to 1000");
     versions.limit = 0;
     assert_int_equal(check(&versions, &err), STATUS_INVALID_ARGUMENT);
     versions.limit = 1;

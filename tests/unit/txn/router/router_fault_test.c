@@ -158,7 +158,7 @@ static void test_router_a_commit_without_answers_ends_unknown(void **state) {
     ends_with(&commit, STATUS_UNKNOWN_OUTCOME);
     ends_with(&read, STATUS_DEADLINE_EXCEEDED);
     assert_int_equal(commit.certificate.method, COMMAND_METHOD_NONE);
-    assert_non_null(strstr(commit.detail, "attempts at shard 16"));
+    assert_non_null(strstr(commit.detail, "attempts on shard 16"));
     world_call_deinit(&commit);
     world_call_deinit(&read);
     // It was applied, and asking says so.
@@ -474,7 +474,7 @@ static void test_router_behind_the_replicas_learns_from_the_answer(void **state)
     world_create_key(gateway, &call, 2, KEY("z"), 100);
     world_run(world, 110);
     ends_with(&call, STATUS_DEADLINE_EXCEEDED);
-    assert_non_null(strstr(call.detail, "no shard is known"));
+    assert_non_null(strstr(call.detail, "no known shard"));
     world_call_deinit(&call);
 }
 

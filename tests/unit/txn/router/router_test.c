@@ -236,7 +236,7 @@ static void test_router_refuses_keys_of_several_shards(void **state) {
     struct world_call call;
     world_commit(world_node(world, 4), &call, 1, 1000, &commit);
     ends_with(&call, STATUS_STALE_SHARD_MAP);
-    assert_string_equal(call.detail, "the keys of the request lie in several shards");
+    assert_string_equal(call.detail, "the keys of the request span several shards");
     world_call_deinit(&call);
 }
 
