@@ -207,6 +207,33 @@ static void init_support(struct node_core *self) {
     }
 }
 
+static void upkeep(void *ctx) {
+    struct node_core *self = ctx;
+    node_core__schedule(self, NODE_TASK_UPKEEP,
+                        env_now(self->config.env) + self->config.gossip_interval_ns);
+    node_core__skew_turn(self, true);
+    (void)apply_collect(self->apply, NODE_COLLECT_MAX);
+    node_core__splits_begin(self);
+}
+
+static void start_tasks(struct node_core *self) {
+    static void (*const run[NODE_TASK_COUNT])(void *) = {
+        [NODE_TASK_UPKEEP] = upkeep,
+        [NODE_TASK_RETAIN] = node_core__retain_on_time,
+        [NODE_TASK_SEAL] = node_core__seal_on_time,
+        [NODE_TASK_GOSSIP] = node_core__gossip_on_time,
+        [NODE_TASK_REGISTER] = node_core__register_on_time,
+        [NODE_TASK_MEMBERS] = node_core__members_on_time,
+        [NODE_TASK_VERSION] = node_core__version_on_time,
+        [NODE_TASK_OPERATIONS] = node_core__operations_on_time,
+    };
+    heap_init(&self->task_timers);
+    for (enum node_task task = 0; task < NODE_TASK_COUNT; task++) {
+        self->tasks[task] = (struct timer){.fire = run[task], .ctx = self};
+        node_core__resume(self, task);
+    }
+}
+
 enum status node_core_create(const struct node_core_config *config, struct node_core **out_core,
                              struct err *err) {
     ASSERT(config->self.id.v != 0);
@@ -216,6 +243,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     struct node_core *self = mem_alloc(sizeof(*self));
     self->config = *config;
     self->started_ns = env_now(config->env);
+    start_tasks(self);
     node_core__version_init(self);
     buf_init(&self->scratch, NODE_SCRATCH_SIZE_MAX);
     buf_init(&self->register_payload, 1 << 16);
@@ -290,6 +318,7 @@ void node_core_destroy(struct node_core *self) {
     buf_deinit(&self->register_payload);
     buf_deinit(&self->report_payload);
     buf_deinit(&self->upgrade_payload);
+    heap_deinit(&self->task_timers);
     mem_free(self->watches);
     mem_free(self->refused);
     mem_free(self);
@@ -316,11 +345,13 @@ static void take_catalog(struct node_core *self) {
     node_core__operations_hurry(self);
     // Others wait to hear that this node has the news; a burst of changes is told once.
     const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
-    self->gossip_due_ns = min_u64(self->gossip_due_ns, soon);
+    node_core__schedule(self, NODE_TASK_UPKEEP, soon);
+    node_core__schedule(self, NODE_TASK_GOSSIP, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
     self->registered = me != NULL && is_described_by(&self->config.self, me) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
                         !catalog_node_takes_name(me, self->config.self.certificate));
+    if (!self->registered && !self->registering) { node_core__resume(self, NODE_TASK_REGISTER); }
     if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
 }
 
@@ -385,12 +416,8 @@ uint64_t node_core_deadline_ns(const struct node_core *self) {
     uint64_t at = min_u64(replica_table_deadline_ns(self->table), requests_deadline_ns(self));
     at = min_u64(at, gateway_deadline_ns(self->gateway));
     at = min_u64(at, timers_deadline_ns(&self->timers));
-    at = min_u64(at, self->gossip_due_ns);
-    at = min_u64(at, node_core__members_deadline(self));
-    at = min_u64(at, node_watchdog_deadline_ns(&self->watchdog));
-    at = min_u64(at, node_core__version_deadline(self));
-    at = min_u64(at, node_core__operations_deadline(self));
-    return self->registered || self->registering ? at : min_u64(at, self->register_due_ns);
+    at = min_u64(at, timers_deadline_ns(&self->task_timers));
+    return min_u64(at, node_watchdog_deadline_ns(&self->watchdog));
 }
 
 void node_core_on_time(struct node_core *self) {
@@ -399,16 +426,9 @@ void node_core_on_time(struct node_core *self) {
     participant_on_time(self->participant);
     router_on_time(self->router);
     gateway_on_time(self->gateway);
-    node_core__skew_turn(self, now >= self->gossip_due_ns);
-    if (now >= self->gossip_due_ns) { (void)apply_collect(self->apply, NODE_COLLECT_MAX); }
-    node_core__splits_begin(self);
-    node_core__retain_on_time(self, now);
-    node_core__seal_on_time(self, now);
-    node_core__gossip_on_time(self, now);
-    node_core__register_on_time(self, now);
-    node_core__members_on_time(self, now);
-    node_core__version_on_time(self, now);
-    node_core__operations_on_time(self, now);
+    node_core__skew_turn(self, false);
+    node_core__note_wake(self, now);
+    (void)timers_fire(&self->task_timers, now);
 }
 
 // What waits for entries to be applied, or for locks that went with them, has just been served

@@ -50,13 +50,11 @@ struct node_erase {
 
 // FRONTIER entries of the shards that are led here.
 struct node_retain {
-    uint64_t due_ns;
     uint32_t position;  // in the table: the next look begins behind it
     struct node_frontier *proposed;
 };
 
 struct node_seal {
-    uint64_t due_ns;
     uint64_t catalog_version;  // that was last seen
     uint32_t position;         // in the table of replicas
     uint32_t left;             // shards still to check
@@ -72,6 +70,19 @@ struct node_rebuild {
     struct timer timer;
 };
 
+// Background work. Each task runs once at startup, and then whenever it has been scheduled.
+enum node_task {
+    NODE_TASK_UPKEEP,
+    NODE_TASK_RETAIN,
+    NODE_TASK_SEAL,
+    NODE_TASK_GOSSIP,
+    NODE_TASK_REGISTER,
+    NODE_TASK_MEMBERS,
+    NODE_TASK_VERSION,
+    NODE_TASK_OPERATIONS,
+    NODE_TASK_COUNT,
+};
+
 struct node_core {
     struct node_core_config config;  // its env is the one below
     const struct env *outer;         // as given
@@ -82,7 +93,6 @@ struct node_core {
     struct node_upgrade_call *upgrade;  // under way here, or NULL
     struct router_call upgrade_call;
     struct buf upgrade_payload;
-    uint64_t upgrade_due_ns;
     struct hlc_time time;
     struct node_clock_mark mark;
     struct support support;
@@ -101,6 +111,8 @@ struct node_core {
     // Streams.
     struct env streams_env;
     struct heap timers;
+    struct heap task_timers;  // fire before a turn, whereas `timers` fire within it
+    struct timer tasks[NODE_TASK_COUNT];
     struct node_letter *letters;  // from this node to itself
     struct timer letter_timer;
     struct dispatch *dispatch;
@@ -130,7 +142,6 @@ struct node_core {
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     struct node_rebuild rebuild;
-    uint64_t gossip_due_ns;
     uint64_t told_version;  // of the catalogue: the latest that this node said it holds
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
@@ -143,13 +154,11 @@ struct node_core {
     struct buf register_payload;
     bool registering;
     bool registered;
-    uint64_t register_due_ns;
 
     // Shards led here whose members are to change, or whose change the catalogue has not heard of.
     struct node_watch *watches;
     uint32_t watch_count;
     uint32_t watch_capacity;
-    uint64_t watch_due_ns;
     struct router_call report_call;
     struct buf report_payload;
     bool reporting;
@@ -166,6 +175,17 @@ struct node_core {
     uint64_t status_id;
     uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
 };
+
+// Runs the task no later than `at_ns`.
+static inline void node_core__schedule(struct node_core *self, enum node_task task,
+                                       uint64_t at_ns) {
+    timer_by(&self->task_timers, &self->tasks[task], at_ns);
+}
+
+// Runs the task now, unless it is waiting for its next interval.
+static inline void node_core__resume(struct node_core *self, enum node_task task) {
+    if (!heap_has(&self->tasks[task].node)) { node_core__schedule(self, task, TIMER_AT_ONCE); }
+}
 
 // node_group.c
 // Tells whether the cluster may be of a version in which the catalogue's group changes.
@@ -192,8 +212,9 @@ enum replica_fitness node_core__fitness(void *ctx, struct node_id node);
 const struct operations *node_core__operations(const struct node_core *self);
 // Brings the next round forward.
 void node_core__operations_hurry(struct node_core *self);
-void node_core__operations_on_time(struct node_core *self, uint64_t now_ns);
-uint64_t node_core__operations_deadline(const struct node_core *self);
+// Measures stalls of the event loop; called at every wakeup.
+void node_core__note_wake(struct node_core *core, uint64_t now_ns);
+void node_core__operations_on_time(void *ctx);
 
 // node_streams.c
 // The replicas' side lives longer than the router, the gateway's side shorter.
@@ -227,7 +248,7 @@ void node_core__skew_complete(struct node_core *self);
 void node_core__skew_turn(struct node_core *self, bool due);
 
 // node_gossip.c
-void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__gossip_on_time(void *ctx);
 enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body);
 
 // node_replicas.c
@@ -246,12 +267,11 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 void node_core__take_removals(struct node_core *self);
 
 // node_seal.c
-void node_core__seal_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__seal_on_time(void *ctx);
 void node_core__seal_turn(struct node_core *self);
 
 // node_retain.c
-// Looks once a second, at a time that gossip sets.
-void node_core__retain_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__retain_on_time(void *ctx);
 // Returns 0 for a keyspace that keeps all, or is unknown here.
 uint64_t node_core__retention_us(void *ctx, struct slice key);
 
@@ -288,11 +308,10 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
 // A shard led here may have something to change or to report.
 void node_core__watch(struct node_core *self, struct shard_id shard);
 const struct node_watch *node_core__watch_find(const struct node_core *self, struct shard_id shard);
-void node_core__members_on_time(struct node_core *self, uint64_t now_ns);
-uint64_t node_core__members_deadline(const struct node_core *self);
+void node_core__members_on_time(void *ctx);
 
 // node_register.c
-void node_core__register_on_time(struct node_core *self, uint64_t now_ns);
+void node_core__register_on_time(void *ctx);
 
 // node_version.c
 // The configuration must be there.
@@ -300,8 +319,7 @@ void node_core__version_init(struct node_core *self);
 // After a change of the catalogue.
 void node_core__version_learn(struct node_core *self);
 enum status node_core__on_version(struct node_core *self, struct node_id from, struct slice body);
-void node_core__version_on_time(struct node_core *self, uint64_t now_ns);
-uint64_t node_core__version_deadline(const struct node_core *self);
+void node_core__version_on_time(void *ctx);
 // Ends an upgrade under way; after the router's end.
 void node_core__version_end(struct node_core *self);
 

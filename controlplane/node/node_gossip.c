@@ -60,10 +60,15 @@ static void send_to_others(struct node_core *self, struct node_id node) {
     send_catalog(self, node, false, 0);
 }
 
-void node_core__gossip_on_time(struct node_core *self, uint64_t now_ns) {
+void node_core__gossip_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
     // What this node says it holds, it serves by: the turn that takes a change in comes first.
-    if (now_ns < self->gossip_due_ns || self->catalog_dirty) { return; }
-    self->gossip_due_ns = now_ns + self->config.gossip_interval_ns;
+    if (self->catalog_dirty) {
+        node_core__schedule(self, NODE_TASK_GOSSIP, now_ns + 1);
+        return;
+    }
+    node_core__schedule(self, NODE_TASK_GOSSIP, now_ns + self->config.gossip_interval_ns);
     uint32_t count = catalog_node_count(self->catalog);
     for (uint32_t i = 0; i < count; i++) {
         send_to_others(self, catalog_node_at(self->catalog, i)->id);

@@ -49,6 +49,7 @@ void node_core__watch(struct node_core *self, struct shard_id shard) {
     if (find_watch(self, shard) != NULL) { return; }
     ARRAY_RESERVE(self->watches, self->watch_count, self->watch_capacity, 16);
     self->watches[self->watch_count++] = (struct node_watch){.shard = shard};
+    node_core__resume(self, NODE_TASK_MEMBERS);
 }
 
 // Whether the catalogue lacks what the log has committed: newer members, or the end of an operation
@@ -105,9 +106,11 @@ static void report_next(struct node_core *self, uint64_t now_ns) {
     }
 }
 
-void node_core__members_on_time(struct node_core *self, uint64_t now_ns) {
-    if (self->watch_count == 0 || now_ns < self->watch_due_ns) { return; }
-    self->watch_due_ns = now_ns + WATCH_INTERVAL_NS;
+void node_core__members_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
+    if (self->watch_count == 0) { return; }
+    node_core__schedule(self, NODE_TASK_MEMBERS, now_ns + WATCH_INTERVAL_NS);
     if (node_core_is_rebuilding(self)) { return; }
     for (uint32_t i = 0; i < self->watch_count;) {
         struct node_watch watch = self->watches[i];
@@ -122,8 +125,4 @@ void node_core__members_on_time(struct node_core *self, uint64_t now_ns) {
         self->watches[i++].progress = watch.progress;
     }
     if (!self->reporting) { report_next(self, now_ns); }
-}
-
-uint64_t node_core__members_deadline(const struct node_core *self) {
-    return self->watch_count > 0 ? self->watch_due_ns : UINT64_MAX;
 }

@@ -29,7 +29,6 @@ struct node_operations {
     struct buf payload;
     bool proposing;
     uint64_t round_ns;  // of the latest
-    uint64_t due_ns;
     uint64_t beat_due_ns;
     struct operations_health told;
     uint32_t free_percent;
@@ -81,7 +80,9 @@ void node_core_set_free_percent(struct node_core *self, uint32_t percent) {
 // --- The beat -----------------------------------------------------------------------------------
 
 // One stall counts a second at most: a process that was stopped once is not sick.
-static void note_wake(struct node_operations *self, uint64_t now_ns) {
+void node_core__note_wake(struct node_core *core, uint64_t now_ns) {
+    struct node_operations *self = core->operations;
+    if (!is_running(core)) { return; }
     const uint64_t gap = self->woken_ns != 0 ? now_ns - self->woken_ns : 0;
     self->woken_ns = now_ns;
     if (gap <= SLOW_GAP_NS) { return; }
@@ -315,27 +316,22 @@ static void drive(struct node_operations *self, uint64_t now_ns) {
 }
 
 void node_core__operations_hurry(struct node_core *self) {
-    struct node_operations *operations = self->operations;
-    const uint64_t soon = operations->round_ns + SOON_NS;
-    if (soon < operations->due_ns) { operations->due_ns = soon; }
+    node_core__schedule(self, NODE_TASK_OPERATIONS, self->operations->round_ns + SOON_NS);
 }
 
-void node_core__operations_on_time(struct node_core *self, uint64_t now_ns) {
+void node_core__operations_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
     struct node_operations *operations = self->operations;
     if (!is_running(self)) { return; }
-    note_wake(operations, now_ns);
-    if (now_ns < operations->due_ns) { return; }
+    operations->round_ns = now_ns;
     look(operations, now_ns);
     operations_bear_sickness(operations->operations, self->disk == NODE_DISK_SLOW &&
                                                          self->disk_kept_leaders &&
                                                          self->skew_state != HLC_SKEW_QUARANTINED);
     self->shy = operations_is_shy(operations->operations);
-    operations->round_ns = now_ns;
-    operations->due_ns = now_ns + (self->shy && operations->told.movable > 0 ? SOON_NS : SECOND);
+    node_core__schedule(self, NODE_TASK_OPERATIONS,
+                        now_ns + (self->shy && operations->told.movable > 0 ? SOON_NS : SECOND));
     drive(operations, now_ns);
     operations_lead(operations->operations, &operations->replicas);
-}
-
-uint64_t node_core__operations_deadline(const struct node_core *self) {
-    return is_running(self) ? self->operations->due_ns : UINT64_MAX;
 }

@@ -16,11 +16,13 @@ static void register_done(struct router_call *call, const struct router_result *
         // can mend the cause
         result;
     self->registering = false;
-    self->register_due_ns = env_now(self->config.env) + REGISTER_RETRY_NS;
+    node_core__schedule(self, NODE_TASK_REGISTER, env_now(self->config.env) + REGISTER_RETRY_NS);
 }
 
-void node_core__register_on_time(struct node_core *self, uint64_t now_ns) {
-    if (self->registered || self->registering || now_ns < self->register_due_ns) { return; }
+void node_core__register_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
+    if (self->registered || self->registering) { return; }
     struct catalog_register_node command = {.node = self->config.self};
     command.node.state = CATALOG_NODE_LIVE;
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {

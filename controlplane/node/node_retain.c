@@ -84,10 +84,12 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
 }
 
 // The catalogue that a start finds may show a retention that has been made longer since.
-void node_core__retain_on_time(struct node_core *self, uint64_t now_ns) {
+void node_core__retain_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
     char why[NODE_SKEW_TEXT_SIZE];
-    if (now_ns < self->retain.due_ns) { return; }
-    self->retain.due_ns = now_ns + LOOK_NS;
+    node_core__schedule(self, NODE_TASK_RETAIN, now_ns + LOOK_NS);
+    node_core__skew_turn(self, true);  // after a pause, the last check of the clock is stale
     const uint64_t wall_us = node_core_wall_us(self);
     if (!env_has_version(self->config.env, CLUSTER_VERSION_RETENTION) || !self->time.confirmed ||
         !node_core_may_coordinate(self, why) || !node_core_is_current(self)) {

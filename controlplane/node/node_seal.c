@@ -74,10 +74,11 @@ static bool keyspaces_have_changed(struct node_core *self) {
     return false;
 }
 
-void node_core__seal_on_time(struct node_core *self, uint64_t now_ns) {
-    if (now_ns < self->seal.due_ns || self->seal.in_flight > 0) { return; }
-    self->seal.due_ns = now_ns + CHECK_NS;
-    if (self->seal.left < CHECKS_MAX) { self->seal.left = CHECKS_MAX; }
+void node_core__seal_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
+    node_core__schedule(self, NODE_TASK_SEAL, now_ns + CHECK_NS);
+    if (self->seal.in_flight == 0 && self->seal.left < CHECKS_MAX) { self->seal.left = CHECKS_MAX; }
 }
 
 void node_core__seal_turn(struct node_core *self) {

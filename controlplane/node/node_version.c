@@ -58,6 +58,7 @@ void node_core_versions_kept(struct node_core *self, struct node_versions kept) 
     ASSERT(kept.needed >= kept.known);
     self->versions_kept = kept;
     self->cluster_version = kept.known;
+    node_core__resume(self, NODE_TASK_OPERATIONS);
 }
 
 uint32_t node_core_cluster_version(const struct node_core *self) {
@@ -90,7 +91,7 @@ static void take_answer(struct node_core *self, struct node_id from, uint32_t sp
         if (!node_id_equal(node->id, from)) { continue; }
         node->spoken = spoken;
         node->prepared = prepared;
-        self->upgrade_due_ns = 0;
+        node_core__schedule(self, NODE_TASK_VERSION, TIMER_AT_ONCE);
     }
 }
 
@@ -152,7 +153,7 @@ enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *
     call->deadline_ns = env_now(self->config.env) + ASK_NS;
     add_nodes(self, call);
     self->upgrade = call;
-    self->upgrade_due_ns = 0;
+    node_core__schedule(self, NODE_TASK_VERSION, TIMER_AT_ONCE);
     return STATUS_OK;
 }
 
@@ -205,12 +206,12 @@ static bool ask_nodes(struct node_core *self, struct node_upgrade_call *call) {
     return missing == 0;
 }
 
-void node_core__version_on_time(struct node_core *self, uint64_t now_ns) {
+void node_core__version_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    const uint64_t now_ns = env_now(self->config.env);
     struct node_upgrade_call *call = self->upgrade;
-    if (call == NULL || call->step == NODE_UPGRADE_RAISE || now_ns < self->upgrade_due_ns) {
-        return;
-    }
-    self->upgrade_due_ns = now_ns + ASK_INTERVAL_NS;
+    if (call == NULL || call->step == NODE_UPGRADE_RAISE) { return; }
+    node_core__schedule(self, NODE_TASK_VERSION, now_ns + ASK_INTERVAL_NS);
     if (ask_nodes(self, call)) {
         if (call->step == NODE_UPGRADE_PREPARE || MUTANT(RAISED_UNPREPARED)) {
             raise_version(self, now_ns);
@@ -218,7 +219,7 @@ void node_core__version_on_time(struct node_core *self, uint64_t now_ns) {
         }
         call->step = NODE_UPGRADE_PREPARE;
         call->deadline_ns = now_ns + PREPARE_NS;
-        self->upgrade_due_ns = now_ns;
+        node_core__schedule(self, NODE_TASK_VERSION, now_ns);
     } else if (now_ns >= call->deadline_ns) {
         finish(self, STATUS_FAILED_PRECONDITION, SLICE_EMPTY);
     }
@@ -228,9 +229,4 @@ void node_core__version_end(struct node_core *self) {
     if (self->upgrade == NULL) { return; }
     ASSERT(self->upgrade->step != NODE_UPGRADE_RAISE);  // the router's end has ended it
     finish(self, STATUS_CANCELLED, SLICE_EMPTY);
-}
-
-uint64_t node_core__version_deadline(const struct node_core *self) {
-    const struct node_upgrade_call *call = self->upgrade;
-    return call == NULL || call->step == NODE_UPGRADE_RAISE ? UINT64_MAX : self->upgrade_due_ns;
 }
