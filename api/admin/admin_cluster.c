@@ -141,6 +141,7 @@ static void add_finding(void *ctx, const struct node_finding *finding) {
     out->severity = admin__text(self->call, finding->severity);
     out->text = admin__text(self->call, finding->text);
     out->command = admin__text(self->call, finding->command);
+    out->until_s = finding->until_s;
     ASSERT(self->response->n_findings < NODE_FINDINGS_MAX);
     self->response->findings[self->response->n_findings++] = out;
 }

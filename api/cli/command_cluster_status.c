@@ -39,8 +39,8 @@ enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_N
 static void add_answer(json_t *object, const Lightcone__V1__ClusterStatusResponse *status) {
     for (size_t i = 0; i < status->n_findings; i++) {
         const Lightcone__V1__HealthFinding *it = status->findings[i];
-        findings_add(json_object_get(object, "findings"), it->check, it->severity, it->text,
-                     it->command);
+        findings_add(json_object_get(object, "findings"),
+                     (struct finding){it->check, it->severity, it->text, it->command, it->until_s});
     }
     json_t *list = json_object_get(object, "incomplete");
     for (size_t i = 0; i < status->n_incomplete; i++) {
@@ -56,8 +56,9 @@ static void add_answer(json_t *object, const Lightcone__V1__ClusterStatusRespons
 static void add_failure(json_t *object, uint32_t node, struct err *err) {
     const bool refused = err->status == STATUS_UNAUTHENTICATED;
     err_wrap(err, "node %" PRIu32 " could not be checked", node);
-    findings_add(json_object_get(object, "findings"), refused ? "certificate" : "nodes",
-                 refused ? "warning" : "notice", err->message, "node list");
+    findings_add(json_object_get(object, "findings"),
+                 (struct finding){refused ? "certificate" : "nodes", refused ? "warning" : "notice",
+                                  err->message, "node list", 0});
 }
 
 static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t *object) {
@@ -225,10 +226,12 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
     const char *fault = fault_of(status, incomplete_count);
     if (fault != NULL && status->health[0] == '\0') {
         const bool serves = status->node_count > 0 && status->shard_leaderless_count == 0;
-        findings_add(findings, "nodes", serves ? "warning" : "critical", fault, "cluster status");
+        findings_add(findings, (struct finding){"nodes", serves ? "warning" : "critical", fault,
+                                                "cluster status", 0});
     } else if (incomplete_count > 0 && findings_fault(findings) == NULL) {
-        findings_add(findings, "replication", "warning", "a replica is waiting for a snapshot",
-                     "shard list --worst");
+        findings_add(findings, (struct finding){"replication", "warning",
+                                                "a replica is waiting for a snapshot",
+                                                "shard list --worst", 0});
     }
     cli_json_string(object, "health", findings_verdict(findings));
     return findings_fault(findings);

@@ -23,21 +23,22 @@ static bool is_about_cluster_time(const json_t *finding) {
     return strcmp(field(finding, "check"), "cluster_time") == 0;
 }
 
-void findings_add(json_t *list, const char *check, const char *severity, const char *text,
-                  const char *command) {
+void findings_add(json_t *list, struct finding added) {
     json_t *finding = json_object();
-    cli_json_string(finding, "check", check);
-    cli_json_string(finding, "severity", severity);
-    cli_json_string(finding, "text", text);
-    cli_json_string(finding, "command", command);
+    cli_json_string(finding, "check", added.check);
+    cli_json_string(finding, "severity", added.severity);
+    cli_json_string(finding, "text", added.text);
+    cli_json_string(finding, "command", added.command);
+    if (added.until_s != 0) { cli_json_u64(finding, "until_s", added.until_s); }
     size_t at = 0;
     for (; at < json_array_size(list) && rank_of(json_array_get(list, at)) >= rank_of(finding);
          at++) {
         const json_t *other = json_array_get(list, at);
-        // Each node names its own latest timestamp. The texts sort by it, and the latest one holds.
+        // Each node reports its own latest timestamp. Keep the latest of them.
         if (json_equal(other, finding) ||
             (is_about_cluster_time(other) && is_about_cluster_time(finding))) {
-            if (strcmp(text, field(other, "text")) > 0) { (void)json_array_set(list, at, finding); }
+            const json_int_t until_s = json_integer_value(json_object_get(other, "until_s"));
+            if (added.until_s > (uint64_t)until_s) { (void)json_array_set(list, at, finding); }
             json_decref(finding);
             return;
         }

@@ -8,8 +8,18 @@
 
 #include <jansson.h>
 
-void findings_add(json_t *list, const char *check, const char *severity, const char *text,
-                  const char *command);
+#include <stdint.h>
+
+// See HealthFinding.
+struct finding {
+    const char *check;
+    const char *severity;
+    const char *text;
+    const char *command;
+    uint64_t until_s;
+};
+
+void findings_add(json_t *list, struct finding added);
 // Returns "healthy", "degraded" or "unavailable".
 const char *findings_verdict(const json_t *list);
 // Returns the text of the worst finding; NULL if the verdict is "healthy".

@@ -99,7 +99,7 @@ __attribute__((format(printf, 4, 5))) static void report(struct node_verdict *se
     (void)vsnprintf(text, sizeof(text), format, list);
     va_end(list);
     self->found(self->ctx, &(struct node_finding){CHECKS[check].name, names[severity], text,
-                                                  CHECKS[check].command});
+                                                  CHECKS[check].command, self->until_s[check]});
 }
 
 static void report_shards(struct node_verdict *self, enum node_check check,
@@ -279,6 +279,7 @@ static void check_time(struct node_verdict *self, struct node *node) {
     if (!skew->verdict.majority || hlc_wall_us(hlc->last) <= limit_us) { return; }
     char text[HLC_TEXT_SIZE];
     const char *time_of_day = strchr(hlc_format(hlc->last, text), 'T') + 1;
+    self->until_s[NODE_CHECK_CLUSTER_TIME] = hlc_wall_us(hlc->last) / SECOND_US;
     report(self, NODE_CHECK_CLUSTER_TIME, NODE_WARNING,
            "cluster time is ahead of the clocks: nothing expires until %.10s %.8s UTC", text,
            time_of_day);

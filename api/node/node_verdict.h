@@ -38,6 +38,7 @@ struct node_finding {
     const char *severity;
     const char *text;
     const char *command;  // arguments of the CLI that show more
+    uint64_t until_s;     // when it ends by itself; 0 = unknown
 };
 
 struct node_verdict {
@@ -48,6 +49,7 @@ struct node_verdict {
     // The result; it begins zeroed.
     enum node_severity worst;
     uint32_t problems[NODE_CHECK_COUNT];  // findings above a notice
+    uint64_t until_s[NODE_CHECK_COUNT];
 };
 
 // Runs the checks. The node has a core, and the survey is complete.

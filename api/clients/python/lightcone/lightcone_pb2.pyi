@@ -640,16 +640,18 @@ class GrantRemoveResponse(_message.Message):
     def __init__(self, grants_removed: _Optional[int] = ..., tokens_removed: _Optional[int] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class HealthFinding(_message.Message):
-    __slots__ = ["check", "command", "severity", "text"]
+    __slots__ = ["check", "command", "severity", "text", "until_s"]
     CHECK_FIELD_NUMBER: _ClassVar[int]
     COMMAND_FIELD_NUMBER: _ClassVar[int]
     SEVERITY_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_S_FIELD_NUMBER: _ClassVar[int]
     check: str
     command: str
     severity: str
     text: str
-    def __init__(self, check: _Optional[str] = ..., severity: _Optional[str] = ..., text: _Optional[str] = ..., command: _Optional[str] = ...) -> None: ...
+    until_s: int
+    def __init__(self, check: _Optional[str] = ..., severity: _Optional[str] = ..., text: _Optional[str] = ..., command: _Optional[str] = ..., until_s: _Optional[int] = ...) -> None: ...
 
 class HeatSample(_message.Message):
     __slots__ = ["key", "key_count", "key_is_cut", "keyspace_id", "per_second", "shard", "writes"]

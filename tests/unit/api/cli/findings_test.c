@@ -13,9 +13,12 @@
 static void test_findings_name_cluster_time_once_with_the_latest_time(void **state) {
     (void)state;
     json_t *list = json_array();
-    findings_add(list, "cluster_time", "warning", "until 10:00:01", "node skew");
-    findings_add(list, "cluster_time", "warning", "until 10:00:03", "node skew");
-    findings_add(list, "cluster_time", "warning", "until 10:00:02", "node skew");
+    findings_add(list,
+                 (struct finding){"cluster_time", "warning", "until 9:59:59", "node skew", 1});
+    findings_add(list,
+                 (struct finding){"cluster_time", "warning", "until 10:00:03", "node skew", 3});
+    findings_add(list,
+                 (struct finding){"cluster_time", "warning", "until 10:00:02", "node skew", 2});
     assert_int_equal(json_array_size(list), 1);
     assert_string_equal(findings_fault(list), "until 10:00:03");
     json_decref(list);
@@ -24,10 +27,10 @@ static void test_findings_name_cluster_time_once_with_the_latest_time(void **sta
 static void test_findings_keep_each_fault_once_with_the_worst_first(void **state) {
     (void)state;
     json_t *list = json_array();
-    findings_add(list, "disk", "warning", "node 1", "node list");
-    findings_add(list, "disk", "warning", "node 2", "node list");
-    findings_add(list, "leaders", "critical", "shard 16", "shard list");
-    findings_add(list, "disk", "warning", "node 1", "node list");
+    findings_add(list, (struct finding){"disk", "warning", "node 1", "node list", 0});
+    findings_add(list, (struct finding){"disk", "warning", "node 2", "node list", 0});
+    findings_add(list, (struct finding){"leaders", "critical", "shard 16", "shard list", 0});
+    findings_add(list, (struct finding){"disk", "warning", "node 1", "node list", 0});
     assert_int_equal(json_array_size(list), 3);
     assert_string_equal(findings_verdict(list), "unavailable");
     json_decref(list);
