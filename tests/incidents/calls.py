@@ -8,7 +8,7 @@ from typing import Any
 
 import grpc
 
-from cluster import Node, detail, put_request
+from cluster import Node, put_request
 from stubs import pb, rpc
 
 KEYS = [b"alice", b"zoe"]  # one in each shard: "old" before the cut, "newest" after it
@@ -174,8 +174,7 @@ def admin(side: Side, method: str) -> str:
         side.call("Admin", method, **fields.get(method, {}))
     except grpc.RpcError as error:
         # No move is waiting to be cancelled, and only the catalogue's leader can say so.
-        refusal = detail(error)
-        if refusal is None or (method, refusal.status, refusal.field) != ("ShardCancel", "FAILED_PRECONDITION", "shard"):
+        if (method, error.details()) != ("ShardCancel", "no operation is under way"):
             raise
     return "works"
 
