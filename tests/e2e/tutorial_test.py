@@ -19,6 +19,7 @@ class TutorialTest(unittest.TestCase):
         page = (ROOT / "docs/tutorial/getting-started.md").read_text().replace("8401", str(dev_port()))
         steps = re.findall(r"(?s)```sh\n(.*?)```\n(?:```text\n(.*?)```)?", page)
         self.assertEqual(2 * sum(bool(block) for step in steps for block in step), page.count("```"), "a block would be ignored")
+        steps *= 2  # the cleanup must allow a second run
         done = subprocess.run(["bash", "-ec", "printf '\\f'\n".join(script for script, _ in steps)],
                               env={"PATH": f"{os.path.dirname(LIGHTCONE)}:{os.environ['PATH']}", "LIGHTCONED": LIGHTCONED},
                               cwd=self.enterContext(tempfile.TemporaryDirectory()), stdout=subprocess.PIPE, text=True, timeout=300)
