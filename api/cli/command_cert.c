@@ -50,17 +50,16 @@ static json_t *info_json(const struct job *job, const struct cert_info *info) {
     char text[TEXT_SIZE];
     char uri[TLS_URI_SIZE];
     json_t *object = json_object();
-    json_t *hosts = json_array();
     cli_json_bytes(object, "source", slice_from_string(info->source));
     cli_json_string(object, "kind", kind_of(info));
     cli_json_string(object, "cluster", info->name.cluster[0] != '\0' ? info->name.cluster : NULL);
     cli_json_string(object, "name", name_of(info));
     cli_json_string(object, "uri",
                     info->name.kind != TLS_NONE ? tls_name_format(&info->name, uri) : NULL);
+    json_t *hosts = cli_json_array(object, "hosts");
     for (size_t i = 0; i < info->host_count; i++) {
         (void)json_array_append_new(hosts, json_string(info->hosts[i]));
     }
-    (void)json_object_set_new(object, "hosts", hosts);
     cli_json_string(object, "issuer", info->issuer);
     cli_json_string(object, "serial", info->serial);
     cli_json_string(object, "sha256", info->sha256);

@@ -92,7 +92,7 @@ static enum cli_exit run(struct cli *cli) {
             cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
                  "--ttl or --name");
     }
-    const struct lifetime ttl = lifetime_take_ttl(cli);
+    const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
     request.no_ttl = ttl.kind == LIFETIME_UNTIL;
     request.retention_ms = args_number(&cli->args, "retention") / 1000;

@@ -239,7 +239,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
 static enum cli_exit run_create(struct cli *cli) {
     struct cuts cuts = {0};
     enum cli_exit exit = find_cuts(cli, &cuts);
-    if (exit == CLI_OK) { exit = create(cli, &cuts, lifetime_take_ttl(cli).amount); }
+    if (exit == CLI_OK) { exit = create(cli, &cuts, lifetime_ttl(cli).amount); }
     cuts_deinit(&cuts);
     return exit;
 }

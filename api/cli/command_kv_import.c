@@ -200,7 +200,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
 
 static enum cli_exit run(struct cli *cli) {
     struct import self = {.last_wins = args_flag(&cli->args, "last-wins"),
-                          .ttl = lifetime_take_ttl(cli)};
+                          .ttl = lifetime_ttl(cli)};
     enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
                                         args_text(&cli->args, "format"), &self.file);
     if (exit != CLI_OK) { return exit; }

@@ -50,7 +50,7 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
 static enum cli_exit take_lifetime(struct cli *cli, struct lifetime *out) {
     const char *end = args_text(&cli->args, "expires-at");
     struct err err = {0};
-    *out = lifetime_take_ttl(cli);
+    *out = lifetime_ttl(cli);
     if (end == NULL) { return CLI_OK; }
     if (args_has(&cli->args, "ttl")) {
         return cli_usage(cli, "--ttl cannot be used with --expires-at");

@@ -70,10 +70,9 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     TABLE_FIELD(&table, "addresses", "clients %s, peers %s", node->rpc_address, node->peer_address);
     TABLE_FIELD(&table, "replicas", "%" PRIu64 ", leading %" PRIu64, show->replica_count,
                 show->leader_count);
-    table_cell(&table, "calls");
-    table_cell(&table,
-               "%" PRIu64 " in flight, %" PRIu64 " total, %" PRIu64 " rejected due to overload",
-               show->calls_in_flight, show->calls_total, show->overloaded_total);
+    TABLE_FIELD(&table, "calls",
+                "%" PRIu64 " in flight, %" PRIu64 " total, %" PRIu64 " rejected due to overload",
+                show->calls_in_flight, show->calls_total, show->overloaded_total);
     TABLE_FIELD(&table, "time", "%s", text_format_timestamp(show->hlc, text));
     table_print_fields(&table, cli->out, cli_style(cli));
     table_deinit(&table);

@@ -121,7 +121,6 @@ static json_t *kernel_json(const Lightcone__V1__NodeSkewResponse *skew) {
 
 static json_t *skew_json(const Lightcone__V1__NodeSkewResponse *skew) {
     json_t *object = json_object();
-    json_t *peers = json_array();
     cli_json_u64(object, "node", skew->node);
     cli_json_string(object, "state", admin_json_skew_state(skew->state));
     cli_json_string(object, "reason", skew->reason);
@@ -138,10 +137,10 @@ static json_t *skew_json(const Lightcone__V1__NodeSkewResponse *skew) {
     cli_json_timestamp(object, "clock_mark", skew->clock_mark);
     (void)json_object_set_new(object, "dev_offset_ms", json_integer(skew->dev_offset_ms));
     (void)json_object_set_new(object, "kernel", kernel_json(skew));
+    json_t *peers = cli_json_array(object, "peers");
     for (size_t i = 0; i < skew->n_peers; i++) {
         (void)json_array_append_new(peers, peer_json(skew->peers[i]));
     }
-    (void)json_object_set_new(object, "peers", peers);
     return object;
 }
 

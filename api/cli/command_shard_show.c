@@ -67,17 +67,16 @@ static json_t *replica_json(const Lightcone__V1__ReplicaStatus *replica, uint64_
 static json_t *members_json(const Lightcone__V1__ShardMembers *members) {
     if (members == NULL) { return json_null(); }
     json_t *object = json_object();
-    json_t *list = json_array();
     cli_json_u64(object, "leader", members->leader);
     cli_json_u64(object, "config_epoch", members->config_epoch);
     cli_json_u64(object, "committed_epoch", members->committed_epoch);
+    json_t *list = cli_json_array(object, "members");
     for (size_t i = 0; i < members->n_members; i++) {
         json_t *member = admin_json_replica(members->members[i]->replica);
         cli_json_u64(member, "match", members->members[i]->match);
         cli_json_u64(member, "lag", members->members[i]->lag);
         (void)json_array_append_new(list, member);
     }
-    (void)json_object_set_new(object, "members", list);
     cli_json_string(object, "step", members->step);
     cli_json_string(object, "text", members->text);
     cli_json_u64(object, "waited_ms", members->waited_ms);

@@ -330,13 +330,12 @@ static json_t *memory_json(const struct tracing *self) {
 static void print_json(const struct tracing *self) {
     char id[TXN_SHOW_ID_SIZE];
     json_t *object = json_object();
-    json_t *events = json_array();
     session_txn_text(self->txn, id);
     cli_json_string(object, "txn_id", id);
+    json_t *events = cli_json_array(object, "events");
     for (size_t i = 0; i < self->count; i++) {
         (void)json_array_append_new(events, entry_json(self, &self->entries[i]));
     }
-    (void)json_object_set_new(object, "events", events);
     (void)json_object_set_new(object, "nodes", memory_json(self));
     cli_print_json(self->cli, object);
 }

@@ -405,15 +405,15 @@ static json_t *outcome_json(const struct why *self) {
 static void print_json(const struct why *self) {
     char id[TXN_SHOW_ID_SIZE];
     json_t *object = json_object();
-    json_t *parts = json_array();
-    json_t *holders = json_array();
-    json_t *waits = json_array();
-    json_t *driven = json_array();
-    json_t *held = json_array();
     session_txn_text(self->txn, id);
     cli_json_string(object, "txn_id", id);
     cli_json_string(object, "state", state_name(self));
     (void)json_object_set_new(object, "outcome", outcome_json(self));
+    json_t *parts = cli_json_array(object, "participants");
+    json_t *holders = cli_json_array(object, "holders");
+    json_t *waits = cli_json_array(object, "waits");
+    json_t *driven = cli_json_array(object, "driven");
+    json_t *held = cli_json_array(object, "held");
     for (size_t i = 0; i < self->part_count; i++) {
         const struct part *part = &self->parts[i];
         (void)json_array_append_new(parts, part_json(self, part));
@@ -434,11 +434,6 @@ static void print_json(const struct why *self) {
                 held, txn_show_held_json(&self->names, answer->node, answer->held[k]));
         }
     }
-    (void)json_object_set_new(object, "participants", parts);
-    (void)json_object_set_new(object, "holders", holders);
-    (void)json_object_set_new(object, "waits", waits);
-    (void)json_object_set_new(object, "driven", driven);
-    (void)json_object_set_new(object, "held", held);
     (void)json_object_set_new(object, "nodes", gather_nodes_json(&self->gather));
     cli_print_json(self->cli, object);
 }

@@ -57,11 +57,10 @@ enum cli_exit gather_ask(struct cli *cli, struct session *session,
     }
     if (out->answered > 0) { return CLI_OK; }
     // The same wrong request fails at all of them: the last one's words will do.
-    const struct cli_error error = {.status = last != NULL ? last->status : STATUS_UNAVAILABLE,
-                                    .message =
-                                        last != NULL ? last->error : "the cluster has no nodes",
-                                    .hint = "lightcone node list; lightcone dev status"};
-    const enum cli_exit failed = cli_fail(cli, &error);
+    const enum cli_exit failed =
+        cli_fail_text(cli, last != NULL ? last->status : STATUS_UNAVAILABLE,
+                      last != NULL ? last->error : "the cluster has no nodes",
+                      "lightcone node list; lightcone dev status");
     gather_deinit(out);
     return failed;
 }
@@ -79,7 +78,7 @@ void gather_note_silent(struct cli *cli, const struct gather *self) {
     for (size_t i = 0; i < self->count; i++) {
         const struct gather_answer *answer = &self->answers[i];
         if (answer->response != NULL) { continue; }
-        cli_warn(cli, "node %" PRIu32 " did not respond: %s", answer->node, answer->error);
+        cli_warn(cli, "results omit node %" PRIu32 ": %s", answer->node, answer->error);
     }
 }
 

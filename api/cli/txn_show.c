@@ -192,7 +192,6 @@ json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
                              const Lightcone__V1__TxnHolder *holder) {
     char id[TXN_SHOW_ID_SIZE];
     json_t *object = json_object();
-    json_t *locks = json_array();
     json_t *waiters = json_array();
     cli_json_string(object, "txn_id", txn_show_id(holder->txn_id, id));
     txn_show_attempt_json(object, holder->attempt, holder->attempt_tag);
@@ -205,10 +204,10 @@ json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
     cli_json_u64(object, "participant_count", holder->participant_count);
     cli_json_bool(object, "home", holder->home != 0);
     cli_json_u64(object, "lock_count", holder->lock_count);
+    json_t *locks = cli_json_array(object, "locks");
     for (size_t i = 0; i < holder->n_locks; i++) {
         (void)json_array_append_new(locks, lock_json(names, holder->locks[i]));
     }
-    (void)json_object_set_new(object, "locks", locks);
     cli_json_u64(object, "waiter_count", holder->waiter_count);
     for (size_t i = 0; i < holder->n_waiters; i++) {
         (void)json_array_append_new(waiters, txn_show_waiter_json(holder->waiters[i]));

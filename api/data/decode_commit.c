@@ -450,7 +450,8 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     const size_t size = scratch->encoded.size - at;
     if (size > scratch->commit_size_max) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", scratch->commit_size_max,
-                            "the commit exceeds this node's size limit");
+                            "the commit exceeds this node's size limit of %zu bytes",
+                            (size_t)scratch->commit_size_max);
     }
     const uint8_t *base = scratch->encoded.data;
     struct slice low;

@@ -286,7 +286,8 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     }
     if (scratch->encoded.size - at <= scratch->commit_size_max) { return STATUS_OK; }
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "commit", scratch->commit_size_max,
-                        "the transaction exceeds this node's size limit");
+                        "the transaction exceeds this node's size limit of %zu bytes",
+                        (size_t)scratch->commit_size_max);
 }
 
 static void data_transact_commit(struct data_transact *state) {

@@ -64,7 +64,10 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
         text_add_string(&text, ": ");
     }
     text_escape(&text, slice_from_string(message), TEXT_BLOCK);
-    if (error->limit != 0) { text_addf(&text, " (limit %" PRIu64 ")", error->limit); }
+    // A message about an invalid argument states its own bound.
+    if (error->limit != 0 && error->status != STATUS_INVALID_ARGUMENT) {
+        text_addf(&text, " (limit %" PRIu64 ")", error->limit);
+    }
     text_add_string(&text, "\n");
     if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
     if (cli->quorum_lost &&

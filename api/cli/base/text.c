@@ -281,8 +281,8 @@ char *text_format_offset(int64_t us, char out[TEXT_SIZE]) {
     return out;
 }
 
-const char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
-    return ms == 0 ? "forever" : units_format(ms, UNITS_MS, out);
+char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
+    return ms == 0 ? memcpy(out, "forever", sizeof("forever")) : units_format(ms, UNITS_MS, out);
 }
 
 char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]) {
@@ -306,4 +306,18 @@ enum status text_parse_i64(const char *text, int64_t *out) {
     if (*end != '\0' || errno == ERANGE) { return STATUS_INVALID_ARGUMENT; }
     *out = number;
     return STATUS_OK;
+}
+
+char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]) {
+    return units_format_duration(ns, out);
+}
+
+char *text_format_size(uint64_t size, char out[TEXT_SIZE]) {
+    return units_format_size(size, out);
+}
+
+enum status text_parse_duration(const char *text, uint64_t *out_us) {
+    const struct units_range range = {UNITS_US, 0, UINT64_MAX, .needs_unit = true};
+    const bool one_integer = strpbrk(text + strspn(text, "0123456789"), "0123456789") == NULL;
+    return one_integer ? units_parse(text, range, out_us, NULL) : STATUS_INVALID_ARGUMENT;
 }

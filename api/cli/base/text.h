@@ -57,9 +57,14 @@ char *text_format_count(uint64_t v, char out[TEXT_SIZE]);
 // A signed duration: "+4.56 ms", "-2 min 05 s".
 char *text_format_offset(int64_t us, char out[TEXT_SIZE]);
 // "4h", "90s" as units_parse reads them; "forever" for 0.
-const char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]);
+char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]);
 // An HLC timestamp, "-" for 0.
 char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]);
 
 // A whole number with a sign or without. INVALID_ARGUMENT.
 NODISCARD enum status text_parse_i64(const char *text, int64_t *out);
+
+// Released wrappers of units.h. text_parse_duration accepts only one integer and its unit.
+char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]);
+char *text_format_size(uint64_t size, char out[TEXT_SIZE]);
+NODISCARD enum status text_parse_duration(const char *text, uint64_t *out_us);

@@ -34,9 +34,14 @@ enum status lifetime_parse_end(const char *text, struct lifetime *out, struct er
         text);
 }
 
-struct lifetime lifetime_take_ttl(const struct cli *cli) {
+struct lifetime lifetime_ttl(const struct cli *cli) {
     return args_has(&cli->args, "ttl") ? from_ttl(args_number(&cli->args, "ttl"))
                                        : (struct lifetime){LIFETIME_DEFAULT, 0};
+}
+
+enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out) {
+    *out = lifetime_ttl(cli);
+    return CLI_OK;
 }
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value) {

@@ -110,16 +110,15 @@ json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
     json_t *object = json_object();
-    json_t *pins = json_array();
     cli_json_u64(object, "retention_ms", shard->retention_ms);
     cli_json_timestamp(object, "gc", shard->gc);
     cli_json_u64(object, "versions_size", shard->versions_size);
     cli_json_u64(object, "effects_size", shard->effects_size);
     cli_json_u64(object, "outcomes_size", shard->outcomes_size);
+    json_t *pins = cli_json_array(object, "pins");
     for (size_t i = 0; i < shard->n_pins; i++) {
         (void)json_array_append_new(pins, retain_pin_json(shard->pins[i]));
     }
-    (void)json_object_set_new(object, "pins", pins);
     if (shard->swept_gc == 0) { return object; }
     json_t *sweep = json_object();
     cli_json_timestamp(sweep, "gc", shard->swept_gc);

@@ -195,6 +195,22 @@ static void test_text_parse_reads_durations_and_numbers(void **state) {
     }
 }
 
+// Regression: these released functions were removed or changed when units.h replaced them.
+static void test_text_released_wrappers_keep_their_behavior(void **state) {
+    (void)state;
+    char out[TEXT_SIZE];
+    uint64_t us = 0;
+    assert_string_equal(text_format_duration(4560000, out), "4.56 ms");
+    assert_string_equal(text_format_size(1536, out), "1.5 KiB");
+    assert_ptr_equal(text_format_retention(0, out), out);
+    assert_string_equal(out, "forever");
+    assert_int_equal(text_parse_duration("5m", &us), STATUS_OK);
+    assert_int_equal(us, 300000000);
+    assert_int_equal(text_parse_duration("5", &us), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(text_parse_duration("1.5s", &us), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(text_parse_duration("1h30m", &us), STATUS_INVALID_ARGUMENT);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_text_escape_hides_what_a_terminal_would_obey),
@@ -206,6 +222,7 @@ int main(void) {
         cmocka_unit_test(test_text_unhex_wants_pairs),
         cmocka_unit_test(test_text_format_chooses_readable_units),
         cmocka_unit_test(test_text_parse_reads_durations_and_numbers),
+        cmocka_unit_test(test_text_released_wrappers_keep_their_behavior),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
