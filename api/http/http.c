@@ -165,14 +165,14 @@ static enum status open_socket(struct http_server *self, int *out_fd, struct err
     struct addrinfo *found = NULL;
     const int error = getaddrinfo(address.host, NULL, &hints, &found);
     if (error != 0) {
-        return err_set(err, STATUS_IO, "cannot listen on %s: %s", text, gai_strerror(error));
+        return err_set(err, STATUS_IO, "listen on %s: %s", text, gai_strerror(error));
     }
     transport_address_set_port(found->ai_addr, address.port);
     *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
     if (*out_fd >= 0) { transport_address_format(found->ai_addr, self->address); }
     const enum status st =
         *out_fd >= 0 ? STATUS_OK
-                     : err_set(err, STATUS_IO, "cannot listen on %s: %s", text, strerror(errno));
+                     : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));
     freeaddrinfo(found);
     return st;
 }
