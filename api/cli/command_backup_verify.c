@@ -85,7 +85,7 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
         if (backup_origin_fits(backup, out->origin)) { out->newest = backup; }
     }
     if (cli->format == CLI_TABLE && backup->finished) {
-        (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "sound" : err.message);
+        (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "ok" : err.message);
         if (has_lost_pin(shelf, backup)) {
             cli_warn(cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
         }

@@ -155,7 +155,7 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     TABLE_FIELD(&table, "shards", "%" PRIu64, status->shard_count);
     print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
               status->shard_leaderless_count);
-    print_ids(&table, "under-replicated", "shard", json_object_get(object, "incomplete"), 0);
+    print_ids(&table, "needs snapshot", "shard", json_object_get(object, "incomplete"), 0);
     for (size_t i = 0; i < status->n_remarks; i++) {
         TABLE_FIELD(&table, "note", "%s", status->remarks[i]);
     }
@@ -294,6 +294,7 @@ static enum cli_exit wait_healthy(struct cli *cli) {
     struct err err = {0};
     while (check_all_nodes(&addresses, &err) != STATUS_OK) {
         if (progress_now_ns() >= end_ns || !may_pass(err.status)) {
+            if (may_pass(err.status)) { err_wrap(&err, "timed out"); }
             return cli_fail_err(cli, &err, NULL);
         }
         if (strcmp(err.message, told.message) != 0) { cli_warn(cli, "waiting: %s", err.message); }
@@ -342,8 +343,7 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help =
          "wait until it is safe to restart a node: all nodes respond, no disk is full or slow, and "
-         "no shard is leaderless or under-replicated; with --timeout, exit with code 1 "
-         "after that time"},
+         "no shard is leaderless or awaiting a snapshot; exit with code 1 after --timeout, if set"},
 };
 
 const struct cli_command commands_cluster_status = {
@@ -353,8 +353,8 @@ const struct cli_command commands_cluster_status = {
     .summary = "show the health of nodes, shards and the catalog",
     .details =
         "Health is `unavailable` if there is a critical finding, `degraded` if there is a warning, "
-        "and `healthy` otherwise. Under-replicated shards have a replica that is waiting for a "
-        "snapshot, so they tolerate fewer failures. Use `shard show` to follow the progress.",
+        "and `healthy` otherwise. The `needs snapshot` row lists shards with a replica that is "
+        "waiting for a snapshot. Use `shard show` to follow the progress.",
     .examples = "  lightcone cluster status\n"
                 "  lightcone cluster status --check\n"
                 "  lightcone cluster status --wait-healthy --timeout 5m\n"

@@ -11,10 +11,11 @@ static enum cli_exit start_node(struct cli *cli, const struct dev_cluster *clust
     struct dev_process process = {0};
     enum cli_exit exit = dev_ask_start(cli, cluster, node);
     if (exit != CLI_OK) { return exit; }
-    if (dev_ask_wait_up(cluster, node, START_MS, &err) != STATUS_OK) {
+    const bool frozen = dev_cluster_state(cluster, node, &process) == DEV_STOPPED;
+    if (dev_ask_wait_up(cluster, node, frozen ? 1 : START_MS, &err) != STATUS_OK) {
         char path[DEV_FILE_SIZE];
         dev_cluster_path(cluster, node, "log", path);
-        return cli_fail_err(cli, &err, path);
+        return cli_fail_err(cli, &err, frozen ? "lightcone dev kill NODE --signal CONT" : path);
     }
     (void)dev_cluster_state(cluster, node, &process);
     if (cli->format == CLI_JSON) {

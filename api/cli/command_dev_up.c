@@ -328,8 +328,7 @@ static const struct args_option options[] = {
     {.name = "regions",
      .kind = ARGS_TEXT,
      .placeholder = "A,B,C",
-     .help =
-         "regions to assign to the nodes, round-robin (default eu-central,us-east,ap-southeast)"},
+     .help = "regions for new nodes, round-robin (default eu-central,us-east,ap-southeast)"},
     {.name = "distance",
      .kind = ARGS_FLAG,
      .help = "simulate network latency between nodes based on their regions"},
@@ -358,8 +357,8 @@ const struct cli_command commands_dev_up = {
         "cluster if it is new, and waits until all nodes are ready. Running nodes are left alone, "
         "and killed nodes are restarted. Nodes listen on loopback only and use plaintext by "
         "default. With --secure, certificates are stored under certs/ in the state directory, and "
-        "commands that discover the cluster use root's certificate. The regions, simulated "
-        "latency, ports and security mode are fixed when the cluster is created.",
+        "commands that discover the cluster use root's certificate. Repeat --regions when you add "
+        "nodes. Simulated latency, ports and security mode are fixed at creation.",
     .examples = "  lightcone dev up\n"
                 "  lightcone dev up && lightcone dev up --nodes 4   # add a node\n"
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"

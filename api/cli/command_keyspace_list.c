@@ -74,7 +74,7 @@ static enum cli_exit run_sizes(struct cli *cli) {
     static const struct table_column columns[] = {{.title = "ID", .right = true},
                                                   {.title = "NAME", .elastic = true},
                                                   {.title = "SHARDS", .right = true},
-                                                  {.title = "MIB", .right = true}};
+                                                  {.title = "SIZE", .right = true}};
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
@@ -95,7 +95,7 @@ static enum cli_exit run_sizes(struct cli *cli) {
         table_cell(&table, "%" PRIu32, keyspace->id);
         table_cell(&table, "%s", keyspace->name);
         table_cell(&table, "%" PRIu64, totals.shards);
-        table_cell(&table, "%" PRIu64, totals.size_mib);
+        table_cell(&table, "%" PRIu64 "%s", totals.size_mib, cli->quiet ? "" : " MiB");
     }
     if (st != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);

@@ -14,7 +14,7 @@ static enum cli_exit run_drain(struct cli *cli) {
 static enum cli_exit run_undrain(struct cli *cli) {
     return operation_order_nodes(
         cli, &(struct operation_order){.action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_UNDRAIN,
-                                       .outcome = "is not drained"});
+                                       .outcome = "is back in service"});
 }
 
 static const struct args_option options[] = {SHARD_ORDER_PLAN_OPTION, SHARD_ORDER_LIMIT_OPTION};

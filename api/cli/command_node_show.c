@@ -6,6 +6,7 @@
 #include "api/cli/session/session.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *show) {
     static const struct table_column columns[] = {
@@ -61,7 +62,8 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
                     units_format_size(show->store_bytes, stores));
     }
     if (show->write_state[0] != '\0') {  // an older node does not tell
-        TABLE_FIELD(&table, "writes", "%s, compaction backlog %" PRIu32 " %%", show->write_state,
+        TABLE_FIELD(&table, "writes", "%s, compaction backlog %" PRIu32 " %%",
+                    strcmp(show->write_state, "free") == 0 ? "not throttled" : show->write_state,
                     show->debt_percent);
     }
     TABLE_FIELD(&table, "clock", "%s", admin_json_skew_state(show->skew_state));

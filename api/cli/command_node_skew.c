@@ -43,7 +43,7 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
     } else {
         table_cell(&table, "unknown");
     }
-    TABLE_FIELD(&table, "coordinates", "%s", skew->may_coordinate != 0 ? "yes" : "no");
+    TABLE_FIELD(&table, "coordinator", "%s", skew->may_coordinate != 0 ? "yes" : "no");
     TABLE_FIELD(&table, "time", "%s", time_state(skew));
     table_cell(&table, "kernel");
     if (skew->kernel_known != 0) {
@@ -242,7 +242,7 @@ static enum cli_exit show_all(struct cli *cli, struct session *session) {
         {.title = "NODE", .right = true},
         {.title = "CLOCK"},
         {.title = "ERROR", .right = true},
-        {.title = "COORDINATES"},
+        {.title = "COORDINATOR"},
         {.title = "KERNEL"},
         {.title = "TOO FAST", .right = true},
         {.title = "REASON", .elastic = true},

@@ -93,7 +93,7 @@ static enum cli_exit run(struct cli *cli) {
     const bool dead = cli->command == &commands_outbox_dead_list;
     const struct table_column columns[] = {{.title = "KEY", .elastic = true},
                                            {.title = "POSITION"},
-                                           {.title = dead ? "BURIED" : "DUE"},
+                                           {.title = dead ? "DEAD SINCE" : "DUE"},
                                            {.title = "PAYLOAD", .elastic = true},
                                            {.title = "REASON", .elastic = true}};
     struct range range;

@@ -49,8 +49,8 @@ static void print_settings(struct cli *cli, const Lightcone__V1__Topic *topic) {
     char size[TEXT_SIZE];
     (void)fprintf(cli->out, "%s is %s: refusals-max %u, visibility %s, bytes-max %s\n", topic->name,
                   topic->paused ? "paused" : "active", topic->refusals_max,
-                  units_format_duration(topic->visibility_ms * UINT64_C(1000000), time),
-                  units_format_size(topic->bytes_max, size));
+                  units_format(topic->visibility_ms, UNITS_MS, time),
+                  units_format(topic->bytes_max, UNITS_BYTES, size));
 }
 
 static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *request) {

@@ -78,7 +78,7 @@ static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
     table_cell(table, "%" PRIu64, shard->epoch);
     add_replicas(table, shard);
     add_change(table, shard);
-    if (!self->cli->quiet) { table_cell(table, "%" PRIu32, shard->size_mib); }
+    if (!self->cli->quiet) { table_cell(table, "%" PRIu32 " MiB", shard->size_mib); }
 }
 
 static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
@@ -109,7 +109,7 @@ static enum cli_exit run(struct cli *cli) {
         {.title = "EPOCH", .right = true},
         {.title = "REPLICAS"},
         {.title = "CHANGE"},
-        {.title = "MIB", .right = true},  // not with --quiet, whose columns scripts rely on
+        {.title = "SIZE", .right = true},  // not with --quiet, whose columns scripts rely on
     };
     if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
     if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit requires --worst"); }
@@ -160,7 +160,7 @@ const struct cli_command commands_shard_list = {
     .details =
         "Shards are listed in key order. Each covers [START, END), where - means unbounded. A "
         "LEADER of ? means that the responding node does not know the leader. CHANGE shows the "
-        "nodes being added (+) and removed (-). MIB is the size of one replica's flushed files, "
+        "nodes being added (+) and removed (-). SIZE covers one replica's flushed files, "
         "rounded down.",
     .examples = "  lightcone shard list\n"
                 "  lightcone shard list --worst\n"

@@ -25,7 +25,7 @@ static uint64_t age_us(uint64_t hlc, uint64_t timestamp) {
 
 static const char *hold_text(Lightcone__V1__ClosedHold hold) {
     static const char *const texts[] = {
-        "-",          "an entry in flight", "a prepared transaction", "being idle",
+        "-",          "an entry in flight", "a prepared transaction", "idle shard",
         "a new term", "entries to apply",   "no leader known"};
     return (size_t)hold < sizeof(texts) / sizeof(texts[0]) ? texts[hold] : "?";
 }
@@ -220,6 +220,7 @@ static void print_members(struct cli *cli, const struct showing *self) {
 
 static void add_health(struct table *table, const Lightcone__V1__ReplicaStatus *replica) {
     const char *health = admin_json_health(replica->health);
+    if (replica->health == LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE) { health = "ok"; }
     if (replica->snapshot_in != 0 && replica->snapshot_in_total > 0) {
         table_cell(table, "%s, snapshot %" PRIu64 " %%", health,
                    100 * replica->snapshot_in_bytes / replica->snapshot_in_total);
@@ -269,7 +270,7 @@ static void print_times(struct cli *cli, const struct showing *self) {
         {.title = "NODE", .right = true},
         {.title = "CLOSED"},
         {.title = "AGE", .right = true},
-        {.title = "HELD BY"},
+        {.title = "REASON"},
         {.title = "CEILING"},
     };
     char text[TEXT_SIZE];
@@ -373,10 +374,10 @@ const struct cli_command commands_shard_show = {
         "MATCH is the last log index known to match the leader's, and LAG is the number of entries "
         "that the member lacks. An INCARNATION other than 1 means that the replica was added "
         "later. LAST, DURABLE, COMMIT, APPLIED and TRUNCATED are log indexes. Under HEALTH, "
-        "`whole` means healthy, `hollow` means empty and waiting for a snapshot, and `outrun` "
+        "`ok` is `whole` in JSON, `hollow` means empty and waiting for a snapshot, and `outrun` "
         "means behind the truncated log. A `damaged` replica has lost log entries and does not "
         "vote. CLOSED is the closed timestamp: nothing can commit at or below it. AGE is how far "
-        "it lags the cluster's clock, and HELD BY is the reason. No timestamp above CEILING is "
+        "it lags the cluster's clock, and REASON says why. No timestamp above CEILING is "
         "served or assigned. The last lines show disk usage on the leader.",
     .examples = "  lightcone shard show 16\n"
                 "  watch -n1 lightcone shard show 16 --frontiers\n",

@@ -152,7 +152,8 @@ static void add_holder(const Lightcone__V1__TraceEvent *event, struct buf *out) 
 // What the entry did says the state; a probe and a settlement may find any.
 static void add_applied(const struct tracing *self, const struct entry *entry, struct buf *out) {
     const Lightcone__V1__TraceEvent *event = entry->event;
-    text_addf(out, "%s %" PRIu64 ": ", is_follower(self, entry) ? "copy" : "shard", event->shard);
+    text_addf(out, "%s %" PRIu64 ": ", is_follower(self, entry) ? "follower" : "shard",
+              event->shard);
     if (event->what == LIGHTCONE__V1__TRACE_WHAT__TRACE_WHAT_PROBE ||
         event->what == LIGHTCONE__V1__TRACE_WHAT__TRACE_WHAT_SETTLE) {
         text_addf(out, "%s: ", what_name(event->what));
@@ -409,7 +410,7 @@ const struct cli_command commands_trace = {
     .details =
         "Prints one line per event and one column per node. Events are sorted by hybrid logical "
         "clock, so causes precede effects regardless of clock skew. \"shard 16\" marks an event on "
-        "the leader, and \"copy 16\" an event on a follower. Nodes keep only recent events in "
+        "the leader, and \"follower 16\" an event on a follower. Nodes keep only recent events in "
         "memory, which under load may cover just a few seconds.",
     .examples = "  lightcone trace 6f9619ff8b86d011b42d00cf4fc964ff\n",
     .operand_min = 1,

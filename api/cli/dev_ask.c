@@ -198,7 +198,7 @@ static void add_blocked(struct buf *out, const struct sight *sight) {
 static void add_state(struct table *table, const struct sight *sight) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    text_add_string(&text, state_name(sight));
+    text_add_string(&text, sight->state == DEV_STOPPED ? "frozen" : state_name(sight));
     add_blocked(&text, sight);
     table_cell_bytes(table, buf_slice(&text));
     buf_deinit(&text);

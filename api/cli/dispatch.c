@@ -114,7 +114,7 @@ static enum cli_exit check_operands(struct cli *cli) {
     const struct cli_command *command = cli->command;
     size_t count = cli->args.operand_count;
     if (count < command->operand_min) {
-        return cli_usage(cli, "missing operand: expected %s, got %zu", command->operands, count);
+        return cli_usage(cli, "missing operand: expected %s", command->operands);
     }
     if (count > command->operand_max) {
         return cli_usage(cli, "unexpected operand \"%.80s\"; expected %s",

@@ -256,9 +256,9 @@ static enum status refuse(const struct statement *self, const struct lc_row *row
     if (row != NULL) { text_escape(&value, row->value, TEXT_LINE); }
     text_add(&value, slice_make("", 1));
     const enum status st =
-        err_set(err, STATUS_CONDITION_FAILED, "'%.*s' %s%.*s%s", SHOWN, (const char *)key.data,
-                row != NULL ? "has the value '" : "has no value", SHOWN, (const char *)value.data,
-                row != NULL ? "'" : "");
+        err_set(err, STATUS_CONDITION_FAILED, "assertion failed: '%.*s' %s%.*s%s", SHOWN,
+                (const char *)key.data, row != NULL ? "has the value '" : "has no value", SHOWN,
+                (const char *)value.data, row != NULL ? "'" : "");
     buf_deinit(&key);
     buf_deinit(&value);
     return st;

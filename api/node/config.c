@@ -144,8 +144,9 @@ static enum status unknown_key(const struct config_walk *walk, const char *secti
     for (char *c = shown; *c != '\0'; c++) {
         if (*c < 0x20 || *c > 0x7e) { *c = '?'; }
     }
-    (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "unknown key \"%s\"%s%s", shown,
-                  section[0] != '\0' ? " in " : "", section);
+    (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "unknown key \"%s\"%s%s%s", shown,
+                  section[0] != '\0' ? " in " : "", section,
+                  strchr(shown, '.') != NULL ? "; use nested YAML keys instead of dots" : "");
     return wrap_line(walk, STATUS_INVALID_ARGUMENT, key);
 }
 

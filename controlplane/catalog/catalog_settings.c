@@ -113,14 +113,13 @@ static enum status parse_value(const struct catalog_key_info *info, const char *
     }
     char with_units[3 * UNITS_TEXT_SIZE] = "";
     if (range.unit != UNITS_NONE) {
-        char min[UNITS_TEXT_SIZE];
-        char max[UNITS_TEXT_SIZE];
-        (void)snprintf(with_units, sizeof(with_units), " (%s to %s)",
-                       units_format(info->min, range.unit, min),
-                       units_format(info->max, range.unit, max));
+        char ends[2][UNITS_TEXT_SIZE];
+        (void)snprintf(with_units, sizeof(with_units), " %s (%s to %s)", units_name(range.unit),
+                       units_format(info->min, range.unit, ends[0]),
+                       units_format(info->max, range.unit, ends[1]));
     }
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "%s: expected an integer from %" PRIu64 " to %" PRIu64 "%s, got \"%.40s\"",
+                   "%s: expected a value from %" PRIu64 " to %" PRIu64 "%s, got \"%.40s\"",
                    info->name, info->min, info->max, with_units, text);
 }
 

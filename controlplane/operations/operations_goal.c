@@ -177,8 +177,8 @@ void operations_check_policy(const struct operations *self, const struct catalog
     }
     if (nodes != 0 && operations__count(nodes) < voters) {
         operations__say(listener->fact, listener->ctx,
-                        "%" PRIu32
-                        " voters require as many nodes, but the allowed regions have %" PRIu32,
+                        "the policy requires %" PRIu32
+                        " nodes, one per voter, but the allowed regions have %" PRIu32,
                         voters, operations__count(nodes));
     }
     if (voters == 1) {
@@ -186,9 +186,9 @@ void operations_check_policy(const struct operations *self, const struct catalog
     } else if (nodes != 0 && policy->survive != CATALOG_SURVIVE_AUTO &&
                domains < OPERATIONS_DOMAINS_MIN) {
         operations__say(listener->fact, listener->ctx,
-                        "surviving the loss of a %s requires at least %d of them, but the policy "
+                        "surviving the loss of a %s requires at least %d %ss, but the policy "
                         "can use only %" PRIu32,
-                        goal, OPERATIONS_DOMAINS_MIN, domains);
+                        goal, OPERATIONS_DOMAINS_MIN, goal, domains);
     }
     mem_free(survey);
 }

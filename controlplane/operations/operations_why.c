@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { LINE_SIZE = 3 * OPERATIONS_TEXT_SIZE, PLANS_MAX = 4 * OPERATIONS_WINDOW };
 
@@ -81,10 +82,12 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
                     tally.voters, plural(tally.voters), tally.alive, wish.voters);
     operations__say(to->fact, to->ctx, "%" PRIu32 " excess voter%s in a single %s", score.exposed,
                     plural(score.exposed), catalog_survive_name(wish.survive));
-    operations__say(to->fact, to->ctx, "%s voter in the preferred leader region",
-                    score.away == 0 ? "it has a" : "it has no");
+    if (memcmp(wish.rank, (uint8_t[sizeof(wish.rank)]){0}, sizeof(wish.rank)) != 0) {
+        operations__say(to->fact, to->ctx, "%s voter in the preferred leader region",
+                        score.away == 0 ? "it has a" : "it has no");
+    }
     operations__say(to->fact, to->ctx,
-                    "estimated latency from the leader region to a quorum: about %" PRIu64 " ms",
+                    "one-way fiber delays to the nearest quorum total at least %" PRIu64 " ms",
                     UINT64_C(10) * score.far);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another voter",
                     score.crowded, plural(score.crowded));

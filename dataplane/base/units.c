@@ -127,15 +127,20 @@ static enum status explain(const char *text, struct units_range range, enum flaw
                                     [FLAW_FRACTION] = units_name(range.unit),
                                     [FLAW_RANGE] = ""};
     const bool bounded = range.max != UINT64_MAX;
-    char min[UNITS_TEXT_SIZE];
-    char max[UNITS_TEXT_SIZE];
-    return err_set(
-        err, STATUS_INVALID_ARGUMENT, "\"%.40s\" is %s%s; expected %s %s %s (units: %s%s%s)", text,
-        problems[flaw], subjects[flaw], units_format(range.min, range.unit, min),
-        bounded ? "to" : "or", bounded ? units_format(range.max, range.unit, max) : "more",
-        is_size(range.unit) ? "B, KiB, MiB, GiB, TiB, kB, MB, GB, TB" : "us, ms, s, m, h, d",
-        range.needs_unit ? "" : "; a bare number means ",
-        range.needs_unit ? "" : units_name(range.unit));
+    char ends[2][UNITS_TEXT_SIZE];
+    char limits[3 * UNITS_TEXT_SIZE];
+    (void)snprintf(limits, sizeof(limits), "; expected %s %s %s",
+                   units_format(range.min, range.unit, ends[0]), bounded ? "to" : "or",
+                   bounded ? units_format(range.max, range.unit, ends[1]) : "more");
+    const bool bare = range.needs_unit && text[0] != '\0' && text[number_size(text)] == '\0';
+    const char *all =
+        is_size(range.unit) ? "B, KiB, MiB, GiB, TiB, kB, MB, GB, TB" : "us, ms, s, m, h, d";
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.40s\" is %s%s%s%s (units: %s%s%s)", text,
+                   problems[flaw], subjects[flaw], bare ? ": the unit is missing" : "",
+                   bounded || range.min > 0 ? limits : "",
+                   range.unit == UNITS_MIB ? "MiB, GiB, TiB" : all,
+                   range.needs_unit ? "" : "; a bare number means ",
+                   range.needs_unit ? "" : units_name(range.unit));
 }
 
 enum status units_parse(const char *text, struct units_range range, uint64_t *out,

@@ -175,7 +175,7 @@ class CommandTest(unittest.TestCase):
         done = self.cli("--quiet", "kv", "get", keyspace, "a", "--verbose", "--show-token")
         self.assertRegex(done.stderr.decode(), r"^token \d+\n$")
         done = self.cli("kv", "scan", keyspace, "--verbose", "--show-token")
-        self.assertRegex(done.stderr.decode(), r"(?s)by (lease|read_index): .*age .*closed timestamp .*token \d+\n")
+        self.assertRegex(done.stderr.decode(), r"(?s)read method (lease|read_index): .*age .*closed timestamp .*token \d+\n")
 
     def test_counters_count(self):
         keyspace = self.keyspace("counters", "--shards", "2")
@@ -213,7 +213,7 @@ class CommandTest(unittest.TestCase):
         self.assertEqual(done.stdout.decode().splitlines()[:-1], ["a\t50", "a\t50", "c\t10", "~z\ttwo words"])
         self.cli("kv", "get", keyspace, "b", code=FAILED)
         done = run("put a 1\nassert c 11\nput c 2\n", code=FAILED)
-        self.assertIn(b"-:2: 'c' has the value '10'", done.stderr)
+        self.assertIn(b"-:2: assertion failed: 'c' has the value '10'", done.stderr)
         self.assertFalse(done.stdout)
         self.assertIn(b"has no value", run("put a 1\nassert b x\n", code=FAILED).stderr)
         self.assertEqual(self.cli("kv", "get", keyspace, "a").stdout, b"50")
@@ -436,7 +436,7 @@ class DevTest(unittest.TestCase):
                 regions = [node["region"] for node in json.loads(call("--format", "json", "dev", "status"))["nodes"]]
                 self.assertEqual(regions, ["north", "south", "north"])
                 self.assertEqual(json.loads(call("--format", "json", "cluster", "status"))["incomplete"], [])
-                self.assertRegex(call("cluster", "status"), r"under-replicated +0\n")
+                self.assertRegex(call("cluster", "status"), r"needs snapshot +0\n")
             finally:
                 call("dev", "down")
 

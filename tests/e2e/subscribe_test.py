@@ -52,7 +52,7 @@ class SubscribeTest(TopicCase):
         good, = consumer.take(done=True)
         letter, = json.loads(self.outbox("dead list", "--format", "json").stdout)["effects"]
         self.assertEqual((letter["payload"], letter["reason"], self.tally()["dead"]), ("bad", "x" + "ü" * 127, 1))
-        self.assertRegex(self.outbox("dead list").stdout, r"BURIED +PAYLOAD +REASON\na .* bad +xü")
+        self.assertRegex(self.outbox("dead list").stdout, r"DEAD SINCE +PAYLOAD +REASON\na .* bad +xü")
         wait(lambda: "dead letter" in self.cli("cluster", "status").stdout, 60, "a notice of the dead letter")
         self.assertEqual(self.outbox("dead back", "a").stdout, "1 requeued\n")
         again, = consumer.take(done=True)

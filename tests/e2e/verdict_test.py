@@ -97,7 +97,9 @@ class VerdictTest(unittest.TestCase):
         wait(lambda: all(try_put(one, key) for key in (b"a", b"i", b"z")), 60, "writes to every shard")
         self.assertRegex(self.command("node drain 2 --plan", check=False).stdout, "no majority: .*full or slow disks")
         self.assertIn("full or slow disk", self.command("shard place 16 --voters 3", check=False).stderr)
-        self.assertEqual(self.command("cluster status --wait-healthy --timeout 1000", check=False).returncode, 1)
+        waited = self.command("cluster status --wait-healthy --timeout 1000", check=False)
+        self.assertEqual(waited.returncode, 1)
+        self.assertIn("timed out: ", waited.stderr)
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
         self.assertRegex(self.command("node show 3").stdout, r"space +[\d.]+ .iB free, reserve .*\nwrites +refused")
 

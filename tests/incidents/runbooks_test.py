@@ -91,7 +91,7 @@ class RunbooksTest(unittest.TestCase):
         with Cluster() as cluster:
             attach(book, open_shop(cluster))
             one, _, three = cluster.nodes
-            wait(lambda: "being idle" in command(cluster, "shard show 17"), PATIENCE_S, "an idle shard")
+            wait(lambda: "idle shard" in command(cluster, "shard show 17"), PATIENCE_S, "an idle shard")
             shift_clocks([three], 1)
             book.look("node skew")
             self.assertLess(put_when_served(one, b"alice", b"old"), 1)

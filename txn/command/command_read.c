@@ -2,6 +2,7 @@
 // Reads and scans, and the rows that answer them. Flags are one byte of which unknown bits are
 // corrupt: a node that does not know an option must refuse it, not ignore it.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/units.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
 
@@ -33,9 +34,10 @@ static enum status staleness_check(const struct command_snapshot *self, struct e
     }
     if (self->consistency == COMMAND_BOUNDED &&
         (self->staleness_us == 0 || self->staleness_us > COMMAND_STALENESS_US_MAX)) {
-        return err_set(
-            err, STATUS_INVALID_ARGUMENT, "staleness: got %llu us; expected 1 to %llu us",
-            (unsigned long long)self->staleness_us, (unsigned long long)COMMAND_STALENESS_US_MAX);
+        char text[2][UNITS_TEXT_SIZE];
+        return err_set(err, STATUS_INVALID_ARGUMENT, "staleness: got %s; expected 1us to %s",
+                       units_format(self->staleness_us, UNITS_US, text[0]),
+                       units_format(COMMAND_STALENESS_US_MAX, UNITS_US, text[1]));
     }
     return STATUS_OK;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/command/command_topic.h"
 
+#include "dataplane/base/units.h"
 #include "txn/command/command_internal.h"
 
 #include <stdio.h>
@@ -14,8 +15,8 @@ enum status command_topic_check(const struct command_topic *self, struct err *er
                        REFUSALS_MAX);
     }
     if (self->visibility_ms < VISIBILITY_MS_MIN || self->visibility_ms > VISIBILITY_MS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %u ms; expected 100 ms to 12 h",
-                       self->visibility_ms);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %s; expected 100 ms to 12 h",
+                       units_format(self->visibility_ms, UNITS_MS, (char[UNITS_TEXT_SIZE]){0}));
     }
     if (self->bytes_max == 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "bytes_max must be at least 1");

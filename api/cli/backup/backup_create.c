@@ -13,6 +13,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -322,8 +323,9 @@ enum status backup_create_open(struct cli *cli, struct backup_shelf *out, struct
 
 void backup_create_print(struct cli *cli, const struct backup_manifest *backup) {
     char texts[2][TEXT_SIZE];
-    (void)fprintf(cli->out, "backup %s: %" PRIu64 " rows at %s, %s written%s%s\n", backup->id,
-                  backup->state.rows, text_format_timestamp(backup->timestamp, texts[0]),
+    (void)fprintf(cli->out, "backup %s: %" PRIu64 " row%s at %s, %s written%s%s\n", backup->id,
+                  backup->state.rows, plural(backup->state.rows),
+                  text_format_timestamp(backup->timestamp, texts[0]),
                   units_format_size(backup_manifest_size(backup), texts[1]),
                   backup->parent[0] != '\0' ? " on top of " : "", backup->parent);
 }

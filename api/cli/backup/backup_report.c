@@ -2,6 +2,7 @@
 #include "api/cli/backup/backup_report.h"
 
 #include "api/cli/base/text.h"
+#include "dataplane/base/plural.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -71,8 +72,9 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
 static void print_text(struct cli *cli, const struct backup_restore *order,
                        const struct backup_plan *plan, const struct backup_report *report) {
     char text[TEXT_SIZE];
-    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " rows, restored from %s as of %s\n",
-                  order->into, plan->rows, order->of != NULL ? order->of->keyspace : "the source",
+    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " row%s, restored from %s as of %s\n",
+                  order->into, plan->rows, plural(plan->rows),
+                  order->of != NULL ? order->of->keyspace : "the source",
                   text_format_timestamp(plan->timestamp, text));
     if (plan->rows_expired > 0) {
         (void)fprintf(cli->out, "rows that have since expired: %" PRIu64 "\n", plan->rows_expired);

@@ -85,7 +85,11 @@ static enum status parse_quantity(const struct args_option *option, const char *
     // Less than a millisecond would reach the node as 0, which stands for the word.
     const struct units_range lenient = {UNITS_US, option->word != NULL ? 1000 : 0, UINT64_MAX,
                                         .needs_unit = true};
-    char with_unit[UNITS_TEXT_SIZE];
+    char with_unit[UNITS_TEXT_SIZE] = "";
+    const size_t n = strcspn(text, "/");
+    if (strcmp(option->name, "rate") == 0 && strcmp(text + n, "/s") == 0 && n < sizeof(with_unit)) {
+        text = memcpy(with_unit, text, n);
+    }
     uint64_t bare = 0;
     if (option->bare_unit != UNITS_NONE && args_parse_number(text, &bare) == STATUS_OK) {
         text = units_format(bare, option->bare_unit, with_unit);

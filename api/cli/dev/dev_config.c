@@ -15,7 +15,7 @@ static void write_place(const char *name, FILE *out) {
 
 void dev_config_write(const struct dev_cluster *cluster, const struct dev_node *node, FILE *out) {
     (void)fprintf(out,
-                  "# Written by `lightcone dev up`; for development only: %s, loopback only.\n"
+                  "# Overwritten by `dev up` and `dev start`. Development only: %s, loopback.\n"
                   "data_dir: \"%s/node-%u/data\"\n"
                   "listen:\n"
                   "  peer: \"127.0.0.1:%u\"\n"

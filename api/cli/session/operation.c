@@ -118,7 +118,8 @@ enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest
             return cli_fail_text(cli, st, why, hint);
         }
         if (progress_now_ns() >= end_ns) {
-            return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, why,
+            (void)snprintf(told, sizeof(told), "timed out: %.780s", why);
+            return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, told,
                                  "the operation continues in the background: lightcone op list");
         }
         if (strcmp(why, told) != 0) { cli_warn(cli, "waiting: %s", why); }

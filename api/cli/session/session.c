@@ -354,12 +354,12 @@ void session_json_token(json_t *object, const struct session *session) {
 
 // What both lines say.
 static void describe(const struct lc_certificate *c, char *out, size_t size) {
-    char timestamp[TEXT_SIZE];
-    char age[TEXT_SIZE];
+    char text[2][TEXT_SIZE];
     (void)snprintf(out, size,
-                   "at %s, by %s: shard %" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", age %s",
-                   text_format_timestamp(c->timestamp, timestamp), method_name(c->method), c->shard,
-                   c->term, c->index, units_format_duration(c->age_us * 1000, age));
+                   "at %s, read method %s: shard %" PRIu64 ", term %" PRIu64 ", index %" PRIu64
+                   ", age %s",
+                   text_format_timestamp(c->timestamp, text[0]), method_name(c->method), c->shard,
+                   c->term, c->index, units_format_duration(c->age_us * 1000, text[1]));
 }
 
 void session_note_certificate(struct cli *cli, const struct lc_certificate *certificate) {

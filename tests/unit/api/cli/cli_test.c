@@ -67,7 +67,7 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
     assert_usage(RUN("kv", "got"), "\"kv got\": no such command");
     assert_usage(RUN("--nonsense", "kv", "get"), "--nonsense: no such global option");
     assert_usage(RUN("kv", "--raw", "get"), "--raw: no such global option");
-    assert_usage(RUN("kv", "get", "a"), "expected KEYSPACE KEY, got 1");
+    assert_usage(RUN("kv", "get", "a"), "missing operand: expected KEYSPACE KEY");
     assert_usage(RUN("kv", "get", "a", "b", "c"), "unexpected operand \"c\"");
     assert_usage(RUN("kv", "get", "a", "b", "--limit", "3"), "--limit: no such option");
     assert_usage(RUN("version", "x"), "expected none");
@@ -92,7 +92,7 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
     assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is not a 64-bit integer");
     assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"),
                  "--min: \"1.5\" is not a 64-bit integer");
-    assert_usage(RUN("txn", "run", "a"), "expected KEYSPACE FILE|-, got 1");
+    assert_usage(RUN("txn", "run", "a"), "missing operand: expected KEYSPACE FILE|-");
     assert_usage(RUN("txn", "run", "a", "/dev/null"), "/dev/null: contains no statements");
     assert_usage(RUN("kv", "put", "a", "b"), "either VALUE or --value-file");
     assert_usage(RUN("kv", "put", "a", "b", "c", "--txn-id", "00"),

@@ -151,6 +151,7 @@ static void test_commands_released_spellings_keep_their_meaning(void **state) {
         {"bench", NULL, "seconds", "90", "1m30s", 90000},
         {"bench", NULL, "warmup", "2", "2000ms", 2000},
         {"bench", NULL, "value-size", "1024", "1KiB", 1024},
+        {"backup", "create", "rate", "10M", "10MB/s", 10000000},
         {"shard", "move", "wait-seconds", "86400", "1d", 86400000},
         {"cert", "node", "days", "2", "48h", 2},
         {"backup", "create", "rate", "50M", "50MB", 50000000},

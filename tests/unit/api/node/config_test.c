@@ -163,7 +163,8 @@ static void test_config_unknown_key_names_key_and_line(void **state) {
            "node.yaml:4: unknown key \"cach_mb\" in limits");
     refuse("limits: {cache_mb: 64, peer: x}\n", "node.yaml:2: unknown key \"peer\" in limits");
     // A key is written in its section, not with a dot, and not one level too deep.
-    refuse("limits.cache_mb: 64\n", "node.yaml:2: unknown key \"limits.cache_mb\"");
+    refuse("limits.cache_mb: 64\n",
+           "node.yaml:2: unknown key \"limits.cache_mb\"; use nested YAML keys instead of dots");
     refuse("clock:\n  clock:\n    max_lead_ms: 5\n", "node.yaml:3: unknown key \"clock\" in clock");
     refuse("\"\": 1\n", "node.yaml:2: unknown key \"\"");
     refuse("[a]: 1\n", "node.yaml:2: unknown key \"(not a string)\"");

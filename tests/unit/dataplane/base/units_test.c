@@ -60,8 +60,8 @@ static void test_units_parse_says_what_is_wrong(void **state) {
     assert_rejected("5M", time,
                     "\"5M\" is not a valid duration; expected 1ms to 1h "
                     "(units: us, ms, s, m, h, d; a bare number means milliseconds)");
-    assert_rejected("5m", size, "not a valid size; expected 0MiB or more");
-    assert_rejected("5", size, "not a valid size");
+    assert_rejected("5m", size, "not a valid size (units: MiB, GiB, TiB)");
+    assert_rejected("5", size, "not a valid size: the unit is missing");
     assert_rejected("1.5", time, "not a whole number of milliseconds");
     assert_rejected("1500us", time, "not a whole number of milliseconds");
     assert_rejected("1.0000001s", time, "not a whole number of milliseconds");

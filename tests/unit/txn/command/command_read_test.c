@@ -380,10 +380,10 @@ static void test_command_snapshot_fields_fit_the_consistency(void **state) {
     refuses((struct command_snapshot){.consistency = COMMAND_AT, .at = {7}, .contact = {9}},
             "contact: only allowed for strong reads at a timestamp");
     refuses((struct command_snapshot){.consistency = COMMAND_BOUNDED},
-            "staleness: got 0 us; expected 1 to 86400000000 us");
+            "staleness: got 0us; expected 1us to 1d");
     refuses((struct command_snapshot){.consistency = COMMAND_BOUNDED,
                                       .staleness_us = COMMAND_STALENESS_US_MAX + 1},
-            "staleness: got 86400000001 us; expected 1 to 86400000000 us");
+            "staleness: got 86400000001us; expected 1us to 1d");
     refuses((struct command_snapshot){.staleness_us = 1},
             "staleness: only allowed for bounded reads");
 }
