@@ -198,6 +198,7 @@
     X(MUTE, 51, "a right half opens by its SPLIT alone")                                       \
     X(OPEN_BEFORE_SPLIT, 51, "a right half opens hollow beside the replica that will split")   \
     X(SNAPSHOT_ANY, 51, "a snapshot takes keys that another replica here holds")               \
+    X(SNAPSHOT_SKIPS_SPLIT, 51, "a snapshot replaces a left half before it replays its SPLIT") \
     X(SPLIT_NOT_REPLAYED, 51, "a restart does not know that an applied SPLIT is committed")    \
     X(MEMBERS_BEFORE_EPOCH, 51, "a replica is removed before a flush covers its SPLIT")        \
     X(FILTER_UNFLUSHED, 59, "filters use the frontier as applied, not as flushed")             \

@@ -235,7 +235,8 @@ static void on_header(struct replica *self, struct node_id from,
     if (in == NULL) { in = free_place(self->table); }
     const struct shard_range range = {message->header.shard_epoch,
                                       bytes_slice(self->descriptor.start), message->end};
-    if (late || in == NULL || !replica__has_place_for(self, &range)) {
+    if (late || in == NULL || !replica__has_place_for(self, &range) ||
+        replica__must_replay(self, range.epoch)) {
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }

@@ -274,6 +274,14 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
            machine->range(machine->ctx, self->descriptor.id).epoch != epoch;
 }
 
+bool replica__must_replay(struct replica *self, uint64_t epoch) {
+    if (self->hollow || !replica__range_differs(self, epoch) || MUTANT(SNAPSHOT_SKIPS_SPLIT)) {
+        return false;
+    }
+    announce_splits(self);
+    return self->applied < raft_commit_index(self->raft);
+}
+
 bool replica__has_place_for(const struct replica *self, const struct shard_range *range) {
     if (!replica__range_differs(self, range->epoch)) { return true; }
     // A header of epoch 1 names no range. Its sender is about to apply a SPLIT.

@@ -34,6 +34,7 @@ lightcone_cc_test(
         "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/base",
+        "//dataplane/replica",
         "//tests/sim:fleet",
         "//tests/sim/disk",
     ],

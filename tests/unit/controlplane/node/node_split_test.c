@@ -5,6 +5,7 @@
 
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/replica/replica_snapshot_internal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 
@@ -155,6 +156,46 @@ static void test_node_split_snapshot_waits_until_its_keys_are_free(void **state)
     assert_int_equal(replica_health(fleet_replica(fleet, 3, LEFT)), RAFT_WHOLE);
 }
 
+// Regression: a snapshot that arrived right after a restart replaced the left half before it had
+// replayed its SPLIT, so the node lost its unflushed copy of the right half.
+static void test_node_split_is_replayed_before_a_snapshot(void **state) {
+    (void)state;
+    fleet->nodes[3].flushes = false;
+    split();
+    fleet_stop(fleet, 3);
+    fleet_start(fleet, 3);
+    node_core_turn(fleet->nodes[3].core);
+    const struct replica *left = fleet_replica(fleet, 3, LEFT);
+    assert_int_equal(replica_descriptor(left)->epoch, 1);
+    struct replica_frontiers at;
+    replica_frontiers(left, &at);
+    struct codec_writer w = fleet_writer(fleet);
+    raft_membership_encode(&w, replica_members(left));
+    const struct replica_snapshot_message offer = {
+        REPLICA_SNAPSHOT_HEADER,
+        {LEFT},
+        1,
+        1,
+        .id = 7,
+        .header = {.term = at.term,
+                   .index = at.last + 100,
+                   .index_term = at.term,
+                   .shard_epoch = 2,
+                   .membership = buf_slice(&fleet->payload)},
+        .end = KEY("m")};
+    struct buf message;
+    buf_init(&message, 1 << 12);
+    replica__snapshot_encode(&message, &offer);
+    assert_int_equal(node_core_on_message(fleet->nodes[3].core, (struct node_id){1}, PEER_SNAPSHOT,
+                                          NULL, buf_slice(&message)),
+                     STATUS_OK);
+    buf_deinit(&message);
+    node_core_turn(fleet->nodes[3].core);
+    assert_int_equal(digest_of_right(3), digest_of_right(1));
+    assert_non_null(fleet_replica(fleet, 3, RIGHT));
+    assert_int_equal(replica_health(fleet_replica(fleet, 3, RIGHT)), RAFT_WHOLE);
+}
+
 static enum status commit_status;
 
 static void on_commit(struct router_call *call, const struct router_result *result) {
@@ -210,6 +251,8 @@ static void test_node_split_backs_off_while_a_transaction_is_stuck(void **state)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_node_split_is_replayed_before_a_snapshot, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_node_split_right_half_waits_for_the_entry, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_node_split_new_member_awaits_a_snapshot, setup,
