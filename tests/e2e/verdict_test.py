@@ -123,7 +123,7 @@ class VerdictTest(unittest.TestCase):
         node, = self.begin(1)
         self.assertRegex(self.command("cluster status").stdout, r"notice +3 shards under-replicated: 16, 17, 18\n")
         self.command("cluster settings disks.low_percent=100 disks.full_percent=100")
-        self.expect("degraded", capacity=r"node 1 has \d+ % free")
+        self.expect("degraded", capacity=r"node 1 has \d+% free")
         self.fill_disk(node)
         self.expect("unavailable", disk="3 shards without disk space")
 
