@@ -48,13 +48,8 @@ struct access_table {
 
 // --- Ranges ---
 
-// Tells whether a key lies before an end, which is unbounded when it is empty.
-static bool is_before(struct slice key, struct slice end) {
-    return end.size == 0 || slice_compare(key, end) < 0;
-}
-
 static struct slice later_end(struct slice a, struct slice b) {
-    return a.size > 0 && is_before(a, b) ? b : a;
+    return a.size > 0 && shard_before_end(a, b) ? b : a;
 }
 
 static struct access_span span_of(struct grant *grant) {
@@ -73,7 +68,7 @@ static struct access_span span_of(struct grant *grant) {
 static void add_range(struct ranges *self, struct access_span span) {
     struct access_span *last = self->count > 0 ? &self->items[self->count - 1] : NULL;
     if (last != NULL && last->keyspace == span.keyspace &&
-        (is_before(span.start, last->end) || slice_equal(span.start, last->end))) {
+        (shard_before_end(span.start, last->end) || slice_equal(span.start, last->end))) {
         last->end = later_end(last->end, span.end);
     } else {
         self->items[self->count++] = span;
@@ -87,7 +82,8 @@ static const struct access_span *range_from(const struct ranges *self, uint32_t 
     for (uint32_t high = self->count; low < high;) {
         const uint32_t middle = low + (high - low) / 2;
         const struct access_span *it = &self->items[middle];
-        if (it->keyspace < keyspace || (it->keyspace == keyspace && !is_before(key, it->end))) {
+        if (it->keyspace < keyspace ||
+            (it->keyspace == keyspace && !shard_before_end(key, it->end))) {
             low = middle + 1;
         } else {
             high = middle;
@@ -247,7 +243,7 @@ bool access_rights_cover(const struct access_rights *self, const struct access_s
     for (struct slice from = span->start;;) {
         const struct access_span *range = next_range(&self->ranges[use], span->keyspace, from);
         if (range == NULL || slice_compare(range->start, from) > 0) { return false; }
-        if (span->is_key || !(range->end.size > 0 && is_before(range->end, span->end))) {
+        if (span->is_key || !(range->end.size > 0 && shard_before_end(range->end, span->end))) {
             return true;
         }
         from = range->end;
@@ -258,12 +254,12 @@ bool access_rights_clip(const struct access_rights *self, struct access_span *ra
     if (self == NULL || self->is_admin) { return self != NULL; }
     const struct ranges *ranges = &self->ranges[ACCESS_READ];
     const struct access_span *next = next_range(ranges, range->keyspace, range->start);
-    if (next == NULL || !is_before(next->start, range->end)) { return false; }
+    if (next == NULL || !shard_before_end(next->start, range->end)) { return false; }
     if (slice_compare(next->start, range->start) > 0) { range->start = next->start; }
-    while (next->end.size > 0 && is_before(next->end, range->end)) {
+    while (next->end.size > 0 && shard_before_end(next->end, range->end)) {
         const struct slice end = next->end;
         next = next_range(ranges, range->keyspace, end);
-        if (next == NULL || !is_before(next->start, range->end)) {
+        if (next == NULL || !shard_before_end(next->start, range->end)) {
             range->end = end;
             break;
         }

@@ -170,9 +170,9 @@ static enum status open_socket(struct http_server *self, int *out_fd, struct err
     transport_address_set_port(found->ai_addr, address.port);
     *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
     if (*out_fd >= 0) { transport_address_format(found->ai_addr, self->address); }
-    const enum status st =
-        *out_fd >= 0 ? STATUS_OK
-                     : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));
+    const enum status st = *out_fd >= 0
+                               ? STATUS_OK
+                               : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));
     freeaddrinfo(found);
     return st;
 }

@@ -44,11 +44,6 @@ static struct slice end_of(const struct shard_descriptor *self) {
     return bytes_slice(self->end);
 }
 
-// Whether a position lies below an end, of which size 0 means unbounded.
-static bool below_end(struct slice key, struct slice end) {
-    return end.size == 0 || slice_compare(key, end) < 0;
-}
-
 static bool replicas_are_sound(const struct shard_descriptor *self) {
     if (self->replica_count > SHARD_MEMBERS_MAX) { return false; }
     uint32_t voters = 0;
@@ -99,7 +94,7 @@ bool shard_descriptor_is_empty(const struct shard_descriptor *self) {
 
 bool shard_descriptor_overlaps(const struct shard_descriptor *a, const struct shard_descriptor *b) {
     return !shard_descriptor_is_empty(a) && !shard_descriptor_is_empty(b) &&
-           below_end(start_of(a), end_of(b)) && below_end(start_of(b), end_of(a));
+           shard_before_end(start_of(a), end_of(b)) && shard_before_end(start_of(b), end_of(a));
 }
 
 void shard_descriptor_copy(struct shard_descriptor *dst, const struct shard_descriptor *src) {
@@ -119,7 +114,7 @@ void shard_descriptor_deinit(struct shard_descriptor *self) {
 }
 
 bool shard_descriptor_contains(const struct shard_descriptor *self, struct slice key) {
-    return slice_compare(start_of(self), key) <= 0 && below_end(key, end_of(self));
+    return slice_compare(start_of(self), key) <= 0 && shard_before_end(key, end_of(self));
 }
 
 bool shard_descriptor_covers(const struct shard_descriptor *self, struct slice start,

@@ -56,6 +56,11 @@ static inline struct slice shard_user_key(struct slice key) {
     return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
 }
 
+// An empty end is unbounded.
+static inline bool shard_before_end(struct slice key, struct slice end) {
+    return end.size == 0 || slice_compare(key, end) < 0;
+}
+
 // The catalogue's own Raft group. Its range is empty: no user key lives there.
 #define SHARD_CATALOG ((struct shard_id){1})
 // Nodes recognize the pins of `backup follow` by this prefix of their owner.

@@ -92,15 +92,11 @@ bool shard_split_take_members(struct shard_split *self, const struct shard_descr
     return has_sound_members(self);
 }
 
-static bool is_below(struct slice key, struct slice end) {
-    return end.size == 0 || slice_compare(key, end) < 0;
-}
-
 bool shard_range_overlaps(const struct shard_range *a, const struct shard_range *b) {
-    return a->epoch != 0 && b->epoch != 0 && is_below(a->start, b->end) &&
-           is_below(b->start, a->end);
+    return a->epoch != 0 && b->epoch != 0 && shard_before_end(a->start, b->end) &&
+           shard_before_end(b->start, a->end);
 }
 
 bool shard_range_splits_at(const struct shard_range *self, struct slice key) {
-    return slice_compare(self->start, key) < 0 && is_below(key, self->end);
+    return slice_compare(self->start, key) < 0 && shard_before_end(key, self->end);
 }
