@@ -234,7 +234,7 @@ class VerdictTest(unittest.TestCase):
         wait(lambda: try_put(one, b"a"), 60, "a write")
         self.expect("degraded", clock="node 3 is quarantined", disk="node 3 is slow", replication="4 shards under-replicated")
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *3 +live .* quarantined +slow ")
-        self.assertIn("full or slow disks: no majority", self.command("node drain 2 --plan", check=False).stdout)
+        self.assertRegex(self.command("node drain 2 --plan", check=False).stdout, "no majority: .* full or slow disks")
 
     def test_a_replica_falls_behind(self):
         one, _, three = self.begin(slow_disks=True)
