@@ -109,7 +109,7 @@ class Pods(unittest.TestCase):
         self.cluster.command("kubectl delete pvc data-lightcone-0")
         self.cluster.reconcile()
         refusal = self.lightcone("--address", "lightcone-0.lightcone-peers:7401", "cluster", "init", "--replicas", 3, code=1)
-        self.assertIn("belongs to a cluster already", refusal)
+        self.assertRegex(refusal, "belongs to a cluster already|already belongs to a cluster")  # before or after the pod has joined
         self.cluster.wait_ready("lightcone-0")
         self.lightcone("cluster", "settings", "catalog.grow_after_ms=0")
         self.lightcone("node", "decommission", 1, "--wait")

@@ -37,7 +37,8 @@ def commands():
 
 
 def options_of(command):
-    return set(re.findall(r"(?m)^  (?:-\w, )?(--[\w-]+)", help_of(command).split("\nExamples\n")[0].partition("\nOptions")[2]))
+    options = re.search(r"(?s)\n(?:Options|Global options)\n.*", help_of(command).split("\nExamples\n")[0])[0]
+    return set(re.findall(r"(?m)^  (?:-\w, )?(--[\w-]+)", options))
 
 
 class InFolder(unittest.TestCase):
