@@ -24,7 +24,7 @@
 #include "dataplane/obs/log.h"
 
 #define IDLE_MARK_US UINT64_C(60000000)
-enum { MARK_PART = 4, MARK_OF = 5, STAMP_NEAR_US = 16 };
+enum { MARK_PART = 4, MARK_OF = 5, LEADING_MARGIN_DIVISOR = 8, STAMP_NEAR_US = 16 };
 
 static uint64_t outer_now(const struct node_core *self) {
     return self->outer->monotonic_ns(self->outer->ctx);
@@ -184,7 +184,10 @@ bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
         used = hlc_peek(&self->hlc, env_wall_us(&self->env));
         mark->calls = calls;
     }
-    const uint64_t margin_us = mark_margin_us(self);
+    // No clock drives an HLC this far ahead, but each boot of a crash loop would add the margin.
+    const uint64_t believed_us = self->time.time_us + 2 * self->config.clock_lead_us_max;
+    const bool leads = hlc_wall_us(used) > believed_us + self->hlc.lag_us && !MUTANT(MARK_RATCHETS);
+    const uint64_t margin_us = mark_margin_us(self) / (leads ? LEADING_MARGIN_DIVISOR : 1);
     if (!hlc_before(mark->covered, hlc_add_us(used, margin_us / 2))) { return false; }
     mark->covering = hlc_add_us(used, margin_us);
     *out_mark = hlc_larger(mark->covering, (struct hlc_ts){mark->stored.v + 1});

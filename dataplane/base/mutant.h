@@ -132,6 +132,7 @@
     X(TIME_NOT_RAISED, 29, "time lags until a majority of clocks agrees")                      \
     X(ALONE_AT_BOOT, 29, "a sole founder is a majority before it has its catalogue")           \
     X(COMMITS_IN_DOUBT, 29, "a leader commits although its time may lag by days")              \
+    X(MARK_RATCHETS, 29, "each boot of a crash loop moves the HLC further ahead")              \
     X(IDLE_MARK, 29, "an idle node does not record its time")                                  \
     X(BOUNDED_LAGS, 29, "a lagging node serves old data to a bounded read")                    \
     X(CLIENT_BY_WALL, 29, "an unconfirmed clock admits a client's timestamp")                  \

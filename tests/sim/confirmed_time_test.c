@@ -175,6 +175,20 @@ static void test_a_mark_from_the_future_is_neither_adopted_nor_lowered(void **st
     assert_in_range(fleet->nodes[3].mark.v, future.v + 1, future.v + 100);
 }
 
+// Regression (seed 131060): each boot started at its mark, 0.8 s ahead of the cluster's HLC.
+static void test_a_crash_loop_does_not_push_timestamps_ahead(void **state) {
+    (void)state;
+    for (uint64_t i = 0; i < 60; i++) {
+        fleet_stop(fleet, 3);
+        boot(3, 0);
+        fleet_run(fleet, 200);
+        assert_int_equal(fleet_put(fleet, 3, KEY, i), STATUS_OK);
+        fleet_run(fleet, 100);
+    }
+    assert_in_range(hlc_wall_us(node_core_hlc(core(1))->last), 0,
+                    fleet_true_time_us(fleet) + 3 * SECOND_US);
+}
+
 int main(void) {
 #define CLOCK_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -183,6 +197,7 @@ int main(void) {
         CLOCK_TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted),
         CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
+        CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
         CLOCK_TEST(test_idleness_does_not_look_like_downtime),
         CLOCK_TEST(test_a_lagging_node_does_not_call_old_data_fresh),
         CLOCK_TEST(test_a_mark_from_the_future_is_neither_adopted_nor_lowered),
