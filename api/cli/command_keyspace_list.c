@@ -95,7 +95,9 @@ static enum cli_exit run_sizes(struct cli *cli) {
         table_cell(&table, "%" PRIu32, keyspace->id);
         table_cell(&table, "%s", keyspace->name);
         table_cell(&table, "%" PRIu64, totals.shards);
-        table_cell(&table, "%" PRIu64 "%s", totals.size_mib, cli->quiet ? "" : " MiB");
+        char size[TEXT_SIZE];
+        (void)snprintf(size, sizeof(size), "%" PRIu64, totals.size_mib);
+        table_cell(&table, "%s", cli->quiet ? size : text_format_mib(totals.size_mib, size));
     }
     if (st != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);

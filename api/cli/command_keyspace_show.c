@@ -76,10 +76,7 @@ static void print_text(struct cli *cli, const struct overview *self) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "keyspace   %s, id %" PRIu32 "\n", keyspace->name, keyspace->id);
     (void)fprintf(cli->out, "shards     %" PRIu64 "\n", self->totals.shards);
-    (void)fprintf(cli->out, "size       %s\n",
-                  self->totals.size_mib == 0
-                      ? "0 MiB"
-                      : units_format_size(self->totals.size_mib << 20, text));
+    (void)fprintf(cli->out, "size       %s\n", text_format_mib(self->totals.size_mib, text));
     (void)fprintf(cli->out, "retention  %s\n", text_format_retention(keyspace->retention_ms, text));
     (void)fprintf(cli->out, "ttl        %s\n", lifetime_format_ttl(keyspace->ttl_ms, text));
     print_lines(cli, "topics", self->topics, "none");

@@ -78,7 +78,8 @@ static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
     table_cell(table, "%" PRIu64, shard->epoch);
     add_replicas(table, shard);
     add_change(table, shard);
-    if (!self->cli->quiet) { table_cell(table, "%" PRIu32 " MiB", shard->size_mib); }
+    char size[TEXT_SIZE];
+    if (!self->cli->quiet) { table_cell(table, "%s", text_format_mib(shard->size_mib, size)); }
 }
 
 static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {

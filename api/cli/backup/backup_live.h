@@ -14,7 +14,7 @@
 #define BACKUP_RATE_OPTION                                                                 \
     {                                                                                      \
         .name = "rate", .kind = ARGS_NUMBER, .placeholder = "SIZE", .unit = UNITS_BYTES,   \
-        .bare_unit = UNITS_BYTES, .number_max = UINT64_MAX,                                \
+        .bare_unit = UNITS_BYTES, .number_max = UINT64_MAX, .per_second = true,            \
         .help = "maximum size of keys and values to transfer per second, such as 50MB; 0 " \
                 "means unlimited",                                                         \
         .fallback = "64MB"                                                                 \

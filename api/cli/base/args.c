@@ -87,7 +87,7 @@ static enum status parse_quantity(const struct args_option *option, const char *
                                         .needs_unit = true};
     char with_unit[UNITS_TEXT_SIZE] = "";
     const size_t n = strcspn(text, "/");
-    if (strcmp(option->name, "rate") == 0 && strcmp(text + n, "/s") == 0 && n < sizeof(with_unit)) {
+    if (option->per_second && strcmp(text + n, "/s") == 0 && n < sizeof(with_unit)) {
         text = memcpy(with_unit, text, n);
     }
     uint64_t bare = 0;

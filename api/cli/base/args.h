@@ -36,6 +36,7 @@ struct args_option {
     enum units_unit unit;       // of the range and of args_number
     enum units_unit bare_unit;  // of a number typed without a unit; UNITS_NONE rejects it
     const char *word;           // also accepted, and read as 0: "never"
+    bool per_second;            // "/s" may follow the unit
     bool node_checks_range;     // with UNITS_US: the range only appears in error messages
 };
 

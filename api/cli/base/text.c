@@ -263,6 +263,11 @@ enum status text_unhex(struct buf *out, const char *text) {
 
 // --- Numbers
 
+char *text_format_mib(uint64_t mib, char out[TEXT_SIZE]) {
+    (void)snprintf(out, TEXT_SIZE, "%" PRIu64 " MiB", mib);
+    return mib < 1024 ? out : units_format_size(mib << 20, out);
+}
+
 char *text_format_count(uint64_t v, char out[TEXT_SIZE]) {
     char digits[24];
     int count = snprintf(digits, sizeof(digits), "%" PRIu64, v);

@@ -54,6 +54,8 @@ NODISCARD enum status text_unhex(struct buf *out, const char *text);
 
 // "12 345 678": groups of three, for tables.
 char *text_format_count(uint64_t v, char out[TEXT_SIZE]);
+// A size that was rounded down to whole MiB: "0 MiB", "3.4 GiB".
+char *text_format_mib(uint64_t mib, char out[TEXT_SIZE]);
 // A signed duration: "+4.56 ms", "-2 min 05 s".
 char *text_format_offset(int64_t us, char out[TEXT_SIZE]);
 // "4h", "90s" as units_parse reads them; "forever" for 0.
