@@ -14,7 +14,7 @@
 
 #define CERT_URI_SCHEME "lightcone://"
 
-enum { CERT_DAY_S = 86400, CERT_DIR_MAX = PATH_MAX - 2 * (NAME_MAX + 2) };
+enum { CERT_DIR_MAX = PATH_MAX - 2 * (NAME_MAX + 2) };
 
 // --- cert_make.c. OpenSSL fails here only without memory or randomness, which ends the process.
 

@@ -9,6 +9,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_internal.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -31,19 +32,15 @@ static bool is_set(enum command_merge_type type) {
     return type == COMMAND_MERGE_GROW_SET || type == COMMAND_MERGE_SET;
 }
 
-static enum status counter_check(const struct command_merge *self, uint32_t position,
-                                 struct err *err) {
+static enum status counter_check(const struct command_merge *self, struct err *err) {
     if (self->type == COMMAND_MERGE_GROW_COUNTER && self->amount < 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: a grow-only counter cannot be decremented", position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a grow-only counter cannot be decremented");
     }
     if (self->has_min && self->has_max && self->min > self->max) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: min is greater than max",
-                       position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "min is greater than max");
     }
     if (self->element.size > 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: a counter does not take an element", position);
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a counter does not take an element");
     }
     return STATUS_OK;
 }
@@ -66,42 +63,39 @@ static bool is_of_type(enum command_merge_type type, struct slice value) {
     return true;
 }
 
-static enum status assignment_check(const struct command_merge *self, uint32_t position,
-                                    struct err *err) {
+static enum status assignment_check(const struct command_merge *self, struct err *err) {
     if (self->element.size > SHARD_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: value has %zu bytes; the limit is %d", position,
+        return err_set(err, STATUS_INVALID_ARGUMENT, "value has %zu bytes; the limit is %d",
                        self->element.size, SHARD_VALUE_SIZE_MAX);
     }
     const bool bare = self->amount == 0 && !self->has_min && !self->has_max && !self->removes;
     if (bare && is_of_type(self->type, self->element)) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: the value is not valid for its type",
-                   position);
+    return err_set(err, STATUS_INVALID_ARGUMENT, "the value is not valid for its type");
+}
+
+static enum status merge_check(const struct command_merge *self, struct err *err) {
+    if (self->type < COMMAND_MERGE_COUNTER || self->type >= COMMAND_MERGE_TYPE_COUNT) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unknown type %u", (unsigned)self->type);
+    }
+    if (self->assigns) { return assignment_check(self, err); }
+    if (is_counter(self->type)) { return counter_check(self, err); }
+    if (self->amount != 0 || self->has_min || self->has_max) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "only counters have an amount and bounds");
+    }
+    if (self->removes && self->type != COMMAND_MERGE_SET) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "this type does not support removal");
+    }
+    const size_t most = is_set(self->type) ? COMMAND_MERGE_ELEMENT_SIZE_MAX : SHARD_VALUE_SIZE_MAX;
+    if (self->element.size > most || (is_set(self->type) && self->element.size == 0)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "element has %zu bytes; the limit is %zu",
+                       self->element.size, most);
+    }
+    return STATUS_OK;
 }
 
 enum status command_merge_check(const struct command_merge *self, uint32_t position,
                                 struct err *err) {
-    if (self->type < COMMAND_MERGE_COUNTER || self->type >= COMMAND_MERGE_TYPE_COUNT) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "mutation %u: unknown type %u", position,
-                       (unsigned)self->type);
-    }
-    if (self->assigns) { return assignment_check(self, position, err); }
-    if (is_counter(self->type)) { return counter_check(self, position, err); }
-    if (self->amount != 0 || self->has_min || self->has_max) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: only counters have an amount and bounds", position);
-    }
-    if (self->removes && self->type != COMMAND_MERGE_SET) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: this type does not support removal", position);
-    }
-    const size_t most = is_set(self->type) ? COMMAND_MERGE_ELEMENT_SIZE_MAX : SHARD_VALUE_SIZE_MAX;
-    if (self->element.size > most || (is_set(self->type) && self->element.size == 0)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "mutation %u: element has %zu bytes; the limit is %zu", position,
-                       self->element.size, most);
-    }
-    return STATUS_OK;
+    return command__at(merge_check(self, err), "mutation", position, err);
 }
 
 void command_merge_encode(struct codec_writer *w, const struct command_merge *self) {
@@ -129,7 +123,7 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
     if (merge.has_max) { merge.max = (int64_t)codec_get_u64(&r); }
     merge.element = codec_get_slice(&r, SHARD_VALUE_SIZE_MAX);
     if (codec_finish(&r) != STATUS_OK || (flags & ~FLAGS) != 0 ||
-        command_merge_check(&merge, 0, NULL) != STATUS_OK) {
+        merge_check(&merge, NULL) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
     *out = merge;
