@@ -39,6 +39,7 @@
     X(DISTANCE_IGNORED, 64, "elections allow for no distance between voters")                  \
     X(DUEL_IGNORED, 64, "of two replicas that campaign at once neither gives way")             \
     X(LINK_STAYS_CROWDED, 64, "entries that waited for a link are never sent")                 \
+    X(OFFER_KEEPS_SLOT, 61, "unanswered snapshot offers block those to other nodes")           \
     X(LOST_CHUNK_IGNORED, 61, "a chunk that its receiver lacks is not sent again")             \
     X(HOLDS_OWN_DURATION, 15, "a holder counts on a duration of its own choice")               \
     X(SHORTER_GRANT_CUTS, 15, "a shorter grant cuts a longer one")                             \

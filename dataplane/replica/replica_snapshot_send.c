@@ -39,6 +39,7 @@
 #include <string.h>
 
 #define STALL_NS      UINT64_C(10000000000)
+#define OFFER_NS      UINT64_C(2000000000)
 #define PROGRESS_NS   UINT64_C(60000000000)
 #define RESEND_NS_MAX UINT64_C(1600000000)
 #define RETRY_NS      UINT64_C(250000000)  // after a failure, or when the receiver had no place
@@ -512,8 +513,24 @@ void replica__snapshots_send(struct replica_table *table) {
     begin_wanted(table);
 }
 
+// An unanswered offer gives its slot to another node: its own may be able to send but not receive.
+static bool yield_slot(const struct replica_outgoing *out, uint64_t now_ns) {
+    struct replica_table *table = out->replica->table;
+    if (out->state != REPLICA_OUTGOING_OFFERED || now_ns - out->heard_ns < OFFER_NS) {
+        return false;
+    }
+    for (uint32_t i = 0; i < table->want_count && free_place(table) == NULL; i++) {
+        const struct replica_want want = table->wants[i];
+        if (node_id_equal(want.node, out->node) || MUTANT(OFFER_KEEPS_SLOT)) { continue; }
+        memmove(&table->wants[1], &table->wants[0], i * sizeof(want));
+        table->wants[0] = want;
+        return true;
+    }
+    return false;
+}
+
 static void on_silence(struct replica_outgoing *out, uint64_t now_ns) {
-    const bool silent = now_ns - out->heard_ns >= STALL_NS;
+    const bool silent = now_ns - out->heard_ns >= STALL_NS || yield_slot(out, now_ns);
     if (silent || now_ns - out->moved_ns >= PROGRESS_NS) {
         give_up(out, silent ? "silence" : "no progress");
         return;

@@ -345,6 +345,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "snapshot_slots_test",
+    srcs = ["snapshot_slots_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
     name = "fence_test",
     srcs = ["fence_test.c"],
     visibility = ["//tests/mutants:__pkg__"],
