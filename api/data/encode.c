@@ -134,10 +134,7 @@ static void data_conflict(const struct data_answer *answer, struct rpc_error *er
     struct command_txn_answer told;
     codec_reader_init(&r, answer->result->payload);
     if (command_txn_answer_decode(&r, &told) != STATUS_OK) { return; }
-    if (told.key.size > SHARD_KEYSPACE_PREFIX_SIZE) {
-        error->key = slice_make(told.key.data + SHARD_KEYSPACE_PREFIX_SIZE,
-                                told.key.size - SHARD_KEYSPACE_PREFIX_SIZE);
-    }
+    if (told.key.size > SHARD_KEYSPACE_PREFIX_SIZE) { error->key = shard_user_key(told.key); }
     if (txn_id_equal(told.holder, nobody)) { return; }
     // The id lies in the payload: 16 bytes behind state, reason, timestamp and condition.
     error->holder =
@@ -174,9 +171,7 @@ struct rpc_error data__encode_error(const struct data_answer *answer, enum statu
 void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct command_row *row) {
     ASSERT(row->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     size_t mark = proto_open(w, field, row->key.size + row->value.size + DATA_ROW_OVERHEAD);
-    proto_put_bytes(w, 1,
-                    slice_make(row->key.data + SHARD_KEYSPACE_PREFIX_SIZE,
-                               row->key.size - SHARD_KEYSPACE_PREFIX_SIZE));
+    proto_put_bytes(w, 1, shard_user_key(row->key));
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
@@ -211,9 +206,7 @@ enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
     }
     if (out->more) {
         proto_put_uint(w, 3, 1);
-        proto_put_bytes(w, 4,
-                        slice_make(out->resume.data + SHARD_KEYSPACE_PREFIX_SIZE,
-                                   out->resume.size - SHARD_KEYSPACE_PREFIX_SIZE));
+        proto_put_bytes(w, 4, shard_user_key(out->resume));
     }
     return w->status;
 }

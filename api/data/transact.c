@@ -223,8 +223,7 @@ static void data_transact_begin(struct data_transact *state) {
 // An unknown outcome names the key whose shard keeps it.
 static void data_transact_fail_commit(struct data_transact *state, struct rpc_error error) {
     if (error.status == STATUS_UNKNOWN_OUTCOME && state->home.size > 0) {
-        error.key = slice_make(state->home.data + SHARD_KEYSPACE_PREFIX_SIZE,
-                               state->home.size - SHARD_KEYSPACE_PREFIX_SIZE);
+        error.key = shard_user_key(state->home);
     }
     data__transact_fail(state, &error);
 }

@@ -187,11 +187,6 @@ void data__transact_scan(struct data_transact *state) {
     data_transact_scan_page(state);
 }
 
-static struct slice data_transact_user_key(struct slice key) {
-    ASSERT(key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
-    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
-}
-
 // The transaction depends on all that it has seen, empty stretches included.
 static void data_transact_scan_end(struct data_transact *state,
                                    const struct command_certificate *certificate) {
@@ -207,8 +202,7 @@ static void data_transact_scan_end(struct data_transact *state,
     }
     if (scan->more) {
         proto_put_uint(&state->reply, 4, 1);
-        proto_put_bytes(&state->reply, 5,
-                        data_transact_user_key(scan->reverse ? scan->end : scan->start));
+        proto_put_bytes(&state->reply, 5, shard_user_key(scan->reverse ? scan->end : scan->start));
     }
     data_transact_send_rows(state, certificate);
 }

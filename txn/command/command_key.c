@@ -6,11 +6,6 @@
 
 #include <string.h>
 
-static struct slice user_part(struct slice key) {
-    ASSERT(key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
-    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
-}
-
 struct slice command_keyspace_end(struct slice key, uint8_t out[SHARD_KEYSPACE_PREFIX_SIZE]) {
     ASSERT(key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     memcpy(out, key.data, SHARD_KEYSPACE_PREFIX_SIZE);
@@ -29,7 +24,7 @@ static enum status bound_check(struct slice key, struct err *err) {
     }
     if (key.size > SHARD_KEY_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "key has %zu bytes; the limit is %d",
-                       user_part(key).size, SHARD_USER_KEY_SIZE_MAX);
+                       shard_user_key(key).size, SHARD_USER_KEY_SIZE_MAX);
     }
     return STATUS_OK;
 }
@@ -37,7 +32,7 @@ static enum status bound_check(struct slice key, struct err *err) {
 enum status command_key_check(struct slice key, struct err *err) {
     const enum status st = bound_check(key, err);
     if (st != STATUS_OK) { return st; }
-    if (user_part(key).size == 0) {
+    if (shard_user_key(key).size == 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "key is empty; it must be 1 to %d bytes",
                        SHARD_USER_KEY_SIZE_MAX);
     }

@@ -114,7 +114,7 @@ static uint32_t prefix_of(struct slice key) {
 
 static struct slice without_prefix(struct slice key) {
     if (key.size <= SHARD_KEYSPACE_PREFIX_SIZE) { return SLICE_EMPTY; }
-    return slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE, key.size - SHARD_KEYSPACE_PREFIX_SIZE);
+    return shard_user_key(key);
 }
 
 struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard) {
