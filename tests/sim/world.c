@@ -464,7 +464,17 @@ static bool spares(const struct sim_world *self, const struct shard_descriptor *
             left += holds && (broken >> n & 1) == 0;
         }
     }
-    return left > voters / 2;
+    // The controller may shrink a shard to its policy before it notices a failure (seed 151144).
+    const bool shrinks = self->plan.operates && voters > self->plan.replicas &&
+                         !shard_id_equal(at->id, SHARD_CATALOG);
+    return 2 * (voters - left) < (shrinks ? self->plan.replicas : voters);
+}
+
+// After a long outage, commits need a majority of all clocks, even of wiped nodes (seed 150694).
+static bool spares_clocks(const struct sim_world *self, const struct catalog *catalog,
+                          uint32_t broken) {
+    const uint32_t left = self->plan.node_count - (uint32_t)__builtin_popcount(broken);
+    return self->wall_clocks.outage_us == 0 || 2 * left > catalog_node_count(catalog);
 }
 
 static bool spares_all(const struct sim_world *self, const struct catalog *catalog,
@@ -491,7 +501,9 @@ static uint32_t draw_broken(struct sim_world *self) {
     uint32_t first = (uint32_t)(hash64_u64(self->plan.seed) % self->plan.node_count);
     for (uint32_t i = 0; i < self->plan.node_count; i++) {
         uint32_t more = broken | UINT32_C(1) << (first + i) % self->plan.node_count;
-        if (spares_all(self, catalog, more)) { broken = more; }
+        if (spares_all(self, catalog, more) && spares_clocks(self, catalog, more)) {
+            broken = more;
+        }
     }
     return broken;
 }
@@ -527,7 +539,9 @@ static bool settle_majority(struct sim_world *self) {
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.
 static bool is_at_rest(struct sim_world *self) {
     if (self->plan.avoids_outcasts && sim_losses_has_outcast(self)) { return false; }
-    return converged(self) && sim_splits_are_settled(self) && sim_effects_are_resolved(self);
+    // They use the first node's shard map, which is empty right after it joins (seed 151571).
+    return converged(self) && catalog_shard_count(node_core_catalog(self->nodes[0].core)) > 1 &&
+           sim_splits_are_settled(self) && sim_effects_are_resolved(self);
 }
 
 static void settle(struct sim_world *self) {
