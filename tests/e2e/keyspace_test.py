@@ -101,7 +101,7 @@ class KeyspaceTest(KeyspaceCase):
             put(self.cluster.nodes[0], "sized", b"a%d" % number, os.urandom(700000))
         self.command("outbox topics create sized mail")  # nodes flush at a change of the catalogue, and only files count
         wait(lambda: self.ask("keyspace show sized")["size_mib"] == 3, 90, "the size")
-        self.assertRegex(self.command("keyspace show sized").stdout, r"shards +2\nsize +3\.0 MiB\nretention +4.*\nttl +2h\ntopics +mail\npolicy +3 ")
+        self.assertRegex(self.command("keyspace show sized").stdout, r"shards +2\nsize +3 MiB\nretention +4.*\nttl +2h\ntopics +mail\npolicy +3 ")
         self.assertRegex(self.command("keyspace list --sizes").stdout, r" sized +2 +3 MiB\n")
         self.assertEqual([shard["size_mib"] for shard in self.ask("shard list sized")["shards"]], [3, 0])
 
