@@ -137,20 +137,22 @@ VERSION_KIND_SET: VersionKind
 VERSION_KIND_UNSPECIFIED: VersionKind
 
 class Answer(_message.Message):
-    __slots__ = ["done", "effect", "later_ms", "reason", "refused", "working"]
+    __slots__ = ["done", "effect", "later_ms", "reason", "refused", "unstarted", "working"]
     DONE_FIELD_NUMBER: _ClassVar[int]
     EFFECT_FIELD_NUMBER: _ClassVar[int]
     LATER_MS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
+    UNSTARTED_FIELD_NUMBER: _ClassVar[int]
     WORKING_FIELD_NUMBER: _ClassVar[int]
     done: bool
     effect: EffectRef
     later_ms: int
     reason: str
     refused: str
+    unstarted: bool
     working: bool
-    def __init__(self, effect: _Optional[_Union[EffectRef, _Mapping]] = ..., done: bool = ..., later_ms: _Optional[int] = ..., refused: _Optional[str] = ..., working: bool = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, effect: _Optional[_Union[EffectRef, _Mapping]] = ..., done: bool = ..., later_ms: _Optional[int] = ..., refused: _Optional[str] = ..., working: bool = ..., reason: _Optional[str] = ..., unstarted: bool = ...) -> None: ...
 
 class Assign(_message.Message):
     __slots__ = ["key", "type", "value"]
@@ -225,8 +227,9 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expires_at", "key", "old", "timestamp", "type", "value"]
+    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "timestamp", "type", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
@@ -234,13 +237,14 @@ class Change(_message.Message):
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
+    expired: bool
     expires_at: int
     key: bytes
     old: ReadRow
     timestamp: int
     type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -387,18 +391,20 @@ class CommitRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
-    __slots__ = ["failed_condition", "header", "result", "timestamp", "txn_id"]
+    __slots__ = ["counters", "failed_condition", "header", "result", "timestamp", "txn_id"]
+    COUNTERS_FIELD_NUMBER: _ClassVar[int]
     FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    counters: _containers.RepeatedCompositeFieldContainer[CounterValue]
     failed_condition: int
     header: ResponseHeader
     result: CommitResult
     timestamp: int
     txn_id: bytes
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ...) -> None: ...
 
 class Condition(_message.Message):
     __slots__ = ["absent", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
@@ -447,6 +453,16 @@ class CountResponse(_message.Message):
     count: int
     header: ResponseHeader
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., count: _Optional[int] = ...) -> None: ...
+
+class CounterValue(_message.Message):
+    __slots__ = ["expires_at", "key", "value"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
+    key: bytes
+    value: int
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class Delete(_message.Message):
     __slots__ = ["key"]
@@ -678,6 +694,22 @@ class IncompleteReplica(_message.Message):
     node: int
     shard: int
     def __init__(self, shard: _Optional[int] = ..., node: _Optional[int] = ...) -> None: ...
+
+class Increment(_message.Message):
+    __slots__ = ["amount", "key", "max", "min", "returns_value", "ttl_ms"]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    MIN_FIELD_NUMBER: _ClassVar[int]
+    RETURNS_VALUE_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    amount: int
+    key: bytes
+    max: MergeBound
+    min: MergeBound
+    returns_value: bool
+    ttl_ms: int
+    def __init__(self, key: _Optional[bytes] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., returns_value: bool = ...) -> None: ...
 
 class KeyHistoryRequest(_message.Message):
     __slots__ = ["key", "keyspace", "keyspace_id", "limit", "value_size_max"]
@@ -928,12 +960,13 @@ class MergeBound(_message.Message):
     def __init__(self, value: _Optional[int] = ...) -> None: ...
 
 class Mutation(_message.Message):
-    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "merge", "put", "put_expiring"]
+    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "increment", "merge", "put", "put_expiring"]
     ASSIGN_FIELD_NUMBER: _ClassVar[int]
     CONSUME_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
     EMIT_FIELD_NUMBER: _ClassVar[int]
+    INCREMENT_FIELD_NUMBER: _ClassVar[int]
     MERGE_FIELD_NUMBER: _ClassVar[int]
     PUT_EXPIRING_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
@@ -942,10 +975,11 @@ class Mutation(_message.Message):
     delete: Delete
     delete_range: DeleteRange
     emit: Effect
+    increment: Increment
     merge: Merge
     put: Put
     put_expiring: PutExpiring
-    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ...) -> None: ...
+    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ["clock_state", "disk_free_percent", "disk_state", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
@@ -1916,28 +1950,34 @@ class SpokenVersion(_message.Message):
     def __init__(self, node: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ["answers", "keyspace", "keyspace_id", "room", "room_bytes", "topic"]
+    __slots__ = ["answers", "confirm", "keyspace", "keyspace_id", "room", "room_bytes", "topic"]
     ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     ROOM_BYTES_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     answers: _containers.RepeatedCompositeFieldContainer[Answer]
+    confirm: bool
     keyspace: str
     keyspace_id: int
     room: int
     room_bytes: int
     topic: str
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ..., confirm: bool = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
-    __slots__ = ["effects", "visibility_ms"]
+    __slots__ = ["confirmed", "confirms", "effects", "visibility_ms"]
+    CONFIRMED_FIELD_NUMBER: _ClassVar[int]
+    CONFIRMS_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
     VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
+    confirmed: int
+    confirms: bool
     effects: _containers.RepeatedCompositeFieldContainer[WaitingEffect]
     visibility_ms: int
-    def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., visibility_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., visibility_ms: _Optional[int] = ..., confirmed: _Optional[int] = ..., confirms: bool = ...) -> None: ...
 
 class Token(_message.Message):
     __slots__ = ["at", "by", "expired", "expires", "id", "sha256", "user"]
@@ -2018,36 +2058,40 @@ class TokenRevokeResponse(_message.Message):
     def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Topic(_message.Message):
-    __slots__ = ["bytes_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
+    __slots__ = ["bytes_max", "deliveries_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
     BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    DELIVERIES_MAX_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     REFUSALS_MAX_FIELD_NUMBER: _ClassVar[int]
     VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
     bytes_max: int
+    deliveries_max: int
     keyspace: str
     name: str
     paused: bool
     refusals_max: int
     visibility_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ..., deliveries_max: _Optional[int] = ...) -> None: ...
 
 class TopicAlterRequest(_message.Message):
-    __slots__ = ["bytes_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
+    __slots__ = ["bytes_max", "deliveries_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
     BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    DELIVERIES_MAX_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     REFUSALS_MAX_FIELD_NUMBER: _ClassVar[int]
     VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
     bytes_max: int
+    deliveries_max: int
     keyspace: str
     name: str
     paused: bool
     refusals_max: int
     visibility_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ..., deliveries_max: _Optional[int] = ...) -> None: ...
 
 class TopicAlterResponse(_message.Message):
     __slots__ = ["topic"]
@@ -2068,6 +2112,20 @@ class TopicCreateResponse(_message.Message):
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     topic: Topic
     def __init__(self, topic: _Optional[_Union[Topic, _Mapping]] = ...) -> None: ...
+
+class TopicDeleteRequest(_message.Message):
+    __slots__ = ["force", "keyspace", "name"]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    force: bool
+    keyspace: str
+    name: str
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., force: bool = ...) -> None: ...
+
+class TopicDeleteResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
 
 class TopicListRequest(_message.Message):
     __slots__ = ["keyspace"]
@@ -2500,9 +2558,10 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "end", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
@@ -2511,21 +2570,24 @@ class WatchRequest(_message.Message):
     TYPES_FIELD_NUMBER: _ClassVar[int]
     after: int
     end: bytes
+    expirations: bool
     keyspace: str
     keyspace_id: int
     old_values: bool
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
-    __slots__ = ["changes", "resolved"]
+    __slots__ = ["changes", "expirations", "resolved"]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
+    EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[Change]
+    expirations: bool
     resolved: int
-    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ...) -> None: ...
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ..., expirations: bool = ...) -> None: ...
 
 class WhoAmIRequest(_message.Message):
     __slots__ = []
