@@ -33,8 +33,8 @@ struct lc_delivery {
     uint32_t visibility_ms;
 };
 
-// By value as the fields of Answer.
-enum lc_answer_kind { LC_DONE = 2, LC_LATER, LC_REFUSED, LC_WORKING };
+// See Answer. LC_UNSTARTED is an LC_LATER that does not count as a delivery.
+enum lc_answer_kind { LC_DONE = 2, LC_LATER, LC_REFUSED, LC_WORKING, LC_UNSTARTED };
 struct lc_answer {
     const struct lc_delivery *delivery;
     enum lc_answer_kind kind;

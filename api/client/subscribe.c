@@ -117,12 +117,14 @@ static void put_answer(struct proto_writer *w, const struct lc_answer *answer) {
     proto_close(w, inner);
     if (answer->kind == LC_REFUSED) {
         proto_put_bytes_always(w, LC_REFUSED, reason);
-    } else if (answer->kind == LC_LATER) {
+    } else if (answer->kind == LC_LATER || answer->kind == LC_UNSTARTED) {
         proto_put_uint_always(w, LC_LATER, answer->later_ms);
         proto_put_bytes(w, 6, reason);
+        proto_put_uint(w, 7, answer->kind == LC_UNSTARTED);
     } else {
         proto_put_uint(w, answer->kind, true);
     }
+    proto_put_uint(w, 8, delivery->tries);
     proto_close(w, outer);
 }
 

@@ -137,12 +137,13 @@ VERSION_KIND_SET: VersionKind
 VERSION_KIND_UNSPECIFIED: VersionKind
 
 class Answer(_message.Message):
-    __slots__ = ["done", "effect", "later_ms", "reason", "refused", "unstarted", "working"]
+    __slots__ = ["done", "effect", "later_ms", "reason", "refused", "tries", "unstarted", "working"]
     DONE_FIELD_NUMBER: _ClassVar[int]
     EFFECT_FIELD_NUMBER: _ClassVar[int]
     LATER_MS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
+    TRIES_FIELD_NUMBER: _ClassVar[int]
     UNSTARTED_FIELD_NUMBER: _ClassVar[int]
     WORKING_FIELD_NUMBER: _ClassVar[int]
     done: bool
@@ -150,9 +151,10 @@ class Answer(_message.Message):
     later_ms: int
     reason: str
     refused: str
+    tries: int
     unstarted: bool
     working: bool
-    def __init__(self, effect: _Optional[_Union[EffectRef, _Mapping]] = ..., done: bool = ..., later_ms: _Optional[int] = ..., refused: _Optional[str] = ..., working: bool = ..., reason: _Optional[str] = ..., unstarted: bool = ...) -> None: ...
+    def __init__(self, effect: _Optional[_Union[EffectRef, _Mapping]] = ..., done: bool = ..., later_ms: _Optional[int] = ..., refused: _Optional[str] = ..., working: bool = ..., reason: _Optional[str] = ..., unstarted: bool = ..., tries: _Optional[int] = ...) -> None: ...
 
 class Assign(_message.Message):
     __slots__ = ["key", "type", "value"]
@@ -1950,11 +1952,12 @@ class SpokenVersion(_message.Message):
     def __init__(self, node: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ["answers", "confirm", "keyspace", "keyspace_id", "room", "room_bytes", "topic"]
+    __slots__ = ["answers", "confirm", "keyspace", "keyspace_id", "received", "room", "room_bytes", "topic"]
     ANSWERS_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_FIELD_NUMBER: _ClassVar[int]
     ROOM_BYTES_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
@@ -1962,10 +1965,11 @@ class SubscribeRequest(_message.Message):
     confirm: bool
     keyspace: str
     keyspace_id: int
+    received: int
     room: int
     room_bytes: int
     topic: str
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ..., confirm: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ..., confirm: bool = ..., received: _Optional[int] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
     __slots__ = ["confirmed", "confirms", "effects", "visibility_ms"]
@@ -2058,9 +2062,10 @@ class TokenRevokeResponse(_message.Message):
     def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Topic(_message.Message):
-    __slots__ = ["bytes_max", "deliveries_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
+    __slots__ = ["bytes_max", "deliveries_max", "id", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
     BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     DELIVERIES_MAX_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
@@ -2068,12 +2073,13 @@ class Topic(_message.Message):
     VISIBILITY_MS_FIELD_NUMBER: _ClassVar[int]
     bytes_max: int
     deliveries_max: int
+    id: int
     keyspace: str
     name: str
     paused: bool
     refusals_max: int
     visibility_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ..., deliveries_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., name: _Optional[str] = ..., paused: bool = ..., refusals_max: _Optional[int] = ..., visibility_ms: _Optional[int] = ..., bytes_max: _Optional[int] = ..., deliveries_max: _Optional[int] = ..., id: _Optional[int] = ...) -> None: ...
 
 class TopicAlterRequest(_message.Message):
     __slots__ = ["bytes_max", "deliveries_max", "keyspace", "name", "paused", "refusals_max", "visibility_ms"]
