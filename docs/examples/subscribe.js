@@ -8,10 +8,10 @@ async function work({ key, position, payload }) {
   console.log(`${key} ${position} ${payload}`);
 }
 
-// Processes up to `room` messages concurrently. A key's next message arrives only after the previous one is acknowledged.
+// Processes up to 64 messages concurrently. A key's next message arrives only after the previous one is acknowledged.
 async function main([addresses, keyspace, topic]) {
   const db = await connect(`lightcone://${addresses}/${keyspace}`, { timeoutMs: Infinity });
-  for await (const effect of db.consume(topic, { room: 64 })) work(effect).then(() => effect.done(), () => effect.later());
+  await db.work(topic, work, { concurrency: 64 });
 }
 
 main(process.argv.slice(2)).catch((error) => {

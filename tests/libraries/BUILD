@@ -58,6 +58,15 @@ exports_files(
 )
 
 cluster_test(
+    name = "javascript_test",
+    data = [":fixtures"],
+    slow = [
+        "JavaScriptTest.test_a_reverse_scan_resumes_with_the_rest_of_its_limit",
+        "JavaScriptTest.test_a_settled_increment_returns_its_value",
+    ],
+)
+
+cluster_test(
     name = "bank_test",
     data = [":fixtures"],
     tags = ["full"],

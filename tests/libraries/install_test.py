@@ -37,7 +37,7 @@ class SourcesTest(unittest.TestCase):
 
     def test_both_packages_have_the_same_names(self):
         names = json.loads(run(NODE, "-p", "JSON.stringify(Object.keys(require('lightcone-db')))", cwd=node_project()))
-        types = ["Database", "Transaction", "Effect", "Change", "Watch", "Mutation", "Condition", "Row", "Lock", "Leader"]
+        types = ["Database", "Transaction", "Effect", "Change", "Watch", "Mutation", "Condition", "Row", "Lock", "Leader", "Consumer", "Mirror"]
         self.assertCountEqual(names + types, [re.sub("_(.)", lambda it: it[1].upper(), name) for name in lightcone.__all__])
         (node_project() / "names.cts").write_text(f"import lightcone = require('lightcone-db');\nconst {{ {', '.join(f'{n}: _{n}' for n in names)} }}"
                                                   f" = lightcone;\ntype All = [{', '.join('lightcone.' + name for name in types)}];\n")
@@ -90,6 +90,24 @@ class InstallTest(LibraryCase):
 
     def test_javascript_from_its_archive(self):
         self.assert_sells_once(NODE, node_project() / "shop.mjs", more="seat/12: ann\n")
+
+    def test_javascript_in_a_bundle(self):
+        # Regression: a bundle looked for the schema and for gRPC on disk.
+        program = """import { connect, absent } from 'lightcone-db';
+            connect().then(async (db) => {
+              await db.delete('n');
+              await db.add('n', 2n ** 62n + 1n);
+              console.log(`${await db.get('n')}`, await db.delete('n', { when: [absent('n')] }).catch((error) => error.name));
+            });"""
+        banner = re.search(r'--banner:js="(.*)"', (CLIENTS / "javascript/README.md").read_text())[1]
+
+        def bundled(name, *options):
+            run(node_project() / "node_modules/.bin/esbuild", "--bundle", "--minify", "--line-limit=200",
+                "--platform=node", f"--outfile={self.folder / name}", *options, input=program, cwd=node_project())
+            return self.outside(NODE, name).split()
+        for words in (["app.cjs"], ["app.mjs", "--format=esm", f"--banner:js={banner}"]):
+            self.assertEqual(bundled(*words), [str(2**62 + 1), "ConditionFailed"])
+        self.assertRaisesRegex(AssertionError, r"(?m)^Error: gRPC needs .* --banner:js", bundled, "app.mjs", "--format=esm")
 
     def test_javascript_out_of_a_clone(self):
         for file in (HERE / "package.json", HERE / "package-lock.json", EXAMPLES / "shop.mjs"):

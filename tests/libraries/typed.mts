@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Uses that tsc must take, and some that it must refuse. It is never run.
 import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, PermissionDenied, UnknownOutcome, type Transaction } from 'lightcone-db';
+import { deletePrefix, pack, setCounter, unpack, versionEquals } from 'lightcone-db';
 
 const db = await connect(undefined, { timeoutMs: 1000, certs: 'certs/app', token: process.env.TOKEN });
 const buy = async (txn: Transaction): Promise<'taken' | 'yours'> => (await txn.get('seat') ? 'taken' : 'yours');
@@ -21,7 +22,16 @@ const lock = await db.campaign('leader', 'n1', { ttlMs: 5000, signal: AbortSigna
 await db.transact((txn) => txn.put('a', String(lock.token + 1n), { ttlMs: 1 }), { when: [lock.condition] });
 lock.lost.throwIfAborted();
 for await (const leader of db.observe('leader')) leader?.text.trim();
+for await (const row of db.scan(['user', 1, { double: 2 }], { after: pack([null]), limit: 10, reverse: true, consistency: 'any' })) {
+  await db.commit([deletePrefix(unpack(row.key)), setCounter('n', await db.count())], { when: [versionEquals(row.key, row.version)] });
+}
+await db.createKeyspace({ shards: 2 }) && await db.createTopic('jobs', { deliveriesMax: 5 });
+await db.work('jobs', (job) => db.increment(job.key, 1, { ttlMs: 5 }), { concurrency: 4, signal: lock.lost, onError: (_, job) => job?.id });
+for (const [key, value] of await db.mirror('a')) key.equals(value);
+for await (const change of db.watch('a', { oldValues: true })) change.expired && change.oldValue?.length;
 
+// @ts-expect-error Conditions belong to the transaction.
+await db.transact((txn) => txn.put('a', 'b', { when: [] }));
 // @ts-expect-error A key has one end.
 put('a', 'b', { ttlMs: 1, expiresAt: new Date() });
 // @ts-expect-error A value is text or bytes.

@@ -4,7 +4,20 @@
 /** A key or value. Strings are sent as UTF-8. */
 export type Data = string | Uint8Array;
 
+/** A number must be a safe integer. Floating-point numbers are wrapped, because they sort separately from integers. */
+export type TupleElement = null | Data | number | bigint | boolean | { double: number } | { uuid: string } | Tuple;
+export type Tuple = readonly TupleElement[];
+/** A tuple is packed. As a prefix, it matches whole elements only. */
+export type Key = Data | Tuple;
+
+/** Encodes a tuple in FoundationDB's order-preserving format. */
+export function pack(tuple: Tuple): Buffer;
+/** Decodes a key. Integers are numbers if safe, and otherwise BigInts. */
+export function unpack(key: Uint8Array): TupleElement[];
+
 export interface CallOptions {
+  /** Aborts the call, which throws the signal's reason. A commit that was already sent throws UnknownOutcome instead. */
+  signal?: AbortSignal;
   /** Time limit including retries; streams reset it on progress. `Infinity` = no limit. */
   timeoutMs?: number;
   /** A W3C trace context. A malformed one is not sent. */
@@ -13,7 +26,75 @@ export interface CallOptions {
 
 export interface ReadOptions extends CallOptions {
   /** Reads as of this timestamp (default: latest). */
-  at?: bigint;
+  at?: bigint | Date;
+  /** Default: `strong`, or the level that `at` or `maxStalenessMs` implies. `session` sees all that this Database has seen. */
+  consistency?: 'strong' | 'read-index' | 'strict' | 'session' | 'bounded' | 'at' | 'any';
+  maxStalenessMs?: number;
+  /** A lower bound for the snapshot, such as another client's commit timestamp. */
+  atLeast?: bigint | Date;
+}
+
+/** Narrows a prefix. */
+export interface RangeOptions {
+  /** The lower bound, inclusive. */
+  start?: Key;
+  /** The upper bound, exclusive. */
+  end?: Key;
+}
+
+export interface ScanOptions extends RangeOptions {
+  /** Continues past this key in the scan's direction. Pass the last key of the previous page. */
+  after?: Key;
+  limit?: number;
+  reverse?: boolean;
+}
+
+export interface GetOptions {
+  /** Locks the keys until the transaction finishes, which reduces retries. */
+  forUpdate?: boolean;
+}
+
+export interface WatchOptions extends CallOptions, RangeOptions {
+  /** Sets `Change.oldValue`. */
+  oldValues?: boolean;
+  /** Delivers expiries as deletes. Default: if the cluster can. With `true`, an older cluster throws NotSupported. */
+  expirations?: boolean;
+}
+
+export interface ConsumeOptions extends CallOptions {
+  /** How long a running message is kept alive without a call of `working`. Default: one hour. */
+  keepaliveMs?: number;
+}
+
+export interface WorkOptions extends ConsumeOptions {
+  /** The maximum number of running handlers. Default: 1. */
+  concurrency?: number;
+  /** The maximum number of running and prefetched messages. Default: `concurrency`. */
+  room?: number;
+  /** Stops the worker, which returns after the running handlers have finished. */
+  signal?: AbortSignal;
+  /** Reports a handler's exception or, without `effect`, an outage. Default: console.error. Throwing stops the worker. */
+  onError?: (error: unknown, effect?: Effect) => unknown;
+}
+
+export interface KeyspaceOptions extends CallOptions {
+  replicas?: number;
+  /** The initial number of shards, split evenly over the first two key bytes. */
+  shards?: number;
+  /** Ascending split keys, instead of `shards`. */
+  splits?: readonly Key[];
+  /** The default TTL of puts. */
+  ttlMs?: number;
+}
+
+export interface TopicOptions extends CallOptions {
+  /** Deliveries before a message is dead-lettered; 0 = no limit. */
+  deliveriesMax?: number;
+  /** Rejections before a message is dead-lettered; 0 = no limit. */
+  refusalsMax?: number;
+  visibilityMs?: number;
+  /** The backlog limit per shard. */
+  bytesMax?: number;
 }
 
 export interface CommitOptions extends CallOptions {
@@ -32,6 +113,8 @@ export interface Row {
   readonly value: Buffer;
   /** A timestamp; 0n = never. */
   readonly expiresAt: bigint;
+  /** The commit timestamp of the value, for `versionEquals`. Not enumerable. */
+  readonly version: bigint;
 }
 
 /** A row that is also a [key, value] tuple. */
@@ -68,7 +151,7 @@ export interface Lock {
   /** Aborts when the lock is lost; its reason says why. */
   readonly lost: AbortSignal;
   /** Releases the lock. Returns false if it was already gone, or if the call failed and it is left to expire. */
-  release(): Promise<boolean>;
+  release(options?: CallOptions): Promise<boolean>;
 }
 
 export interface Leader {
@@ -82,6 +165,11 @@ export interface Leader {
 export interface Bounds {
   min?: number | bigint;
   max?: number | bigint;
+}
+
+export interface CounterOptions extends Bounds {
+  /** Runs from the commit that creates the counter. A permanent counter throws FailedPrecondition. The keyspace's TTL never applies. */
+  ttlMs?: number;
 }
 
 export interface EmitOptions {
@@ -104,18 +192,27 @@ export function connect(url?: string, options?: ConnectOptions): Promise<Databas
 /** A handle to a keyspace. Writes return their commit timestamp. */
 export interface Database {
   readonly keyspace: string;
-  get(key: Data, options?: ReadOptions): Promise<Buffer | undefined>;
+  get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
   /** Reads up to 1000 keys from a single snapshot. */
-  getMany(keys: readonly Data[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
-  /** Like `get`, but includes the expiry time. */
-  getRow(key: Data, options?: ReadOptions): Promise<Row | undefined>;
-  getRows(keys: readonly Data[], options?: ReadOptions): Promise<(Row | undefined)[]>;
+  getMany(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
+  /** Like `get`, but includes the version and expiry time. */
+  getRow(key: Key, options?: ReadOptions): Promise<Row | undefined>;
+  getRows(keys: readonly Key[], options?: ReadOptions): Promise<(Row | undefined)[]>;
   /** Yields rows in key order from a single snapshot. */
-  scan(prefix?: Data, options?: ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
-  put(key: Data, value: Data, options?: Expiry & CallOptions): Promise<bigint>;
-  delete(key: Data, options?: CallOptions): Promise<bigint>;
+  scan(prefix?: Key, options?: ScanOptions & ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  /** Counts keys without transferring them. */
+  count(prefix?: Key, options?: RangeOptions & ReadOptions): Promise<number>;
+  put(key: Key, value: Data, options?: Expiry & CommitOptions): Promise<bigint>;
+  delete(key: Key, options?: CommitOptions): Promise<bigint>;
+  /** Atomically deletes [start, end), which may hold up to 10,000 keys per shard. */
+  deleteRange(start: Key, end: Key, options?: CommitOptions): Promise<bigint>;
+  deletePrefix(prefix: Key, options?: CommitOptions): Promise<bigint>;
   /** Increments a counter, which is read as decimal text. Returns the commit timestamp, not the sum. */
-  add(key: Data, amount: number | bigint, options?: Bounds & CallOptions): Promise<bigint>;
+  add(key: Key, amount: number | bigint, options?: CounterOptions & CommitOptions): Promise<bigint>;
+  /** Adds `amount` (default 1) to a counter, and returns its new value. */
+  increment(key: Key, amount?: number | bigint, options?: CounterOptions & CommitOptions): Promise<bigint>;
+  /** Replaces any value with a permanent counter. */
+  setCounter(key: Key, value: number | bigint, options?: CommitOptions): Promise<bigint>;
   /** Applies the mutations atomically, once, if all conditions hold. */
   commit(mutations: Iterable<Mutation>, options?: CommitOptions): Promise<bigint>;
   /**
@@ -124,47 +221,69 @@ export interface Database {
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition> }): Promise<Result>;
   /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
-  settle(txnId: Uint8Array, key: Data, options?: CallOptions): Promise<bigint | undefined>;
+  settle(txnId: Uint8Array, key: Key, options?: CallOptions): Promise<bigint | undefined>;
   /** Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit (default 16). */
-  consume(topic: string, options?: CallOptions & { room?: number }): AsyncGenerator<Effect, void, undefined>;
+  consume(topic: string, options?: ConsumeOptions & { room?: number }): Consumer;
+  /** Handles a topic's messages until stopped. Returning acknowledges a message, and throwing retries it with backoff. */
+  work(topic: string, handler: (effect: Effect) => unknown, options?: WorkOptions): Promise<void>;
   /** Streams changes to keys with a prefix, later than timestamp `after` (default: when the watch starts). */
-  watch(prefix?: Data, options?: CallOptions & { after?: bigint }): Watch;
+  watch(prefix?: Key, options?: WatchOptions & { after?: bigint | Date }): Watch;
+  /** Loads a range into memory, and keeps it current until it is closed or the signal aborts. */
+  mirror(prefix?: Key, options?: RangeOptions & CallOptions): Promise<Mirror>;
   /** Acquires a lock and renews it in the background. */
-  lock(key: Data, options?: LockOptions): Promise<Lock>;
+  lock(key: Key, options?: LockOptions): Promise<Lock>;
   /** Like `lock`, but publishes `text`, such as the leader's address. */
-  campaign(key: Data, text: string, options?: LockOptions): Promise<Lock>;
+  campaign(key: Key, text: string, options?: LockOptions): Promise<Lock>;
   /** Returns the election's leader or the lock's holder, if any. */
-  leader(key: Data, options?: CallOptions): Promise<Leader | undefined>;
+  leader(key: Key, options?: CallOptions): Promise<Leader | undefined>;
   /** Yields the result of `leader` now and after each change. Short-lived leaders may be skipped. */
-  observe(key: Data, options?: CallOptions & { signal?: AbortSignal }): AsyncGenerator<Leader | undefined, void, undefined>;
-  /** Closes all connections. `consume`, `watch` and `observe` loops stop, locks are lost, and other pending calls fail. */
-  close(): void;
+  observe(key: Key, options?: CallOptions & { signal?: AbortSignal }): AsyncGenerator<Leader | undefined, void, undefined>;
+  /** Creates a keyspace (default: the URL's). Returns false if it exists, or throws if it has other replicas or another TTL. */
+  createKeyspace(name?: string, options?: KeyspaceOptions): Promise<boolean>;
+  createKeyspace(options: KeyspaceOptions): Promise<boolean>;
+  /** Creates a topic, or returns false if it exists. Applies the given settings in either case. */
+  createTopic(name: string, options?: TopicOptions): Promise<boolean>;
+  /** Deletes a topic, or returns false if there is none. Without `force`, it must be empty. */
+  deleteTopic(name: string, options?: CallOptions & { force?: boolean }): Promise<boolean>;
+  /** Stops all streams, loses all locks and fails pending calls. Resolves once consumers have flushed their acknowledgments. */
+  close(): Promise<void>;
 }
 
 /**
  * One attempt of `transact`. Reads see a single snapshot plus the transaction's own writes.
- * Writes are buffered, so their errors surface at the next read or the commit.
+ * Writes are buffered, so their errors surface at the next read or the commit. Concurrent reads share a round trip.
  */
 export interface Transaction {
   /** Pass it to `lightcone trace` in hex. */
   readonly id: Buffer;
   /** The commit timestamp, set after the writes commit. */
   readonly timestamp: bigint | undefined;
-  get(key: Data): Promise<Buffer | undefined>;
-  getMany(keys: readonly Data[]): Promise<(Buffer | undefined)[]>;
-  getRow(key: Data): Promise<Row | undefined>;
-  getRows(keys: readonly Data[]): Promise<(Row | undefined)[]>;
-  scan(prefix?: Data): AsyncGenerator<ScannedRow, void, undefined>;
-  put(key: Data, value: Data, expiry?: Expiry): Promise<void>;
-  delete(key: Data): Promise<void>;
-  add(key: Data, amount: number | bigint, bounds?: Bounds): Promise<void>;
-  emit(topic: string, key: Data, payload?: Data, options?: EmitOptions): Promise<void>;
+  get(key: Key, options?: GetOptions): Promise<Buffer | undefined>;
+  getMany(keys: readonly Key[], options?: GetOptions): Promise<(Buffer | undefined)[]>;
+  getRow(key: Key, options?: GetOptions): Promise<Row | undefined>;
+  getRows(keys: readonly Key[], options?: GetOptions): Promise<(Row | undefined)[]>;
+  /** With `limit`, only the range up to the last row can conflict. */
+  scan(prefix?: Key, options?: ScanOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  count(prefix?: Key, options?: RangeOptions): Promise<number>;
+  put(key: Key, value: Data, expiry?: Expiry): Promise<void>;
+  delete(key: Key): Promise<void>;
+  deleteRange(start: Key, end: Key): Promise<void>;
+  deletePrefix(prefix: Key): Promise<void>;
+  add(key: Key, amount: number | bigint, bounds?: CounterOptions): Promise<void>;
+  setCounter(key: Key, value: number | bigint): Promise<void>;
+  emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Promise<void>;
   consume(effect: Effect): Promise<void>;
+}
+
+/** Keeps the current and the prefetched messages alive. Leaving the loop closes it. */
+export interface Consumer extends AsyncGenerator<Effect, void, undefined> {
+  /** Ends the loop, hands back prefetched messages, and waits until all acknowledgments have taken effect. */
+  close(): Promise<void>;
 }
 
 /**
  * An outbox message. It counts toward the prefetch limit until you call `done`, `later` or `refuse`.
- * It is redelivered if the acknowledgment is lost in a node failure or sent after the loop exits.
+ * If the loop moves on first, it is redelivered after one more visibility timeout.
  */
 export interface Effect {
   readonly topic: string;
@@ -192,8 +311,28 @@ export interface Change {
   /** Undefined if the key was deleted. */
   readonly value: Buffer | undefined;
   readonly timestamp: bigint;
-  /** A timestamp; 0n = never. Expiry produces no event. */
+  /** A timestamp; 0n = never. */
   readonly expiresAt: bigint;
+  /** The key was deleted because it expired. */
+  readonly expired: boolean;
+  /** With `oldValues`, the previous value, if there was one. */
+  readonly oldValue: Buffer | undefined;
+}
+
+/** A read-only copy of a range. Reads throw once it is closed or has failed, and while an outage exceeds its timeout. */
+export interface Mirror extends Iterable<[key: Buffer, value: Buffer]> {
+  /** The contents equal the snapshot at this timestamp. */
+  readonly timestamp: bigint;
+  readonly size: number;
+  get(key: Key): Buffer | undefined;
+  has(key: Key): boolean;
+  /** Iterates over one snapshot in key order, as do `keys` and `values`. */
+  entries(): IterableIterator<[key: Buffer, value: Buffer]>;
+  keys(): IterableIterator<Buffer>;
+  values(): IterableIterator<Buffer>;
+  /** Waits until the mirror includes the commit with this timestamp. */
+  waitFor(timestamp: bigint, options?: { timeoutMs?: number; signal?: AbortSignal }): Promise<void>;
+  close(): Promise<void>;
 }
 
 /** A change stream. Iterate it or `batches()` once; it then closes. */
@@ -202,7 +341,7 @@ export interface Watch extends AsyncIterable<Change> {
   start(): Promise<bigint>;
   /** Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete. */
   batches(): AsyncGenerator<[changes: Change[], resolved: bigint], void, undefined>;
-  /** Closes the watch. To interrupt a blocked loop, use `Database.close`. */
+  /** Closes the watch, and ends a loop that is waiting for it. */
   close(): Promise<void>;
 }
 
@@ -210,18 +349,23 @@ declare const kind: unique symbol;
 export interface Mutation { readonly [kind]: 'mutation' }
 export interface Condition { readonly [kind]: 'condition' }
 
-export function put(key: Data, value: Data, expiry?: Expiry): Mutation;
-declare function remove(key: Data): Mutation;
+export function put(key: Key, value: Data, expiry?: Expiry): Mutation;
+declare function remove(key: Key): Mutation;
 export { remove as delete };
+export function deleteRange(start: Key, end: Key): Mutation;
+export function deletePrefix(prefix: Key): Mutation;
 /** Increments a counter. Concurrent increments do not conflict. */
-export function add(key: Data, amount: number | bigint, bounds?: Bounds): Mutation;
+export function add(key: Key, amount: number | bigint, bounds?: CounterOptions): Mutation;
+export function setCounter(key: Key, value: number | bigint): Mutation;
 /** Adds an outbox message to a topic. Delivery is ordered per key. */
-export function emit(topic: string, key: Data, payload?: Data, options?: EmitOptions): Mutation;
+export function emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Mutation;
 /** Removes an outbox message. The commit fails if it is already gone, so its writes apply exactly once. */
 export function consume(effect: Effect): Mutation;
-export function exists(key: Data): Condition;
-export function absent(key: Data): Condition;
-export function equals(key: Data, value: Data): Condition;
+export function exists(key: Key): Condition;
+export function absent(key: Key): Condition;
+export function equals(key: Key, value: Data): Condition;
+/** The key is unchanged since it was read with this `Row.version`. */
+export function versionEquals(key: Key, version: bigint): Condition;
 
 /** Base class of all errors. Except for UnknownOutcome, the call wrote nothing. */
 export class LightconeError extends Error {
@@ -265,6 +409,8 @@ export class ResourceExhausted extends LightconeError {}
 export class NoSpace extends LightconeError {}
 /** A timestamp was still too far ahead of the nodes' clocks at the timeout. */
 export class ClockAhead extends LightconeError {}
+/** The timestamp is older than the retained history. */
+export class SnapshotTooOld extends LightconeError {}
 /** The cluster, key or transaction is in the wrong state for this call. */
 export class FailedPrecondition extends LightconeError {}
 /** The cluster or this client lacks the feature. */

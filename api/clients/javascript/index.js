@@ -3,21 +3,27 @@
 // `import` and `require` both load this file, so a program that uses both has one set of error classes.
 'use strict';
 try {
-  require.resolve('@grpc/grpc-js');
+  require('@grpc/grpc-js');
 } catch (cause) {
+  if (cause.message.startsWith('Dynamic require')) {
+    const banner = "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);";
+    throw new Error(`gRPC needs \`require\` in an ESM bundle. Run esbuild with --banner:js="${banner}"`, { cause });
+  }
+  if (cause.code !== 'MODULE_NOT_FOUND') throw cause;
   throw new Error('lightcone-db is missing its dependencies. To install from a directory, use `npm install --install-links DIR`', { cause });
 }
 const { connect } = require('./lib/database.js');
 const { timeOf } = require('./lib/expiry.js');
-const { put, remove, add, emit, consume, exists, absent, equals } = require('./lib/mutations.js');
+const { put, remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals } = require('./lib/mutations.js');
+const { pack, unpack } = require('./lib/tuple.js');
 const {
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
-  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
+  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./lib/errors.js');
 
 // Node finds the names for `import` in this literal.
 module.exports = {
-  connect, put, delete: remove, add, emit, consume, exists, absent, equals, timeOf,
+  connect, put, delete: remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals, timeOf, pack, unpack,
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
-  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome,
+  NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 };

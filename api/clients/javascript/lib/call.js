@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // One call of the program, over all its tries: the deadline, the pauses, and which errors allow another try.
 'use strict';
-const { setTimeout: sleep } = require('node:timers/promises');
 const wire = require('./wire.js');
+const { sleep } = require('./abort.js');
 const {
   AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, NoSpace, Overloaded, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./errors.js');
@@ -12,11 +12,14 @@ const PATIENCE_MS = 3000; // What a node gets for an answer. It doubles when it 
 const PATIENCE_MAX_MS = 30000;
 const PAUSE_MAX_MS = 250;
 const DAY_MS = 86400000;
+const SLOW_METHODS = ['Count', 'KeyspaceCreate', 'TopicDelete']; // Their work is unbounded, so one attempt gets the whole timeout.
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 
-function checkTimeout(timeoutMs) {
-  if (typeof timeoutMs !== 'number' || !(timeoutMs > 0)) throw new InvalidArgument(`the timeout must be a number greater than 0, not ${timeoutMs}`);
-  return timeoutMs;
+function checkCallOptions(options) {
+  const { timeoutMs = Infinity, signal } = options;
+  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 1)) throw new InvalidArgument(`the timeout must be a number of at least 1 ms, not ${timeoutMs}`);
+  if (signal != null && typeof signal.throwIfAborted !== 'function') throw new TypeError('signal must be an AbortSignal');
+  return options;
 }
 
 const isAny = (error, ...kinds) => kinds.some((kind) => error instanceof kind);
@@ -43,10 +46,11 @@ class Call {
   #patienceMs;
   #deadline;
 
-  constructor(nodes, keyspace, timeoutMs, traceparent) {
+  constructor({ nodes, keyspace, timeoutMs, traceparent, signal }) {
     this.nodes = nodes;
     this.keyspace = keyspace;
-    this.timeoutMs = checkTimeout(timeoutMs);
+    this.timeoutMs = timeoutMs;
+    this.signal = signal;
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
     this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : {};
     this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
@@ -59,9 +63,9 @@ class Call {
     this.#reasons.clear();
   }
 
-  // Returns a call with the same settings and a timeout of its own.
-  sequel(timeoutMs = this.timeoutMs) {
-    return new Call(this.nodes, this.keyspace, timeoutMs, this.#headers.traceparent);
+  // Returns a call with a new deadline, and the same settings except for `changes`.
+  sequel(changes) {
+    return new Call({ ...this, ...this.#headers, ...changes });
   }
 
   left() {
@@ -75,11 +79,12 @@ class Call {
   async once(method, request) {
     let link = this.#takeLink();
     while (method === 'Commit' && !link.hasAnswered) { // A node that was never reached shall leave no doubt.
-      await wire.unary(this.nodes, link, 'Check', Buffer.alloc(0), { timeoutMs: this.patience() });
+      await wire.unary(this.nodes, link, 'Check', Buffer.alloc(0), { timeoutMs: this.patience(), signal: this.signal });
       link = this.#takeLink();
     }
+    const timeoutMs = SLOW_METHODS.includes(method) ? Math.max(1, Math.min(this.left(), DAY_MS)) : this.patience();
     try {
-      return await wire.unary(this.nodes, link, method, request, { timeoutMs: this.patience(), headers: this.#headers });
+      return await wire.unary(this.nodes, link, method, request, { timeoutMs, headers: this.#headers, signal: this.signal });
     } catch (error) {
       this.isInDoubt ||= method === 'Commit' && leavesDoubt(error);
       throw error;
@@ -100,10 +105,11 @@ class Call {
 
   open(method, request) {
     const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-    return new wire.Stream(this.nodes, this.#takeLink(), method, request, { timeoutMs, headers: this.#headers });
+    return new wire.Stream(this.nodes, this.#takeLink(), method, request, { timeoutMs, headers: this.#headers, signal: this.signal });
   }
 
   #takeLink() {
+    this.signal?.throwIfAborted();
     this.#link = this.nodes.link();
     return this.#link;
   }
@@ -114,8 +120,10 @@ class Call {
 
   // Prepares the next try, or throws when there shall be none.
   async recover(failure) {
+    this.signal?.throwIfAborted();
     if (!mayRepeat(failure)) throw failure;
     const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
+    this.signal?.throwIfAborted();
     if (wantsNextNode(failure)) this.leaveNode();
     const error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
     // The fault may be this node's alone, so it is final only when all have it.
@@ -135,8 +143,9 @@ class Call {
       const message = [last.message, `gave up after ${this.timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');
       throw Object.assign(new last.constructor(message), last);
     }
-    await sleep(Math.ceil(pauseMs));
+    await sleep(pauseMs, this.signal);
+    this.signal?.throwIfAborted();
   }
 }
 
-module.exports = { HEARTBEAT_MS, Call, checkTimeout, isSettled, leavesDoubt, mayRepeat };
+module.exports = { HEARTBEAT_MS, Call, checkCallOptions, isSettled, leavesDoubt, mayRepeat };

@@ -2,21 +2,37 @@
 // The calls on a keyspace.
 'use strict';
 const { randomBytes } = require('node:crypto');
+const admin = require('./admin.js');
 const credentials = require('./credentials.js');
+const effects = require('./effects.js');
 const holder = require('./holder.js');
 const lock = require('./lock.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const transaction = require('./transaction.js');
-const { Call, checkTimeout } = require('./call.js');
-const { deliveries } = require('./effects.js');
+const { Call, checkCallOptions } = require('./call.js');
+const { SNAPSHOT, snapshotOf } = require('./consistency.js');
 const { InvalidArgument } = require('./errors.js');
+const { toTime } = require('./expiry.js');
+const { Mirror } = require('./mirror.js');
 const { Nodes } = require('./nodes.js');
+const { CALL, checkCallback, checkType, isRecord, optionsOf, pick, toFlag } = require('./options.js');
+const { RANGE, SCAN, Cursor, isEmpty, rangeOf } = require('./range.js');
 const { rowsOf } = require('./row.js');
 const { rows } = require('./scan.js');
 const { parse } = require('./url.js');
-const { rangeOf, toBytes, toKeys, toTimestamp } = require('./values.js');
+const { toBytes, toKey, toKeys } = require('./values.js');
 const { Watch } = require('./watch.js');
+
+const COMMIT = ['when', 'txnId'];
+const CONSUME = ['room', 'keepaliveMs'];
+const LOCK = ['ttlMs', 'waitMs'];
+
+function watchedRange(prefix, options) {
+  const range = rangeOf(prefix, options);
+  if (isEmpty(range)) throw new InvalidArgument('no key can match the prefix, start and end');
+  return range;
+}
 
 class Database {
   #nodes;
@@ -28,99 +44,183 @@ class Database {
     this.#timeoutMs = timeoutMs;
   }
 
-  close() {
-    this.#nodes.close();
+  close(...rest) {
+    optionsOf('close', rest.filter(isRecord)); // As an event listener, it gets other arguments.
+    return this.#nodes.close();
   }
 
-  #call({ timeoutMs = this.#timeoutMs, traceparent } = {}) {
-    return new Call(this.#nodes, this.keyspace, timeoutMs, traceparent);
+  // Returns the call and the options of a method. `known` lists its own options.
+  #call(name, rest, known = []) {
+    const options = checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
+    const { timeoutMs = this.#timeoutMs, traceparent, signal } = options;
+    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal }), options];
   }
 
   #request(fields) {
     return { keyspace: this.keyspace, hlc: String(this.#nodes.newest), ...fields };
   }
 
-  async get(key, options) {
-    return (await this.getMany([key], options))[0];
+  #readRequest(options, fields) {
+    return this.#request({ ...snapshotOf(options, this.#nodes.newest), ...fields });
   }
 
-  async getMany(keys, options) {
-    return (await this.getRows(keys, options)).map((row) => row?.value);
-  }
-
-  async getRow(key, options) {
-    return (await this.getRows([key], options))[0];
-  }
-
-  async getRows(keys, options) {
-    const request = this.#request({ keys: toKeys(keys), at: toTimestamp(options?.at) });
+  async #read(name, keys, rest) {
+    const [call, options] = this.#call(name, rest, SNAPSHOT);
+    const request = this.#readRequest(options, { keys: toKeys(keys) });
     if (keys.length === 0) return [];
-    const answer = await this.#call(options).ask('Read', request);
+    const answer = await call.ask('Read', request);
     this.#nodes.observe(answer.header.certificate.timestamp);
     return rowsOf(request.keys, answer.rows);
   }
 
-  scan(prefix, options) {
-    return rows(this.#call(options), this.#request({ ...rangeOf(prefix), at: toTimestamp(options?.at), oneSnapshot: true }));
+  async get(key, ...rest) {
+    return (await this.#read('get', [key], rest))[0]?.value;
   }
 
-  async put(key, value, options) {
-    return this.commit([mutations.put(key, value, options)], options);
+  async getMany(keys, ...rest) {
+    return (await this.#read('getMany', keys, rest)).map((row) => row?.value);
   }
 
-  async delete(key, options) {
-    return this.commit([mutations.remove(key)], options);
+  async getRow(key, ...rest) {
+    return (await this.#read('getRow', [key], rest))[0];
   }
 
-  async add(key, amount, options) {
-    return this.commit([mutations.add(key, amount, options)], options);
+  async getRows(keys, ...rest) {
+    return this.#read('getRows', keys, rest);
   }
 
-  async commit(parts, { when = [], txnId, ...options } = {}) {
+  scan(prefix, ...rest) {
+    const [call, options] = this.#call('scan', rest, [...SCAN, ...SNAPSHOT]);
+    return rows(call, new Cursor(prefix, options), this.#readRequest(options));
+  }
+
+  async count(prefix, ...rest) {
+    const [call, options] = this.#call('count', rest, [...RANGE, ...SNAPSHOT]);
+    const request = this.#readRequest(options, rangeOf(prefix, options));
+    if (isEmpty(request)) return 0;
+    const { header, count } = await call.ask('Count', request);
+    this.#nodes.observe(header.certificate.timestamp);
+    return Number(count);
+  }
+
+  // Commits the mutations that `build` makes from the options in `own`.
+  #commit(name, rest, own, build, send = outcome.commit) {
+    const [call, options] = this.#call(name, rest, [...own, ...COMMIT]);
+    const { txnId, when } = options;
     const id = txnId === undefined ? randomBytes(16) : toBytes(txnId, 'txnId');
     if (id.length !== 16) throw new InvalidArgument(`txnId has ${id.length} bytes instead of 16`);
-    return outcome.commit(this.#call(options), this.#request({ txnId: id, mutations: [...parts], conditions: [...when] }), txnId === undefined);
+    const request = this.#request({ txnId: id, mutations: build(pick(options, own)), conditions: mutations.toConditions(when) });
+    return send(call, request, txnId === undefined);
   }
 
-  async transact(fn, options) {
-    return transaction.run(this.#call(options), fn, [...options?.when ?? []]);
+  async commit(parts, ...rest) {
+    const list = mutations.toMutations(parts);
+    return this.#commit('commit', rest, [], () => list);
   }
 
-  async settle(txnId, key, options) {
-    const told = await outcome.settle(this.#call(options), toBytes(txnId, 'txnId'), toBytes(key, 'key'));
+  async put(key, value, ...rest) {
+    return this.#commit('put', rest, mutations.EXPIRY, (expiry) => [mutations.put(key, value, expiry)]);
+  }
+
+  async delete(key, ...rest) {
+    return this.#commit('delete', rest, [], () => [mutations.remove(key)]);
+  }
+
+  async deleteRange(start, end, ...rest) {
+    return this.#commit('deleteRange', rest, [], () => [mutations.deleteRange(start, end)]);
+  }
+
+  async deletePrefix(prefix, ...rest) {
+    return this.#commit('deletePrefix', rest, [], () => [mutations.deletePrefix(prefix)]);
+  }
+
+  async add(key, amount, ...rest) {
+    return this.#commit('add', rest, mutations.COUNTER, (options) => [mutations.add(key, amount, options)]);
+  }
+
+  async increment(key, amount = 1, ...rest) {
+    return this.#commit('increment', rest, mutations.COUNTER, (options) => [mutations.increment(key, amount, options)], outcome.increment);
+  }
+
+  async setCounter(key, value, ...rest) {
+    return this.#commit('setCounter', rest, [], () => [mutations.setCounter(key, value)]);
+  }
+
+  async transact(fn, ...rest) {
+    const [call, { when }] = this.#call('transact', rest, ['when']);
+    return transaction.run(call, checkCallback(fn, 'the transaction'), mutations.toConditions(when));
+  }
+
+  async settle(txnId, key, ...rest) {
+    const [call] = this.#call('settle', rest);
+    const told = await outcome.settle(call, toBytes(txnId, 'txnId'), toKey(key));
     this.#nodes.observe(told.timestamp);
     return told.result === outcome.COMMITTED ? BigInt(told.timestamp) : undefined;
   }
 
-  consume(topic, options) {
-    return deliveries(this.#call(options), topic, options?.room ?? 16);
+  consume(topic, ...rest) {
+    const [call, options] = this.#call('consume', rest, CONSUME);
+    return effects.consume(call, topic, options);
   }
 
-  watch(prefix, options) {
-    return new Watch(this.#call(options), { keyspace: this.keyspace, ...rangeOf(prefix), after: toTimestamp(options?.after) });
+  async work(topic, handler, ...rest) {
+    const [call, options] = this.#call('work', rest, ['concurrency', 'onError', ...CONSUME]);
+    return effects.work(call, topic, handler, options);
   }
 
-  async lock(key, options) {
-    return lock.take(this.#call(options), toBytes(key, 'key'), undefined, options);
+  watch(prefix, ...rest) {
+    const [call, options] = this.#call('watch', rest, [...RANGE, 'after', 'oldValues', 'expirations']);
+    const { after, oldValues, expirations } = options;
+    const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
+    return new Watch(call, { keyspace: this.keyspace, ...watchedRange(prefix, options), ...fields }, toFlag(expirations, 'expirations'));
   }
 
-  async campaign(key, text, options) {
-    if (typeof text !== 'string') throw new TypeError(`the text must be a string, not ${typeof text}`);
-    return lock.take(this.#call(options), toBytes(key, 'key'), text, options);
+  async mirror(prefix, ...rest) {
+    const [call, options] = this.#call('mirror', rest, RANGE);
+    return Mirror.open(call, watchedRange(prefix, options));
   }
 
-  async leader(key, options) {
-    return (await holder.read(this.#call(options), toBytes(key, 'key'))).leader;
+  async lock(key, ...rest) {
+    const [call, options] = this.#call('lock', rest, LOCK);
+    return lock.take(call, toKey(key), undefined, options);
   }
 
-  observe(key, options) {
-    return holder.observe(this.#call(options), toBytes(key, 'key'), options?.signal);
+  async campaign(key, text, ...rest) {
+    const [call, options] = this.#call('campaign', rest, LOCK);
+    return lock.take(call, toKey(key), checkType(text, 'string', 'the text'), options);
+  }
+
+  async leader(key, ...rest) {
+    const [call] = this.#call('leader', rest);
+    return (await holder.read(call, toKey(key))).leader;
+  }
+
+  observe(key, ...rest) {
+    const [call] = this.#call('observe', rest);
+    return holder.observe(call, toKey(key));
+  }
+
+  async createKeyspace(...args) {
+    const [name = this.keyspace, ...rest] = isRecord(args[0]) ? [undefined, ...args] : args;
+    const [call, options] = this.#call('createKeyspace', rest, admin.KEYSPACE);
+    return admin.createKeyspace(call, name, options);
+  }
+
+  async createTopic(name, ...rest) {
+    const [call, options] = this.#call('createTopic', rest, admin.TOPIC);
+    return admin.createTopic(call, name, options);
+  }
+
+  async deleteTopic(name, ...rest) {
+    const [call, options] = this.#call('deleteTopic', rest, ['force']);
+    return admin.deleteTopic(call, name, options);
   }
 }
 
-async function connect(url = process.env.LIGHTCONE_URL, { timeoutMs = 30000, certs, token } = {}) {
+async function connect(url = process.env.LIGHTCONE_URL, ...rest) {
+  const { timeoutMs = 30000, certs, token } = checkCallOptions(optionsOf('connect', rest, ['timeoutMs', 'certs', 'token']));
   const { addresses, keyspace, tls } = parse(url);
-  return new Database(new Nodes(addresses, credentials.choose(certs || tls, token)), keyspace, checkTimeout(timeoutMs));
+  return new Database(new Nodes(addresses, credentials.choose(certs || tls, token)), keyspace, timeoutMs);
 }
 
 module.exports = { connect };

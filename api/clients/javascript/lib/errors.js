@@ -35,17 +35,22 @@ class FailedPrecondition extends LightconeError { static status = 'FAILED_PRECON
 class NotSupported extends LightconeError { static status = 'NOT_SUPPORTED'; }
 class Cancelled extends LightconeError { static status = 'CANCELLED'; }
 class UnknownOutcome extends LightconeError { static status = 'UNKNOWN_OUTCOME'; }
+class SnapshotTooOld extends LightconeError { static status = 'SNAPSHOT_TOO_OLD'; }
 
 const CLASSES = {
   InvalidArgument, NotFound, ConditionFailed, AbortedRetry, Unavailable, DeadlineExceeded, Overloaded, ResourceExhausted, NoSpace, ClockAhead,
-  FailedPrecondition, NotSupported, Cancelled, UnknownOutcome, Unauthenticated, PermissionDenied,
+  FailedPrecondition, NotSupported, Cancelled, UnknownOutcome, Unauthenticated, PermissionDenied, SnapshotTooOld,
 };
+// Minifiers rename classes.
+for (const [value, kind] of Object.entries({ LightconeError, LockBusy, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
 function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId }, address) {
   const Kind = BY_STATUS.get(status) ?? LightconeError;
   const text = message.includes(field) ? message : `${field}: ${message}`;
-  return new Kind(text, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true });
+  // An older node answers an unknown mutation by listing those that it knows.
+  const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
+  return new Kind(text + hint, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true });
 }
 
 module.exports = { LightconeError, LockBusy, ...CLASSES, fromDetail };

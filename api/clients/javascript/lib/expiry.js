@@ -3,27 +3,30 @@
 'use strict';
 const { isDate } = require('node:util').types;
 const { InvalidArgument } = require('./errors.js');
+const { checkType, kindOf, optionsOf } = require('./options.js');
 const { toTimestamp } = require('./values.js');
 
 const TTL_DAYS_MAX = 3660;
 
-function toMs(duration, name) {
-  if (typeof duration !== 'number') throw new TypeError(`${name} must be a number, not ${typeof duration}`);
-  return duration;
+const toMs = (duration, name) => checkType(duration, 'number', name);
+
+function fromDate(date, name) {
+  if (!isDate(date)) throw new TypeError(`${name} must be a Date, not ${kindOf(date)}`);
+  if (Number.isNaN(date.getTime())) throw new InvalidArgument(`${name} is an invalid date`);
+  return (BigInt(Math.max(0, date.getTime())) * 1000n) << 12n;
 }
 
-function toEnd(end) {
-  if (!isDate(end)) return toTimestamp(end);
-  if (Number.isNaN(end.getTime())) throw new InvalidArgument('expiresAt is an invalid date');
-  return end.getTime() > 0 ? toTimestamp((BigInt(end.getTime()) * 1000n) << 12n) : '1'; // 0 would mean never.
+// Converts a Date or a timestamp. No Date may become 0 or 1, which have special meanings.
+function toTime(time, name) {
+  if (isDate(time) && time.getTime() < 1000) throw new InvalidArgument(`${name} is before 2001`);
+  return toTimestamp(isDate(time) ? fromDate(time, name) : time);
 }
+
+const toDue = (date = new Date(0)) => toTimestamp(fromDate(date, 'notBefore'));
 
 // Returns the `end` of a PutExpiring, or undefined for the keyspace's default.
-function endOf(options = {}) {
-  // A misspelt option would keep the key for ever.
-  if (typeof options !== 'object' || options?.ttl !== undefined) throw new TypeError('a put takes its time to live as { ttlMs }');
-  const { ttlMs, expiresAt } = options ?? {};
-  if (ttlMs === undefined) return expiresAt === undefined ? undefined : { expiresAt: toEnd(expiresAt) };
+function endOf({ ttlMs, expiresAt }) {
+  if (ttlMs === undefined) return expiresAt === undefined ? undefined : { expiresAt: toTime(expiresAt, 'expiresAt') };
   if (expiresAt !== undefined) throw new InvalidArgument('a put takes ttlMs or expiresAt, not both');
   if (toMs(ttlMs, 'ttlMs') === Infinity) return { expiresAt: '0' };
   if (!(ttlMs > 0 && ttlMs <= TTL_DAYS_MAX * 86400000)) {
@@ -32,6 +35,9 @@ function endOf(options = {}) {
   return { ttlMs: String(Math.ceil(ttlMs)) };
 }
 
-const timeOf = (timestamp) => (toTimestamp(timestamp) === '0' ? undefined : new Date(Number((timestamp >> 12n) / 1000n)));
+function timeOf(timestamp, ...rest) {
+  optionsOf('timeOf', rest);
+  return toTimestamp(timestamp) === '0' ? undefined : new Date(Number((timestamp >> 12n) / 1000n));
+}
 
-module.exports = { toMs, endOf, timeOf };
+module.exports = { toMs, toDue, toTime, endOf, timeOf };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The holder of a lock or leader of an election, and waiting for another one.
 'use strict';
+const { onAbort } = require('./abort.js');
 const { InvalidArgument, LightconeError } = require('./errors.js');
 
 const VALUE = /^([0-9a-f]{32})(?: (.*))?$/s;
@@ -29,30 +30,30 @@ async function changed(stream) {
 }
 
 // Waits until the key may differ from what `read` has told, for at most `limitMs`.
-async function pause(call, key, { leader, header }, { limitMs = Infinity, signal } = {}) {
-  if (call.nodes.isClosed || signal?.aborted) return;
+async function pause(call, key, { leader, header }, limitMs = Infinity) {
+  if (call.nodes.isClosed || call.signal?.aborted) return;
   const after = header.certificate.timestamp;
   const leftMs = leader?.expiresAt ? Math.min(...[after, header.hlc].map((now) => Number((leader.expiresAt - BigInt(now)) >> 12n) / 1000)) : Infinity;
   const stream = call.open('Watch', { keyspace: call.keyspace, start: key, end: Buffer.concat([key, Buffer.alloc(1)]), after });
   let wake;
   let timer;
+  let unsubscribe;
   await new Promise((resolve, reject) => {
     wake = resolve;
     timer = setTimeout(wake, Math.max(1, Math.ceil(Math.min(Math.max(leftMs, PAUSE_MIN_MS), PAUSE_MAX_MS, limitMs))));
     call.nodes.atClose.add(wake);
-    signal?.addEventListener('abort', wake);
+    unsubscribe = onAbort(call.signal, wake);
     changed(stream).then((isChanged) => isChanged && wake(), reject);
   }).finally(() => {
     clearTimeout(timer);
     call.nodes.atClose.delete(wake);
-    signal?.removeEventListener('abort', wake);
+    unsubscribe();
     stream.close();
   });
 }
 
-async function* observe(call, key, signal) {
+async function* observe(call, key) {
   for (let shown; !call.nodes.isClosed;) {
-    signal?.throwIfAborted();
     let state;
     try {
       state = await read(call, key);
@@ -65,7 +66,7 @@ async function* observe(call, key, signal) {
       shown = owner;
       yield state.leader && { ...state.leader };
     }
-    await pause(call, key, state, { signal });
+    await pause(call, key, state);
   }
 }
 

@@ -3,18 +3,20 @@
 'use strict';
 const { randomBytes } = require('node:crypto');
 const { uptime } = require('node:os');
-const { setTimeout: sleep } = require('node:timers/promises');
 const holder = require('./holder.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
-const { mayRepeat } = require('./call.js');
+const { sleep } = require('./abort.js');
+const { checkCallOptions, mayRepeat } = require('./call.js');
 const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, UnknownOutcome } = require('./errors.js');
 const { toMs } = require('./expiry.js');
+const { CALL, optionsOf } = require('./options.js');
 
 const TTL_MIN_MS = 100;
 const TTL_MAX_MS = 86400000;
 const TEXT_MAX = 1024;
 const PAUSE_MS = 100;
+const CLEANUP_MS = 1000; // for each step of undoing an aborted acquisition
 const MARK = '10cc10cc10cc'; // tells a restore that the value is a lock
 
 // Reads a clock that is never set and, on Linux, runs on while the machine sleeps.
@@ -38,7 +40,7 @@ class Lock {
     this.value = Buffer.from(text === undefined ? this.owner : `${this.owner} ${text}`);
     this.condition = mutations.equals(key, this.value);
     this.lost = this.#lost.signal;
-    this.#call = call;
+    this.#call = call.sequel({ signal: undefined }); // The signal cancels only the acquisition.
     this.#ttlMs = ttlMs;
     this.#put = mutations.put(key, this.value, { ttlMs });
   }
@@ -50,10 +52,11 @@ class Lock {
     return !this.#isOver;
   }
 
-  async release() {
+  async release(...rest) {
+    const { timeoutMs = Math.min(this.#ttlMs, this.#call.timeoutMs), ...options } = checkCallOptions(optionsOf('release', rest, CALL));
     this.#stop();
     try {
-      await this.#commit(mutations.remove(this.key), this.condition, Math.min(this.#ttlMs, this.#call.timeoutMs));
+      await this.#commit(mutations.remove(this.key), this.condition, { timeoutMs, ...options });
       return true;
     } catch (error) {
       if (!(error instanceof LightconeError)) throw error;
@@ -78,24 +81,28 @@ class Lock {
     this.#lost.abort(reason);
   }
 
-  #commit(mutation, condition, timeoutMs) {
+  #commit(mutation, condition, options) {
     const { keyspace, nodes } = this.#call;
     const request = { keyspace, txnId: randomBytes(16), mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
-    return outcome.commit(this.#call.sequel(timeoutMs), request, false);
+    return outcome.commit(this.#call.sequel(options), request, false);
   }
 
   // Tries once. Returns false if the key is another's.
-  static async take(lock) {
+  static async take(lock, signal) {
     try {
       lock.#sent = now();
-      lock.token = await lock.#commit(lock.#put, mutations.absent(lock.key));
+      lock.token = await lock.#commit(lock.#put, mutations.absent(lock.key), { signal });
       if (now() > lock.#sent + lock.#ttlMs / 3) { // The answer was slow, so the key may have ended already.
         lock.#sent = now();
-        await lock.#commit(lock.#put, lock.condition);
+        await lock.#commit(lock.#put, lock.condition, { signal });
       }
     } catch (error) {
-      if (error instanceof ConditionFailed) return false;
-      if (lock.token || error instanceof UnknownOutcome) await lock.release(); // The key may be this owner's.
+      if (error instanceof ConditionFailed && !signal?.aborted) return false;
+      const options = signal?.aborted ? { timeoutMs: CLEANUP_MS } : {};
+      if (error instanceof UnknownOutcome && signal?.aborted) { // The release must not overtake the put. If this fails, the key expires.
+        await outcome.settle(lock.#call.sequel(options), error.txnId, lock.key).catch(() => {});
+      }
+      if (lock.token || error instanceof UnknownOutcome) await lock.release(options); // The key may be this owner's.
       throw error;
     }
     lock.#call.nodes.atClose.add(lock.#closed);
@@ -117,7 +124,7 @@ class Lock {
     if (!this.held) return;
     const sent = now();
     try {
-      await this.#commit(this.#put, this.condition, Math.max(1, this.#left()));
+      await this.#commit(this.#put, this.condition, { timeoutMs: Math.max(1, this.#left()) });
       if (this.held) this.#sent = sent; // An answer after the deadline revives nothing.
       this.#plan();
     } catch (error) {
@@ -128,13 +135,12 @@ class Lock {
   }
 }
 
-async function awaitFree(call, key, end, signal) {
+async function awaitFree(call, key, end) {
   for (;;) {
-    signal?.throwIfAborted();
     const state = await holder.read(call, key);
     if (!state.leader) return;
     if (now() >= end) throw new LockBusy(`"${key}" is held by ${state.leader.owner} ${state.leader.text}`.trimEnd(), { key });
-    await holder.pause(call, key, state, { limitMs: end - now(), signal });
+    await holder.pause(call, key, state, end - now());
   }
 }
 
@@ -149,15 +155,16 @@ async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal 
     signal?.throwIfAborted();
     const lock = new Lock(call, key, ttlMs, text);
     try {
-      if (await Lock.take(lock)) {
+      if (await Lock.take(lock, signal)) {
         if (!signal?.aborted) return lock;
         await lock.release();
       }
-      await awaitFree(call, key, end, signal);
+      await awaitFree(call, key, end);
       if (lock.token && now() >= end) throw new LockBusy(`"${key}" expired before the node responded: the TTL is too short`, { key });
     } catch (error) {
+      signal?.throwIfAborted();
       if (!mayRepeat(error) || now() >= end) throw error;
-      await sleep(PAUSE_MS);
+      await sleep(PAUSE_MS, signal);
     }
   }
 }

@@ -1,32 +1,115 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of a commit: mutations and conditions.
 'use strict';
-const { endOf } = require('./expiry.js');
-const { toBytes, toInt64 } = require('./values.js');
+const { InvalidArgument } = require('./errors.js');
+const { endOf, toDue } = require('./expiry.js');
+const { checkType, isRecord, kindOf, optionsOf } = require('./options.js');
+const { rangeOf } = require('./range.js');
+const { toBytes, toInt64, toKey, toTimestamp } = require('./values.js');
 
-function put(key, value, options) {
-  const [row, end] = [{ key: toBytes(key, 'key'), value: toBytes(value, 'value') }, endOf(options)];
+const EXPIRY = ['ttlMs', 'expiresAt'];
+const COUNTER = ['min', 'max', 'ttlMs'];
+const KINDS = ['put', 'putExpiring', 'delete', 'deleteRange', 'merge', 'increment', 'assign', 'emit', 'consume'];
+const TESTS = ['exists', 'absent', 'valueEquals', 'versionEquals'];
+
+function put(key, value, ...rest) {
+  const [row, end] = [{ key: toKey(key), value: toBytes(value, 'value') }, endOf(optionsOf('put', rest, EXPIRY))];
   return end ? { putExpiring: { ...row, ...end } } : { put: row };
 }
 
-const remove = (key) => ({ delete: { key: toBytes(key, 'key') } });
-
-function add(key, amount, bounds = {}) {
-  const [min, max] = [bounds.min, bounds.max].map((bound) => (bound === undefined ? undefined : { value: toInt64(bound, 'bound') }));
-  return { merge: { key: toBytes(key, 'key'), type: 'MERGE_TYPE_COUNTER', amount: toInt64(amount, 'amount'), min, max } };
+function remove(key, ...rest) {
+  optionsOf('delete', rest);
+  return { delete: { key: toKey(key) } };
 }
 
-function emit(topic, key, payload = '', { headers, notBefore = new Date(0) } = {}) {
-  const due = (BigInt(Math.max(0, notBefore.getTime())) * 1000n) << 12n;
-  return { emit: { topic, key: toBytes(key, 'key'), payload: toBytes(payload, 'payload'), headers: { ...headers }, notBefore: String(due) } };
+function deleteRange(start, end, ...rest) {
+  optionsOf('deleteRange', rest);
+  const range = { start: toKey(start, 'start'), end: toKey(end, 'end') };
+  if (range.start.length === 0) range.start = Buffer.of(0); // the smallest key
+  if (range.start.compare(range.end) >= 0) throw new InvalidArgument('the end of a range to delete must be greater than its start');
+  return { deleteRange: range };
 }
 
-const consume = ({ topic, key, position }) => ({ consume: { topic, key: toBytes(key, 'key'), position } });
+function deletePrefix(prefix, ...rest) {
+  optionsOf('deletePrefix', rest);
+  if (toKey(prefix, 'prefix').length === 0) throw new InvalidArgument('the prefix to delete must not be empty');
+  const { start, end } = rangeOf(prefix);
+  if (end.length === 0) throw new InvalidArgument('a prefix of only 0xff bytes has no end; use deleteRange');
+  return deleteRange(start, end);
+}
 
-const exists = (key) => ({ key: toBytes(key, 'key'), exists: true });
+function counterOf(key, amount, options) {
+  const [min, max] = [options.min, options.max].map((bound) => (bound === undefined ? undefined : { value: toInt64(bound, 'bound') }));
+  if (options.min > options.max) throw new InvalidArgument('min must not be greater than max');
+  return { key: toKey(key), amount: toInt64(amount, 'amount'), min, max, ttlMs: endOf(options)?.ttlMs };
+}
 
-const absent = (key) => ({ key: toBytes(key, 'key'), absent: true });
+// Prefers a merge, which older clusters also accept.
+function add(key, amount, ...rest) {
+  const { ttlMs, ...counter } = counterOf(key, amount, optionsOf('add', rest, COUNTER));
+  return ttlMs ? { increment: { ...counter, ttlMs } } : { merge: { ...counter, type: 'MERGE_TYPE_COUNTER' } };
+}
 
-const equals = (key, value) => ({ key: toBytes(key, 'key'), valueEquals: toBytes(value, 'value') });
+const increment = (key, amount, options) => ({ increment: { ...counterOf(key, amount, options), returnsValue: true } });
 
-module.exports = { put, remove, add, emit, consume, exists, absent, equals };
+function setCounter(key, value, ...rest) {
+  optionsOf('setCounter', rest);
+  return { assign: { key: toKey(key), type: 'MERGE_TYPE_COUNTER', value: Buffer.from(toInt64(value, 'value')) } };
+}
+
+function toHeaders(headers) {
+  if (!isRecord(headers)) throw new TypeError(`headers must be a plain object, not ${kindOf(headers)}`);
+  Object.entries(headers).forEach(([name, value]) => checkType(value, 'string', `the header "${name}"`));
+  return { ...headers };
+}
+
+function emit(topic, key, payload = '', ...rest) {
+  const { headers, notBefore } = optionsOf('emit', rest, ['headers', 'notBefore']);
+  checkType(topic, 'string', 'the topic');
+  return { emit: { topic, key: toKey(key), payload: toBytes(payload, 'payload'), headers: toHeaders(headers ?? {}), notBefore: toDue(notBefore) } };
+}
+
+function consume(effect, ...rest) {
+  optionsOf('consume', rest);
+  const { topic, key, position } = effect ?? {};
+  if (typeof topic !== 'string' || typeof position !== 'string') throw new TypeError(`consume expects an outbox message, not ${kindOf(effect)}`);
+  return { consume: { topic, key: toKey(key), position } };
+}
+
+function condition(name, key, test, rest) {
+  optionsOf(name, rest);
+  return { key: toKey(key), ...test };
+}
+
+const exists = (key, ...rest) => condition('exists', key, { exists: true }, rest);
+
+const absent = (key, ...rest) => condition('absent', key, { absent: true }, rest);
+
+const equals = (key, value, ...rest) => condition('equals', key, { valueEquals: toBytes(value, 'value') }, rest);
+
+function versionEquals(key, version, ...rest) {
+  return condition('versionEquals', key, { versionEquals: toTimestamp(checkType(version, 'bigint', 'the version')) }, rest);
+}
+
+function toList(items, isValid, expected) {
+  const list = typeof items === 'object' && items?.[Symbol.iterator] ? [...items] : undefined;
+  if (!list?.every((item) => isRecord(item) && isValid(Object.keys(item).filter((field) => field !== 'key')))) throw new TypeError(expected);
+  return list;
+}
+
+const isOneOf = (names) => (fields) => fields.length === 1 && names.includes(fields[0]);
+
+const toMutations = (items) => toList(items, isOneOf(KINDS), 'commit expects an array of mutations, such as [put(key, value)]');
+
+const toConditions = (items) => toList(items ?? [], isOneOf(TESTS), '`when` must be an array of conditions, such as [absent(key)]');
+
+// Returns the key of a mutation, or the start of its range.
+function keyOf(mutation) {
+  const [{ key, start }] = Object.values(mutation);
+  return key ?? start;
+}
+
+module.exports = {
+  COUNTER, EXPIRY, put, remove, deleteRange, deletePrefix, add, increment, setCounter, emit, consume,
+  exists, absent, equals, versionEquals, toMutations, toConditions, keyOf,
+};

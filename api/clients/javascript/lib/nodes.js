@@ -27,7 +27,7 @@ function makeLink(address, files, token) {
 class Nodes {
   isClosed = false;
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
-  atClose = new Set(); // functions that `close` calls
+  atClose = new Set(); // functions that `close` calls and waits for
   roundTripsMs = new Map(); // by address
   #credentials;
   #turn = 0;
@@ -37,6 +37,14 @@ class Nodes {
   constructor(addresses, credentials) {
     this.addresses = addresses;
     this.#credentials = credentials;
+  }
+
+  // Returns an independent connection that starts at the current address.
+  clone() {
+    const other = new Nodes(this.addresses, this.#credentials);
+    other.#turn = this.#turn;
+    other.roundTripsMs = this.roundTripsMs;
+    return other;
   }
 
   observe(timestamp) {
@@ -100,7 +108,7 @@ class Nodes {
     this.release(link);
   }
 
-  close() {
+  async close() {
     this.isClosed = true;
     this.#present = undefined;
     for (const link of this.#links) {
@@ -108,7 +116,7 @@ class Nodes {
       link.client.close();
     }
     this.#links.clear();
-    this.atClose.forEach((act) => act());
+    await Promise.all([...this.atClose].map((act) => act()));
   }
 }
 

@@ -4,11 +4,10 @@
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
 const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
+const { keyOf } = require('./mutations.js');
 
 const COMMITTED = 'COMMIT_RESULT_COMMITTED';
 const ABORTED = 'COMMIT_RESULT_ABORTED';
-
-const keyOf = (mutation) => Object.values(mutation)[0].key;
 
 // Returns the key whose shard keeps the outcome: the first one written, else that of the first effect, else the first one tested.
 function homeOf(mutations, conditions) {
@@ -17,8 +16,8 @@ function homeOf(mutations, conditions) {
 }
 
 function unknown(txnId, key, cause) {
-  return Object.assign(new UnknownOutcome(`transaction ${txnId.toString('hex')} may have been committed: ${cause.message}`, { key, txnId, cause }),
-    { address: cause.address });
+  return Object.assign(new UnknownOutcome(`transaction ${txnId.toString('hex')} may have been committed: ${cause?.message ?? String(cause)}`, { key, txnId, cause }),
+    { address: cause?.address ?? '' });
 }
 
 // Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way.
@@ -43,33 +42,48 @@ function withoutDoubt(error) {
   return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit timed out and was aborted', { address: error.address }) : error;
 }
 
-function conditionFailed(position, { conditions = [], mutations = [] } = {}) {
+function conditionFailed({ failedCondition: position, failedKey }, { conditions = [], mutations = [] } = {}) {
   const failed = (key, what) => new ConditionFailed(`"${key}": ${what}`, { key });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
-  if (!mutation) return new ConditionFailed('a counter would go out of bounds, or an outbox message was already consumed');
-  return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
+  if (mutation) return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
+  const what = 'a counter would go out of bounds, or an outbox message was already consumed';
+  return failedKey?.length > 0 ? failed(failedKey, what) : new ConditionFailed(what);
 }
 
 // Returns the timestamp of what was committed, or throws why it was not.
 function timestampOf(call, outcome, request) {
   call.nodes.observe(outcome.timestamp);
   if (outcome.result === COMMITTED) return BigInt(outcome.timestamp);
-  if (outcome.result === 'COMMIT_RESULT_CONDITION_FAILED') throw conditionFailed(outcome.failedCondition, request);
-  throw new FailedPrecondition('the commit was rejected: a key holds a value of another type');
+  if (outcome.result === 'COMMIT_RESULT_CONDITION_FAILED') throw conditionFailed(outcome, request);
+  throw new FailedPrecondition('the commit was rejected: a key holds a value of another type, or a range delete covers too many keys');
 }
 
 // Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last.
-async function commit(call, request, maySettle) {
-  const outcome = await call.ask('Commit', request).catch(async (error) => {
-    if (!call.isInDoubt || isSettled(error)) throw error;
+function send(call, request, maySettle) {
+  return call.ask('Commit', request).catch(async (error) => {
+    if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
     const home = homeOf(request.mutations, request.conditions);
     if (!maySettle) throw unknown(request.txnId, home, error);
     const told = await resolve(call, request.txnId, home);
     if (told.result === ABORTED) throw withoutDoubt(error);
     return told;
   });
-  return timestampOf(call, outcome, request);
 }
 
-module.exports = { COMMITTED, ABORTED, homeOf, settle, resolve, withoutDoubt, timestampOf, commit };
+const commit = async (call, request, maySettle) => timestampOf(call, await send(call, request, maySettle), request);
+
+// Commits one increment, and returns the counter's new value.
+async function increment(call, request, maySettle) {
+  const outcome = await send(call, request, maySettle);
+  timestampOf(call, outcome, request);
+  const lost = (cause) => { // Any other class would promise that nothing was written.
+    const fields = { key: keyOf(request.mutations[0]), txnId: request.txnId, cause };
+    throw new UnknownOutcome('the increment was applied, but its result could not be retrieved', fields);
+  };
+  // A settled outcome has no values. Resending the commit returns them without applying it again.
+  const { counters: [counter] } = outcome.counters ? outcome : await call.sequel().ask('Commit', request).catch(lost);
+  return counter ? BigInt(counter.value) : lost();
+}
+
+module.exports = { COMMITTED, ABORTED, homeOf, settle, resolve, withoutDoubt, timestampOf, commit, increment };

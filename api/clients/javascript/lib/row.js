@@ -2,9 +2,16 @@
 // What reads and scans return of a key.
 'use strict';
 
-const rowsOf = (keys, told) => told.map(({ found, value, expiresAt }, i) => (found ? { key: keys[i], value, expiresAt: BigInt(expiresAt) } : undefined));
+// Adds fields that are not enumerable, so they do not affect how the object compares or prints.
+function withHidden(object, fields) {
+  for (const name in fields) Object.defineProperty(object, name, { value: fields[name] });
+  return object;
+}
 
-// The names are not enumerable, so the row compares and prints as the pair.
-const pairOf = ({ key, value, expiresAt }) => Object.defineProperties([key, value], { key: { value: key }, value: { value }, expiresAt: { value: BigInt(expiresAt) } });
+const rowOf = (key, { value, expiresAt, version }) => withHidden({ key, value, expiresAt: BigInt(expiresAt) }, { version: BigInt(version) });
+
+const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? rowOf(keys[i], row) : undefined));
+
+const pairOf = ({ key, value, expiresAt, version }) => withHidden([key, value], { key, value, expiresAt: BigInt(expiresAt), version: BigInt(version) });
 
 module.exports = { rowsOf, pairOf };

@@ -3,18 +3,21 @@
 'use strict';
 const { pairOf } = require('./row.js');
 
-async function* rows(call, request) {
+async function* rows(call, cursor, request) {
+  call.signal?.throwIfAborted();
   call.renew();
-  for (;;) {
-    const stream = call.open('Scan', request);
+  while (!cursor.isDone) {
+    const stream = call.open('Scan', { ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true });
     try {
-      for (;;) {
+      while (!cursor.isDone) {
         const page = await stream.receive(call.patience());
-        request.start = page.resume;
+        cursor.advance(page.rows.length, page);
         if (request.at === '0') request.at = page.header.certificate.timestamp;
         call.nodes.observe(request.at);
-        for (const row of page.rows) yield pairOf(row);
-        if (!page.more) return;
+        for (const row of page.rows) {
+          call.signal?.throwIfAborted();
+          yield pairOf(row);
+        }
         call.renew();
       }
     } catch (error) {

@@ -5,30 +5,36 @@ const { randomBytes } = require('node:crypto');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
-const { AbortedRetry, DeadlineExceeded, FailedPrecondition, fromDetail } = require('./errors.js');
+const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail } = require('./errors.js');
+const { optionsOf, toFlag } = require('./options.js');
+const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf } = require('./row.js');
-const { rangeOf, toKeys } = require('./values.js');
+const { toKeys } = require('./values.js');
 
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
 const CONTENDED_MAX = 8;
+const GET_KEYS_MAX = 1000;
+const PAGE_ROWS = 1000;
 
 function sizeOf(mutation) {
-  const { key, value, payload, headers } = Object.values(mutation)[0];
-  return key.length + ((value ?? payload)?.length ?? 0) + (headers ? JSON.stringify(headers).length : 0);
+  const { value, payload, end, headers } = Object.values(mutation)[0];
+  return mutations.keyOf(mutation).length + ((value ?? payload ?? end)?.length ?? 0) + (headers ? JSON.stringify(headers).length : 0);
 }
 
 // One try: its stream, and what the loop must know of it.
 class Attempt {
   failure;
   isCommitSent = false;
+  hasMergedReads = false;
   read = new Set(); // keys, in hex
   firsts = new Map(); // the first mutation of each kind: they decide on the home
   #call;
   #tries;
   #stream;
   #isOver = false;
-  #queue = Promise.resolve(); // Calls that were made together take turns.
+  #queue = Promise.resolve(); // Batches take turns.
+  #batch; // the requests of the next round trip, and a promise of their responses
   #unsent = [];
   #unsentBytes = 0;
 
@@ -39,10 +45,18 @@ class Attempt {
 
   #check() {
     if (this.#isOver) throw new FailedPrecondition('the transaction has ended: use it only inside its function, and await each call');
+    this.#call.signal?.throwIfAborted();
     if (this.failure) throw this.failure;
   }
 
-  async write(mutation) {
+  // A failure also ends the attempt, so a write that is not awaited must not crash the process.
+  write(mutation) {
+    const written = this.#write(mutation);
+    if (!this.#isOver) written.catch(() => {});
+    return written;
+  }
+
+  async #write(mutation) {
     this.#check();
     const [kind] = Object.keys(mutation);
     if (!this.firsts.has(kind)) this.firsts.set(kind, mutation);
@@ -51,18 +65,55 @@ class Attempt {
     if (this.#unsentBytes >= UNSENT_BYTES_MAX || this.#unsent.length >= UNSENT_MAX) await this.ask();
   }
 
-  // Sends the writes that are due, and the requests. Returns the last answer. Any failure ends the try.
-  async ask(...requests) {
+  // Returns the batch that is still open, after adding the buffered writes. Any failure ends the attempt.
+  #openBatch() {
     this.#check();
-    const due = this.#unsent.length > 0 ? [{ write: { mutations: this.#unsent } }] : [];
+    if (!this.#batch) {
+      const requests = [];
+      // The next tick comes after all pending promise callbacks, so reads from nested async functions join, too.
+      const responses = this.#queue.then(() => new Promise((resolve) => { process.nextTick(resolve); })).then(() => this.#exchange(requests));
+      this.#queue = responses.catch((error) => { this.failure ??= error; });
+      this.#batch = { requests, responses };
+    }
+    if (this.#unsent.length > 0) this.#batch.requests.push({ write: { mutations: this.#unsent } });
     this.#unsent = [];
     this.#unsentBytes = 0;
-    const answer = this.#queue.then(() => this.#exchange([...due, ...requests]));
-    this.#queue = answer.catch((error) => { this.failure ??= error; });
-    return answer;
+    return this.#batch;
   }
 
+  async ask(request) {
+    const { requests, responses } = this.#openBatch();
+    if (request) requests.push(request);
+    return (await responses).get(request);
+  }
+
+  // Merges adjacent reads into one request, because the node handles requests one at a time.
+  async get(keys, forUpdate) {
+    const { requests, responses } = this.#openBatch();
+    const last = requests.at(-1)?.get;
+    if (this.#tries.mergesReads && last?.forUpdate === forUpdate && last.keys.length + keys.length <= GET_KEYS_MAX) this.hasMergedReads = true;
+    else requests.push({ get: { keys: [], forUpdate } });
+    const request = requests.at(-1);
+    const offset = request.get.keys.length;
+    for (const key of keys) {
+      request.get.keys.push(key);
+      this.read.add(key.toString('hex'));
+    }
+    return (await responses).get(request).rows.rows.slice(offset, offset + keys.length);
+  }
+
+  async* scan(cursor) {
+    while (!cursor.isDone) {
+      const { rows: page } = await this.ask({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
+      cursor.advance(page.scanned.length, page);
+      for (const row of page.scanned) yield pairOf(row);
+    }
+  }
+
+  // Returns the responses by request.
   async #exchange(requests) {
+    this.#batch = undefined;
+    this.#call.signal?.throwIfAborted();
     if (this.failure) throw this.failure;
     if (this.#call.left() <= 0) throw new DeadlineExceeded('the transaction took longer than its timeout');
     if (!this.#stream) {
@@ -73,14 +124,15 @@ class Attempt {
     }
     requests.forEach((request) => this.#stream.send(request));
     this.isCommitSent = 'commit' in requests.at(-1);
-    let answer;
-    for (let left = requests.length; left > 0; left -= 1) {
-      answer = await this.#stream.receive(this.#call.patience());
-      if (answer.error) throw fromDetail(answer.error, this.#stream.link.address);
-      this.#tries.begin ??= answer.begun?.begin;
+    const responses = new Map();
+    for (const request of requests) {
+      const response = await this.#stream.receive(this.#call.patience());
+      if (response.error) throw fromDetail(response.error, this.#stream.link.address);
+      this.#tries.begin ??= response.begun?.begin;
+      this.#call.nodes.observe(response.rows?.snapshot ?? 0);
+      responses.set(request, response);
     }
-    this.#call.nodes.observe(answer.rows?.snapshot ?? 0);
-    return answer;
+    return responses;
   }
 
   // Commits the writes. Without writes and conditions there is nothing to do: what was read is one snapshot.
@@ -112,60 +164,78 @@ class Transaction {
     this.#attempt = attempt;
   }
 
-  async get(key) {
-    return (await this.getMany([key]))[0];
-  }
-
-  async getMany(keys) {
-    return (await this.getRows(keys)).map((row) => row?.value);
-  }
-
-  async getRow(key) {
-    return (await this.getRows([key]))[0];
-  }
-
-  async getRows(keys) {
+  async #read(name, keys, rest) {
+    const forUpdate = toFlag(optionsOf(name, rest, ['forUpdate']).forUpdate, 'forUpdate');
     const wanted = toKeys(keys);
-    if (wanted.length === 0) return [];
-    wanted.forEach((key) => this.#attempt.read.add(key.toString('hex')));
-    return rowsOf(wanted, (await this.#attempt.ask({ get: { keys: wanted } })).rows.rows);
+    return wanted.length === 0 ? [] : rowsOf(wanted, await this.#attempt.get(wanted, forUpdate));
   }
 
-  async* scan(prefix) {
-    for (let range = rangeOf(prefix); ;) {
-      const { rows: page } = await this.#attempt.ask({ scan: range });
-      for (const row of page.scanned) yield pairOf(row);
-      if (!page.more) return;
-      range = { start: page.resume, end: range.end };
-    }
+  async get(key, ...rest) {
+    return (await this.#read('txn.get', [key], rest))[0]?.value;
+  }
+
+  async getMany(keys, ...rest) {
+    return (await this.#read('txn.getMany', keys, rest)).map((row) => row?.value);
+  }
+
+  async getRow(key, ...rest) {
+    return (await this.#read('txn.getRow', [key], rest))[0];
+  }
+
+  async getRows(keys, ...rest) {
+    return this.#read('txn.getRows', keys, rest);
+  }
+
+  scan(prefix, ...rest) {
+    return this.#attempt.scan(new Cursor(prefix, optionsOf('txn.scan', rest, SCAN)));
+  }
+
+  async count(prefix, ...rest) {
+    const rows = this.scan(prefix, optionsOf('txn.count', rest, RANGE));
+    let count = 0;
+    while (!(await rows.next()).done) count += 1;
+    return count;
   }
 
   // These throw a wrong argument at once, so that it ends the transaction also where the call is not awaited.
-  put(key, value, options) {
-    return this.#attempt.write(mutations.put(key, value, options));
+  put(...args) {
+    return this.#attempt.write(mutations.put(...args));
   }
 
-  delete(key) {
-    return this.#attempt.write(mutations.remove(key));
+  delete(...args) {
+    return this.#attempt.write(mutations.remove(...args));
   }
 
-  add(key, amount, bounds) {
-    return this.#attempt.write(mutations.add(key, amount, bounds));
+  deleteRange(...args) {
+    return this.#attempt.write(mutations.deleteRange(...args));
   }
 
-  emit(topic, key, payload, options) {
-    return this.#attempt.write(mutations.emit(topic, key, payload, options));
+  deletePrefix(...args) {
+    return this.#attempt.write(mutations.deletePrefix(...args));
   }
 
-  consume(effect) {
-    return this.#attempt.write(mutations.consume(effect));
+  add(...args) {
+    return this.#attempt.write(mutations.add(...args));
+  }
+
+  setCounter(...args) {
+    return this.#attempt.write(mutations.setCounter(...args));
+  }
+
+  emit(...args) {
+    return this.#attempt.write(mutations.emit(...args));
+  }
+
+  consume(...args) {
+    return this.#attempt.write(mutations.consume(...args));
   }
 }
 
 async function run(call, fn, conditions) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. Contended keys are locked first.
-  const tries = { txnId: randomBytes(16), begin: undefined, contended: [] };
+  const tries = { txnId: randomBytes(16), begin: undefined, contended: [], mergesReads: true };
   for (;;) {
+    call.signal?.throwIfAborted();
     const attempt = new Attempt(call, tries);
     const txn = new Transaction(attempt, tries.txnId);
     let result;
@@ -178,12 +248,17 @@ async function run(call, fn, conditions) {
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
       error = attempt.failure;
+      if (!attempt.isCommitSent) call.signal?.throwIfAborted();
+      if (error instanceof ResourceExhausted && attempt.hasMergedReads && !attempt.isCommitSent) { // Together, the values may exceed one response.
+        tries.mergesReads = false;
+        continue;
+      }
       if (!error || !(attempt.isCommitSent || mayRepeat(error))) throw thrown;
     } finally {
       await attempt.end();
     }
     if (attempt.isCommitSent && leavesDoubt(error)) {
-      call.leaveNode();
+      if (!call.signal?.aborted) call.leaveNode();
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
         txn.timestamp = outcome.timestampOf(call, told, { conditions });

@@ -3,16 +3,25 @@
 'use strict';
 const { isUint8Array } = require('node:util').types;
 const { InvalidArgument } = require('./errors.js');
+const { kindOf } = require('./options.js');
+const { pack, toUtf8 } = require('./tuple.js');
+
+// September 2001. Every current Unix time, from seconds to nanoseconds, lies between the two.
+const UNIX_TIME_MIN = 10n ** 9n;
+const TIMESTAMP_MIN = (UNIX_TIME_MIN * 1000000n) << 12n;
 
 // Copies, so that a repeat sends what the first try sent.
 function toBytes(data, name) {
-  if (typeof data === 'string' || isUint8Array(data)) return Buffer.from(data);
-  throw new TypeError(`the ${name} must be a string or bytes, not ${typeof data}`);
+  if (typeof data === 'string') return toUtf8(data, name);
+  if (isUint8Array(data)) return Buffer.from(data);
+  throw new TypeError(`the ${name} must be a string or bytes, not ${kindOf(data)}`);
 }
+
+const toKey = (key, name = 'key') => (Array.isArray(key) ? pack(key) : toBytes(key, name));
 
 function toKeys(keys) {
   if (!Array.isArray(keys)) throw new TypeError('the keys must be an array');
-  return keys.map((key) => toBytes(key, 'key'));
+  return Array.from(keys, (key) => toKey(key));
 }
 
 // Numbers of 64 bits cross the schema's loader as decimal text.
@@ -25,15 +34,10 @@ function toInt64(number, name) {
 function toTimestamp(timestamp = 0n) {
   if (typeof timestamp !== 'bigint') throw new TypeError(`a timestamp must be a BigInt, not ${typeof timestamp}`);
   if (BigInt.asUintN(64, timestamp) !== timestamp) throw new InvalidArgument(`${timestamp} is not a valid timestamp`);
+  if (timestamp >= UNIX_TIME_MIN && timestamp < TIMESTAMP_MIN) {
+    throw new InvalidArgument(`the timestamp ${timestamp} is before 2001: check its unit; a cluster timestamp is not a Unix time`);
+  }
   return String(timestamp);
 }
 
-// Returns start and end of the keys with a prefix. An empty end is unbounded.
-function rangeOf(prefix = '') {
-  const start = toBytes(prefix, 'prefix');
-  const end = Buffer.from(start.subarray(0, start.findLastIndex((byte) => byte !== 0xff) + 1));
-  if (end.length > 0) end[end.length - 1] += 1;
-  return { start, end };
-}
-
-module.exports = { toBytes, toKeys, toInt64, toTimestamp, rangeOf };
+module.exports = { toBytes, toKey, toKeys, toInt64, toTimestamp };

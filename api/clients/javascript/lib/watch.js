@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // The changes of a range, each once and in the order of the commits, whichever nodes fail.
 'use strict';
+const { onAbort } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
-const { Cancelled } = require('./errors.js');
+const { Cancelled, NotSupported } = require('./errors.js');
+const { optionsOf } = require('./options.js');
 
-// A change without an end compares and prints as its key, value and timestamp alone.
-function toChange({ key, deleted, value, timestamp, expiresAt }) {
-  const change = { key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) };
-  return Object.defineProperty(change, 'expiresAt', { value: BigInt(expiresAt), enumerable: expiresAt !== '0' });
+// Fields at their defaults are not enumerable, so a plain change compares and prints as its key, value and timestamp.
+function toChange({ key, deleted, value, timestamp, expiresAt, expired, old }) {
+  return Object.defineProperties({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) }, {
+    expiresAt: { value: BigInt(expiresAt), enumerable: expiresAt !== '0' },
+    expired: { value: expired, enumerable: expired },
+    oldValue: { value: old?.found ? old.value : undefined, enumerable: Boolean(old?.found) },
+  });
 }
 
 async function* follow(call, request) {
@@ -15,13 +20,15 @@ async function* follow(call, request) {
   call.renew();
   while (!call.nodes.isClosed) {
     const stream = call.open('Watch', { ...request, after: String(resolved) });
+    let expirations = false;
     try {
       for (let held = []; ;) { // a part of one timestamp; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
         if (BigInt(message.resolved) > resolved) resolved = BigInt(message.resolved);
         const changes = held.concat(message.changes.map(toChange));
         held = changes.filter((change) => change.timestamp > resolved);
-        yield [changes.filter((change) => change.timestamp <= resolved), resolved];
+        expirations ||= message.expirations;
+        yield { changes: changes.filter((change) => change.timestamp <= resolved), resolved, expirations };
         call.renew();
       }
     } catch (error) {
@@ -35,19 +42,40 @@ async function* follow(call, request) {
 class Watch {
   #batches;
   #first; // a promise of the first message, which has no changes
+  #signal;
+  #closed = new AbortController();
 
-  constructor(call, request) {
-    this.#batches = follow(call, request);
+  constructor(call, request, needsExpirations) {
+    this.#signal = call.signal;
+    this.#batches = this.#follow(call.sequel({ signal: this.#closed.signal }), request, needsExpirations);
   }
 
-  async start() {
+  async* #follow(call, request, needsExpirations) {
+    const unsubscribe = onAbort(this.#signal, () => this.#closed.abort());
+    try {
+      for await (const { changes, resolved, expirations } of follow(call, request)) {
+        call.signal.throwIfAborted();
+        if (needsExpirations && !expirations) throw new NotSupported('expiry events require cluster version 11; see `lightcone cluster upgrade`');
+        yield [changes, resolved];
+      }
+    } catch (error) {
+      this.#signal?.throwIfAborted();
+      if (!call.signal.aborted) throw error;
+    } finally {
+      unsubscribe();
+    }
+  }
+
+  async start(...rest) {
+    optionsOf('watch.start', rest);
     this.#first ??= this.#batches.next();
     const { value, done } = await this.#first;
     if (done) throw new Cancelled('the watch or the database is closed');
     return value[1];
   }
 
-  async* batches() {
+  async* batches(...rest) {
+    optionsOf('watch.batches', rest);
     try {
       const isStarted = this.#first !== undefined;
       this.#first ??= this.#batches.next();
@@ -60,12 +88,20 @@ class Watch {
   }
 
   async* [Symbol.asyncIterator]() {
-    for await (const [changes] of this.batches()) yield* changes;
+    for await (const [changes] of this.batches()) {
+      for (const change of changes) {
+        this.#signal?.throwIfAborted();
+        if (this.#closed.signal.aborted) return;
+        yield change;
+      }
+    }
   }
 
-  async close() {
+  async close(...rest) {
+    optionsOf('watch.close', rest);
+    this.#closed.abort();
     await this.#batches.return();
   }
 }
 
-module.exports = { Watch };
+module.exports = { Watch, follow };

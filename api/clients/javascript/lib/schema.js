@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Written by api/clients/generate from api/proto/lightcone.proto. Do not edit.
+module.exports = `
 syntax = "proto3";
 package lightcone.v1;
 option go_package = "lightcone/v1;lightconev1";
@@ -1488,3 +1489,4 @@ message DevClockRequest {
   sint64 offset_ms = 1;
 }
 message DevClockResponse {}
+`;

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// Rejects unknown options and surplus arguments, which JavaScript would ignore.
+'use strict';
+const { isGeneratorFunction } = require('node:util').types;
+const { InvalidArgument } = require('./errors.js');
+
+const CALL = ['timeoutMs', 'traceparent', 'signal'];
+
+function kindOf(value) {
+  if (value === null) return 'null';
+  if (value instanceof AbortSignal) return 'AbortSignal';
+  return typeof value === 'object' ? Object.prototype.toString.call(value).slice('[object '.length, -1) : typeof value;
+}
+
+const isRecord = (value) => kindOf(value) === 'Object';
+
+// Returns the options of the function `name`. `rest` holds the arguments after its positional ones.
+function optionsOf(name, rest, known = []) {
+  const isArrayCallback = rest.length === 2 && Number.isInteger(rest[0]) && Array.isArray(rest[1]); // as in keys.map(absent)
+  if (isArrayCallback) return {};
+  const options = rest[0] ?? {};
+  const expected = known.length > 0 ? `its options are ${known.join(', ')}` : 'it has no options';
+  if (rest.slice(1).some((surplus) => surplus !== undefined)) throw new TypeError(`${name} got too many arguments; ${expected}`);
+  if (!isRecord(options)) throw new TypeError(`${name} got an unexpected ${kindOf(options)} argument; ${expected}`);
+  for (const option in options) {
+    if (!known.includes(option)) throw new TypeError(`${name} has no option "${option}"; ${expected}`);
+  }
+  return options;
+}
+
+const pick = (options, names) => Object.fromEntries(names.map((name) => [name, options[name]]));
+
+function checkType(value, type, name) {
+  if (typeof value !== type) throw new TypeError(`${name} must be a ${type}, not ${kindOf(value)}`);
+  return value;
+}
+
+// Calling a generator function would run none of its body.
+function checkCallback(callback, name) {
+  if (isGeneratorFunction(callback)) throw new TypeError(`${name} must not be a generator function`);
+  return checkType(callback, 'function', name);
+}
+
+const toFlag = (value, name) => value !== undefined && checkType(value, 'boolean', name);
+
+// Passes undefined through.
+function toInteger(value, name, min, max = Number.MAX_SAFE_INTEGER) {
+  if (value === undefined || (Number.isInteger(checkType(value, 'number', name)) && value >= min && value <= max)) return value;
+  const bounds = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+  throw new InvalidArgument(`${name} must be an integer ${bounds}, not ${value}`);
+}
+
+module.exports = { CALL, checkCallback, checkType, isRecord, kindOf, optionsOf, pick, toFlag, toInteger };

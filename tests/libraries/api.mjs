@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Ranges, tuples, counters, administration, argument checks and AbortSignal. javascript_test.py runs it.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { getEventListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
+import test from 'node:test';
+import * as lightcone from 'lightcone-db';
+import { ConditionFailed, FailedPrecondition, InvalidArgument, absent, add, emit, pack, put, unpack, versionEquals } from 'lightcone-db';
+import { open, startProxy, take, until } from './helpers.mjs';
+
+const db = await open();
+const keysOf = async (rows) => (await take(rows)).map((row) => String(row.key)).join(' ');
+const fill = (keys) => db.commit(keys.map((key) => put(key, 'v')));
+const settle = async (result) => (result?.[Symbol.asyncIterator] ? take(result) : result);
+
+// The positional arguments of each call.
+const CALLS = {
+  get: ['k'], getMany: [['k']], getRow: ['k'], getRows: [['k']], scan: ['k'], count: ['k'], put: ['k', 'v'], delete: ['k'], deleteRange: ['k', 'l'],
+  deletePrefix: ['k'], add: ['k', 1], increment: ['k', 1], setCounter: ['k', 1], commit: [[put('k', 'v')]], transact: [assert.fail],
+  settle: [randomBytes(16), 'k'], consume: ['mails'], work: ['mails', assert.fail], watch: ['k'], mirror: ['k'], lock: ['k'], campaign: ['k', 'me'],
+  leader: ['k'], observe: ['k'], createKeyspace: ['k'], createTopic: ['k'], deleteTopic: ['k'], emit: ['mails', 'k', 'v'], exists: ['k'], absent: ['k'],
+  equals: ['k', 'v'], versionEquals: ['k', 0n], timeOf: [0n], pack: [[]], unpack: [pack([])], connect: [undefined],
+};
+const methodsOf = (object) => Object.getOwnPropertyNames(Object.getPrototypeOf(object)).filter((name) => !['constructor', 'close'].includes(name));
+
+test('scans and counts take bounds, across shards', async () => {
+  await fill(['a', 'b', 'i', 'i1', 'i2', 'x']);
+  const check = async (reader) => {
+    for (const [prefix, options, expected] of [
+      ['', { start: 'b', end: 'i2' }, 'b i i1'], ['i', { start: 'a', end: 'z' }, 'i i1 i2'], ['i', { start: 'j' }, ''], ['', { limit: 3 }, 'a b i'],
+      ['', { reverse: true, limit: 5 }, 'x i2 i1 i b'], ['i', { after: 'i' }, 'i1 i2'], ['', { after: 'i1', reverse: true, start: 'b' }, 'i b'],
+      ['i', { after: 'i', reverse: true }, ''], ['', { after: 'i'.repeat(4096) }, 'x'], ['', { after: Buffer.alloc(4096, 0xff) }, ''],
+    ]) assert.equal(await keysOf(reader.scan(prefix, options)), expected);
+    assert.deepEqual([await reader.count(), await reader.count('i', { end: 'i2' }), await reader.count('i', { start: 'j' })], [6, 2, 0]);
+  };
+  await check(db);
+  await db.transact(check);
+  await db.deleteRange('b', 'i1');
+  assert.equal(await db.transact((txn) => txn.deletePrefix('i').then(() => keysOf(txn.scan()))), 'a x');
+});
+
+// Regression: taking the oldest row conflicted with every append.
+test('a limited scan conflicts only with the range that it read', async () => {
+  await fill(['q/2', 'q/3', 'q/4']);
+  for (const [inserted, expected] of [['q/9', ['q/2']], ['q/1', ['q/3', 'q/1']]]) {
+    const seen = [];
+    await db.transact(async (txn) => {
+      if (seen.push(await keysOf(txn.scan('q/', { limit: 1 }))) === 1) await fill([inserted]);
+      await txn.delete(seen.at(-1));
+    });
+    assert.deepEqual(seen.slice(0, 2), expected);
+  }
+});
+
+test('versions and consistency levels', async () => {
+  const first = await db.put('v', '1');
+  assert.deepEqual([(await db.getRow('v')).version, (await take(db.scan('v')))[0].version], [first, first]);
+  const atLeast = await db.put('v', '2', { when: [versionEquals('v', first)] });
+  await assert.rejects(db.put('v', '3', { when: [versionEquals('v', first)] }), ConditionFailed);
+  for (const options of [{ consistency: 'session' }, { consistency: 'read-index' }, { consistency: 'any', atLeast }, { maxStalenessMs: 5000, atLeast }]) {
+    assert.deepEqual([`${await db.get('v', options)}`, `${await take(db.scan('v', options))}`, await db.count('v', options)], ['2', 'v,2', 1]);
+  }
+  assert.equal(`${await db.transact((txn) => txn.get('v', { forUpdate: true }))}`, '2');
+});
+
+test('tuples match the vectors that Python uses', async () => {
+  const vectors = JSON.parse(readFileSync(process.env.TUPLES), (_, item) => {
+    if (item?.int) return Number.isSafeInteger(Number(item.int)) ? Number(item.int) : BigInt(item.int);
+    if (item?.double) return { double: Number(item.double) };
+    return item?.bytes === undefined ? item : Buffer.from(item.bytes, 'hex');
+  });
+  for (const [tuple, hex] of vectors.ascending) assert.equal(pack(tuple).toString('hex'), hex);
+  for (const [tuple, hex] of [...vectors.ascending, ...vectors.unpack_only]) assert.deepEqual(unpack(Buffer.from(hex, 'hex')), tuple);
+  for (const hex of vectors.invalid) assert.throws(() => unpack(Buffer.from(hex, 'hex')), InvalidArgument);
+  for (const tuple of ['a', [undefined], Array(1), [9.5], [2 ** 53], [new Date()], [{}]]) assert.throws(() => pack(tuple), TypeError);
+  await fill([['a', 10], ['a', 9], ['a'], ['a\0b'], ['ab']]);
+  for (const prefix of [['a'], pack(['a'])]) assert.deepEqual((await take(db.scan(prefix))).map((row) => unpack(row.key)), [['a'], ['a', 9], ['a', 10]]);
+});
+
+test('counters return their value and expire', async () => {
+  const values = await Promise.all([1, 2, 3].map(() => db.increment('n', 1, { ttlMs: 3600000 })));
+  assert.deepEqual(values.sort(), [1n, 2n, 3n]);
+  assert.notEqual((await db.getRow('n')).expiresAt, 0n);
+  await assert.rejects(db.increment('n', 1, { max: 3 }), ConditionFailed);
+  await db.setCounter('n', 2n ** 62n);
+  await db.commit([add('n', 1), add('n', 1)]);
+  const once = ['n', 1, { txnId: randomBytes(16) }];
+  assert.deepEqual([await db.increment(...once), await db.increment(...once)], Array(2).fill(2n ** 62n + 3n));
+  await assert.rejects(db.add('n', 1, { ttlMs: 1000 }), FailedPrecondition);
+  await assert.rejects(db.transact((txn) => Promise.all([txn.add('n', 1, { max: 0 }), txn.add('m', 1)])), { key: Buffer.from('n') });
+  await db.add('brief', 5, { ttlMs: 1 });
+  await until(async () => !await db.get('brief'));
+  assert.equal(await db.increment('brief'), 1n);
+});
+
+test('creating a keyspace or topic is idempotent', async () => {
+  const other = await open(`${process.env.LIGHTCONE_URL}-new`);
+  const twice = async (act) => (await Promise.all([act(), act()])).sort();
+  assert.deepEqual(await twice(() => other.createKeyspace({ splits: ['m'], ttlMs: 3600000 })), [false, true]);
+  assert.deepEqual(await twice(() => other.createTopic('jobs', { refusalsMax: 0 })), [false, true]);
+  await assert.rejects(db.createKeyspace(other.keyspace, { ttlMs: Infinity }), /exists with ttlMs 3600000/);
+  await other.commit([put('k', 'v'), emit('jobs', 'k')]);
+  assert.notEqual((await other.getRow('k')).expiresAt, 0n);
+});
+
+// Regression: transact(fn, { txnId }) paid twice, and txn.put(key, value, { when }) overwrote.
+test('every call rejects unknown options and surplus arguments', async () => {
+  const check = async (object, names) => {
+    for (const name of names) {
+      for (const [rest, message] of [[[{ typo: 1 }], /no option "typo"/], [[5], /unexpected number/], [[{}, {}], /too many/], [[AbortSignal.abort()], /AbortSignal/]]) {
+        await assert.rejects(async () => object[name](...CALLS[name], ...rest), { name: 'TypeError', message }, name);
+      }
+    }
+  };
+  await check(db, methodsOf(db));
+  await check(lightcone, Object.keys(lightcone.default).filter((name) => /^[a-z]/.test(name)));
+  await db.transact((txn) => check(txn, methodsOf(txn)));
+  for (const act of [
+    () => db.transact(() => {}, { txnId: randomBytes(16) }), () => db.transact((txn) => { txn.put('k', 'v', { when: [] }); }), () => db.transact(function* body() {}),
+    () => db.commit([put('k', 'v')], { ttlMs: 1 }), () => db.commit(put('k', 'v')), () => db.commit([absent('k')]), () => db.put('k', 'v', absent('k')),
+    () => db.put('k', 'v', { when: absent('k') }), () => db.put('k', 'v', { when: [put('k', 'v')] }), () => db.scan({ limit: 1 }), () => db.deletePrefix(),
+    () => db.scan('', { reverse: 'false' }), () => db.get('k', { signal: new AbortController() }), () => versionEquals('k', undefined),
+    () => emit('mails', 'k', '', { headers: new Map() }), () => emit('mails', 'k', '', { headers: { n: 1 } }), () => emit('mails', 'k', '', { notBefore: 5 }),
+  ]) await assert.rejects(async () => act(), TypeError, String(act));
+  for (const act of [
+    () => db.get('k', { at: BigInt(Date.now()) }), () => emit('mails', 'k', '', { notBefore: new Date(Date.now() / 1000) }), () => db.scan('', { limit: 0 }),
+    () => db.scan('', { start: 'b', end: 'a', reverse: true }), () => db.deletePrefix(''), () => db.deleteRange('a', ''), () => db.put('\ud800', 'v'),
+    () => db.get('k', { consistency: 'eventual' }), () => db.get('k', { consistency: 'strong', maxStalenessMs: 5 }), () => db.get('k', { timeoutMs: 0.5 }),
+    () => add('k', 1, { min: 1, max: 0 }), () => db.consume('mails', { room: 0.5 }), () => db.work('mails', () => {}, { concurrency: 0 }),
+    () => db.createTopic('k', { visibilityMs: 30 }), () => db.watch('a', { start: 'b' }),
+  ]) await assert.rejects(async () => act(), InvalidArgument, String(act));
+  await db.commit(['k'].map(lightcone.delete), { when: ['k'].map(absent) });
+});
+
+test('a signal aborts every call, before it starts or while it waits', async (t) => {
+  const proxy = await startProxy(t);
+  proxy.drops = 'requests';
+  const controller = new AbortController();
+  const { signal } = controller;
+  const reason = new lightcone.DeadlineExceeded('retryable, like the reason of Lock.lost');
+  const run = (target) => Promise.all(methodsOf(db).map((name) => {
+    const result = settle(target[name](...(name === 'transact' ? [(txn) => txn.put('k', 'v')] : CALLS[name]), { signal, timeoutMs: Infinity }));
+    return name === 'work' ? result : assert.rejects(result, (error) => error === reason, name);
+  }));
+  setTimeout(() => controller.abort(reason), 50);
+  await run(proxy.db);
+  await run(db);
+  assert.deepEqual([await db.get('k'), getEventListeners(signal, 'abort')], [undefined, []]);
+});
+
+test('an aborted commit reports its unknown outcome', async (t) => {
+  for (const key of ['commit', 'transact']) {
+    const proxy = await startProxy(t);
+    const controller = new AbortController();
+    const write = async (target, options) => {
+      await target.get(key);
+      proxy.drops = 'responses';
+      await target.put(key, 'v', options);
+    };
+    const options = { signal: controller.signal };
+    const failure = (key === 'commit' ? write(proxy.db, options) : proxy.db.transact(write, options)).catch((error) => error);
+    await until(() => db.get(key));
+    controller.abort('enough');
+    const error = await failure;
+    assert.deepEqual([error.name, error.cause], ['UnknownOutcome', 'enough']);
+    assert.equal(await db.settle(error.txnId, error.key), (await db.getRow(key)).version);
+  }
+});
+
+test('aborting a transaction rolls it back', async () => {
+  const controller = new AbortController();
+  const body = (txn) => txn.put('k', 'v').then(() => txn.get('k')).then(() => controller.abort());
+  await assert.rejects(db.transact(body, { signal: controller.signal }), { name: 'AbortError' });
+  assert.equal(await db.get('k'), undefined);
+});
+
+test('concurrent reads may exceed one response', async () => {
+  await db.put('large', Buffer.alloc(1 << 20));
+  const values = await db.transact((txn) => Promise.all(Array.from({ length: 18 }, () => txn.get('large'))));
+  assert.deepEqual(values.map((value) => value.length), Array(18).fill(1 << 20));
+});

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the JavaScript client's own suites, and the cases that need a gRPC relay."""
+import itertools
+import json
+import os
+import unittest
+
+import grpc
+
+import lightcone
+from job_case import JobCase
+from library_case import HERE, NODE, node_project, run
+from stubs import pb
+
+PRELUDE = "import { open, take, until } from './helpers.mjs'; const db = await open(); const say = (it) => console.log(JSON.stringify(it));"
+
+
+def fail_with(status, context):
+    context.set_trailing_metadata([("lightcone-error-bin", pb.ErrorDetail(status=status, message="injected").SerializeToString())])
+    context.abort(grpc.StatusCode.UNKNOWN, "injected")
+
+
+class JavaScriptTest(JobCase):
+    def node(self, url, *words):
+        return run(NODE, *words, cwd=node_project(), env={**os.environ, "LIGHTCONE_URL": url, "TUPLES": str(HERE / "tuples.json")})
+
+    def evaluate(self, relay, script):
+        return json.loads(self.node(self.url(relay.address), "--input-type=module", "-e", PRELUDE + script))
+
+    def test_api(self):
+        self.assertRegex(self.node(self.url(), "api.mjs"), r"(?m)^\S+ pass [1-9]")
+
+    def test_streams(self):
+        self.assertRegex(self.node(self.url(), "streams.mjs"), r"(?m)^\S+ pass [1-9]")
+
+    def test_concurrent_reads_share_a_request(self):
+        # Regression: each read took its own round trip.
+        relay = self.relay()
+        self.db.commit(*(lightcone.put(f"k{n}", str(n)) for n in range(1200)))
+        script = "say(await db.transact((txn) => Promise.all(Array.from({ length: 1200 }, async (_, n) => Number(await txn.get(`k${await n}`))))))"
+        self.assertEqual(self.evaluate(relay, script), list(range(1200)))
+        self.assertEqual([step.name for step in relay.steps].count("Transact.get"), 2)
+
+    def test_a_reverse_scan_resumes_with_the_rest_of_its_limit(self):
+        relay = self.relay()
+        self.db.commit(*(lightcone.put(key, "") for key in "abijxy"))
+        relay.rules["Scan"] = iter([relay.passes, relay.fails])
+        keys = self.evaluate(relay, "say((await take(db.scan('', { reverse: true, limit: 5 }))).map((row) => row.key).join(''))")
+        self.assertEqual((keys, relay.harms), ("yxjib", 1))
+
+    def test_a_settled_increment_returns_its_value(self):
+        relay = self.relay()
+        relay.rules["Commit"] = itertools.takewhile(lambda _: not relay.calls["TxnStatus"], itertools.repeat(relay.after_the_answer(relay.fails)))
+        self.assertEqual(self.evaluate(relay, "say(Number(await db.increment('n', 7, { timeoutMs: 3000 })))"), 7)
+        self.assertEqual(self.db.get("n"), b"7")
+
+    def test_a_mirror_reloads_after_losing_history_and_reports_a_fatal_error(self):
+        relay = self.relay()
+        self.db.put("old", "")
+
+        def lose_history(forward, context):
+            self.db.commit(lightcone.delete("old"), lightcone.put("new", ""))
+            fail_with("SNAPSHOT_TOO_OLD", context)
+
+        def deny_on_request(forward, context):
+            return fail_with("PERMISSION_DENIED", context) if self.db.get("deny") else forward()
+        until_loaded = itertools.takewhile(lambda _: not relay.calls["Scan"], itertools.repeat(relay.passes))
+        relay.rules["Watch"] = itertools.chain(until_loaded, [lose_history], itertools.repeat(deny_on_request))
+        result = self.evaluate(relay, """
+            const mirror = await db.mirror();
+            await until(() => mirror.has('new'));
+            const keys = [...mirror.keys()].join();
+            await db.put('deny', 'yes');
+            say([keys, await until(() => mirror.size === 0).catch((error) => error.name)]);""")
+        self.assertEqual((result, relay.calls["Scan"]), (["new", "PermissionDenied"], 2))
+
+
+if __name__ == "__main__":
+    unittest.main()
