@@ -118,6 +118,7 @@ static void prepare(struct s3_client *self, const struct s3_request *request) {
     }
     if (values[S3_CA_BUNDLE] != NULL) {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, values[S3_CA_BUNDLE]);
+        (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);  // or the system's CAs stay trusted
     }
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     (void)curl_easy_setopt(easy, CURLOPT_USERNAME, values[S3_ACCESS_KEY]);
