@@ -239,22 +239,31 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
 
 // --- Waiting. One node's word is not enough: it takes a dead node for alive during two seconds.
 
+// The exceptions do not affect whether a quorum survives a restart, and a restart may be their fix.
+static bool blocks_restart(const Lightcone__V1__HealthFinding *finding) {
+    static const char *const harmless[] = {"capacity", "cluster_time", "locks", "placement",
+                                           "restore"};
+    for (size_t i = 0; i < sizeof(harmless) / sizeof(harmless[0]); i++) {
+        if (strcmp(finding->check, harmless[i]) == 0) { return false; }
+    }
+    return strcmp(finding->severity, "notice") != 0;
+}
+
 static enum status check_node(const struct session_addresses *addresses, struct err *err) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
+    request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER;
     const struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = WAIT_CALL_MS};
     ProtobufCMessage *message = NULL;
-    const enum status st = session_try(addresses, &call, &message, err);
+    enum status st = session_try(addresses, &call, &message, err);
     if (st != STATUS_OK) { return st; }
     const Lightcone__V1__ClusterStatusResponse *status = (const void *)message;
     const char *fault = fault_of(status, status->n_incomplete);
     for (size_t i = 0; i < status->n_findings && fault == NULL; i++) {
-        if (strcmp(status->findings[i]->check, "disk") == 0) {
-            fault = "not every disk can accept writes";
-        }
+        if (blocks_restart(status->findings[i])) { fault = status->findings[i]->text; }
     }
+    if (fault != NULL) { st = err_set(err, STATUS_UNAVAILABLE, "%s", fault); }
     protobuf_c_message_free_unpacked(message, NULL);
-    return fault == NULL ? STATUS_OK : err_set(err, STATUS_UNAVAILABLE, "%s", fault);
+    return st;
 }
 
 static enum status check_all_nodes(const struct session_addresses *addresses, struct err *err) {
@@ -342,8 +351,9 @@ static const struct args_option options[] = {
     {.name = "wait-healthy",
      .kind = ARGS_FLAG,
      .help =
-         "wait until it is safe to restart a node: all nodes respond, no disk is full or slow, and "
-         "no shard is leaderless or awaiting a snapshot; exit with code 1 after --timeout, if set"},
+         "wait until it is safe to restart a node: all nodes respond, their disks and clocks are "
+         "healthy, and no shard is leaderless, under-replicated or lagging; exit with code 1 "
+         "after --timeout, if set"},
 };
 
 const struct cli_command commands_cluster_status = {

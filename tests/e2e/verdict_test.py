@@ -103,6 +103,21 @@ class VerdictTest(unittest.TestCase):
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
         self.assertRegex(self.command("node show 3").stdout, r"space +[\d.]+ .iB free, reserve .*\nwrites +refused")
 
+    # Regression: --wait-healthy succeeded although a restart would have cost a shard its quorum.
+    def test_wait_healthy_waits_for_an_under_replicated_shard(self):
+        self.begin()
+        self.command("cluster settings repair=off")
+        self.command("shard place 16 --voters 1 --wait")
+        self.expect("degraded", replication="under-replicated")
+
+        def refusal():
+            waited = self.command("cluster status --wait-healthy --timeout 1000", check=False)
+            self.assertEqual(waited.returncode, 1)
+            return waited.stderr
+        wait(lambda: "under-replicated" in refusal(), 60, "the cause")
+        self.command("shard place 16 --voters 1,2,3 --wait")
+        self.command("cluster status --wait-healthy --timeout 60s")
+
     # Regression: the health verdict was only `degraded` when a quorum had full disks.
     def test_full_disks_count_towards_no_quorum(self):
         _, two, three = self.begin()
