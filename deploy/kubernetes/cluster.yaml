@@ -43,8 +43,11 @@ metadata:
 spec:
   serviceName: lightcone-peers
   replicas: 3
-  # With ordered startup, the first pod would wait forever for a quorum. Updates still roll one pod at a time.
+  # With ordered startup, the first pod would wait forever for a quorum.
   podManagementPolicy: Parallel
+  # RollingUpdate ignores the disruption budget, and deletes a pod while another is down. The script `rollout` replaces pods instead.
+  # The null removes the default that an existing StatefulSet has, which is invalid with OnDelete.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
   template:
@@ -55,6 +58,8 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a control plane host counts as empty, and no worker may take a second pod.
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
         - topologyKey: topology.kubernetes.io/zone

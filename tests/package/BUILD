@@ -20,6 +20,14 @@ cluster_test(
 )
 
 cluster_test(
+    name = "rollout_test",
+    data = [
+        ":fixtures",
+        "//deploy:kubernetes_files",
+    ],
+)
+
+cluster_test(
     name = "shells_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -11,6 +11,7 @@ from image import Image
 from network import DOMAIN, Network
 from pod import Manifest, Pod, format_volume
 from programs import CHECKOUT, LIGHTCONE, run, until
+from rollout_api import PodStatus, RolloutApi
 
 NAMESPACE = "db"
 
@@ -19,7 +20,7 @@ def selects(selector: dict[str, str], labels: dict[str, str]) -> bool:
     return bool(selector) and selector.items() <= labels.items()
 
 
-class Kubernetes:
+class Kubernetes(RolloutApi):
     def __init__(self, images: dict[str, Image], work: pathlib.Path):
         self.images, self.work = images, work
         self.network = Network(work)
@@ -49,13 +50,15 @@ class Kubernetes:
                 self.apply(manifest)
         elif found := re.fullmatch(r"kubectl wait --for=condition=Ready --timeout=\w+ pod/(\S+)", line):
             self.wait_ready(found[1])
-        elif line == f"kubectl rollout status statefulset/{self.set['metadata']['name']}":
+        elif line == (f"kubectl wait --for=jsonpath='{{.status.readyReplicas}}'={len(self.members())} --timeout=10m "
+                      f"statefulset/{self.set['metadata']['name']}"):
             self.wait_ready(*self.members())
         elif line == f"kubectl rollout restart statefulset/{self.set['metadata']['name']}":
-            for name in reversed(self.members()):
-                self.delete(name)
-                self.reconcile()
-                self.wait_ready(name)
+            self.revision += 1
+        elif line == "deploy/kubernetes/rollout":
+            self.strategy = self.set["spec"]["updateStrategy"]["type"]
+            self.roll_out()
+            assert all(pod.ready and pod.revision == self.revision for pod in self.statuses().values())
         elif found := re.fullmatch(rf"kubectl scale statefulset/{self.set['metadata']['name']} --replicas=(\d+)", line):
             former = self.members()
             self.set["spec"]["replicas"] = int(found[1])
@@ -83,6 +86,18 @@ class Kubernetes:
     def members(self) -> list[str]:
         return [f"{self.set['metadata']['name']}-{i}" for i in range(self.set["spec"]["replicas"])]
 
+    def statuses(self) -> dict[str, PodStatus]:
+        pods = [self.pods[name] for name in self.members()]
+        return {pod.name: PodStatus(pod.folder.name, pod.metadata["revision"], pod.probe("readinessProbe")) for pod in pods}
+
+    def replace(self, name: str) -> None:
+        self.delete(name)
+        self.reconcile()
+
+    def execute(self, line: str) -> bool:
+        self.command(line)
+        return True
+
     def reconcile(self) -> None:
         """Starts the pods that the StatefulSet lacks, each on its former volume if there is one."""
         spec = self.set["spec"]
@@ -93,7 +108,8 @@ class Kubernetes:
                 for path in claims.values():
                     if not path.exists():
                         format_volume(path, template["spec"]["securityContext"]["fsGroup"])
-                self.create({**template["metadata"], "name": name}, {**template["spec"], "subdomain": spec["serviceName"]}, claims)
+                self.create({**template["metadata"], "name": name, "revision": self.revision},
+                            {**template["spec"], "subdomain": spec["serviceName"]}, claims)
             if spec.get("podManagementPolicy") != "Parallel":
                 self.wait_ready(name)
 

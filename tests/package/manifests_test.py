@@ -15,6 +15,8 @@ MANIFESTS = {(each["kind"], each["metadata"]["name"]): each
              for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())}
 API_VERSIONS = {"Service": "v1", "Pod": "v1", "StatefulSet": "apps/v1", "Deployment": "apps/v1", "PodDisruptionBudget": "policy/v1"}
 SCALARS = {"str": (str,), "int": (int,), "bool": (bool,), "object": (int, str)}
+# Fields that are newer than the models of Kubernetes 1.22, with their values.
+NEWER = {("V1TopologySpreadConstraint", "nodeTaintsPolicy"): ("Honor", "Ignore")}
 SET = MANIFESTS["StatefulSet", "lightcone"]["spec"]
 NODE, ADMIN = SET["template"], MANIFESTS["Pod", "lightcone-admin"]
 BACKUP = MANIFESTS["Deployment", "lightcone-backup-shop"]
@@ -32,9 +34,10 @@ def build(kind, value):
         return expect(value, *SCALARS[kind])
     model = getattr(models, kind)
     names = {field: name for name, field in model.attribute_map.items()}
-    if unknown := expect(value, dict).keys() - names.keys():
+    value = {field: each for field, each in expect(value, dict).items() if each not in NEWER.get((kind, field), ())}
+    if unknown := value.keys() - names.keys():
         raise ValueError(f"{kind} has no field {unknown}")
-    return model(**{names[field]: build(model.openapi_types[names[field]], each) for field, each in value.items()})
+    return model(**{names[field]: build(model.openapi_types[names[field]], each) for field, each in value.items() if each is not None})
 
 
 def expect(value, *types):
@@ -78,6 +81,15 @@ class Manifests(unittest.TestCase):
 
     def test_the_budget_leaves_a_majority(self):
         self.assertLess(2 * MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["maxUnavailable"], SET["replicas"])
+
+    # Regression: a rolling update deleted one pod while another was down.
+    def test_kubernetes_restarts_no_pod_for_an_update(self):
+        self.assertEqual(SET["updateStrategy"], {"type": "OnDelete", "rollingUpdate": None})
+
+    # Regression: a tainted control plane host kept the fourth pod from being scheduled.
+    def test_a_hard_spread_leaves_out_tainted_hosts(self):
+        spreads = NODE["spec"]["topologySpreadConstraints"]
+        self.assertEqual({each.get("nodeTaintsPolicy") for each in spreads if each["whenUnsatisfiable"] == "DoNotSchedule"}, {"Honor"})
 
     def test_all_files_name_this_release(self):
         for name in ("deploy/container/Containerfile", *CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/how-to/kubernetes.md"):
