@@ -1,110 +1,179 @@
 // SPDX-License-Identifier: Apache-2.0
-// A consumer that hands its deliveries to a sink. While the receiver is down, the sender leaves the
-// topic to others for a growing pause, and returns with room for one effect until that gets
-// through.
+// A consumer that hands its deliveries to a sink, as directed by a circuit breaker. While that
+// suspends sending, the sender unsubscribes and leaves the topic to others.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/session.h"
 #include "api/cli/sink/sink.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <poll.h>
 
-enum { MS = 1000000, IDLE_MS = 100, DOWNS_MAX = 5, PAUSE_S_MAX = 16, NOTE_NS = 1000 * MS };
+enum { MS = 1000000, IDLE_MS = 100, HOLDING_MS = 10, NOTE_NS = 1000 * MS };
+// After a reconnect, new deliveries join those of the broken stream.
+enum { HELD_MAX = 2 * SINK_PARCELS_MAX };
 
 struct sender {
     struct cli *cli;
     struct session session;
     struct sink *sink;
+    struct breaker breaker;
     struct lc_subscription *subscription;
-    uint32_t room;
+    uint32_t concurrency;
+    uint32_t in_flight;  // parcels that were sent and are not answered
     uint32_t count;
-    struct parcel *parcels[SINK_PARCELS_MAX];
-    struct lc_answer answers[SINK_PARCELS_MAX];
-    uint32_t downs;  // parcels in a row that found the receiver down
+    struct parcel *parcels[HELD_MAX];
+    struct parcel *finished[HELD_MAX];
+    struct lc_answer answers[HELD_MAX];
     uint64_t outcomes[LC_WORKING];
-    uint64_t note_ns;  // failures are told once a second
-    struct err err;    // that ends the command
+    uint64_t note_ns;               // failures are told once a second
+    uint32_t noted_pause_s;         // of the last line about the receiver
+    char reason[ERR_MESSAGE_SIZE];  // of the last failure
+    struct err err;                 // that ends the command
 };
 
-static void take(struct sender *self) {
-    while (self->count < self->room) {
+static bool goes_on(const struct sender *self) {
+    return self->err.status == STATUS_OK && !interrupt_came();
+}
+
+static bool may_send(const struct sender *self) {
+    return goes_on(self) && progress_now_ns() >= self->breaker.suspended_ns;
+}
+
+// A failover can redeliver a message that is still held. A second request for it could arrive after
+// the key's next message.
+static void hold(struct sender *self, struct lc_delivery *delivery) {
+    const uint64_t message = hash64(delivery->id, 0);
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct parcel *it = self->parcels[i];
+        if (it->attempt.message == message && slice_equal(it->delivery->key, delivery->key) &&
+            slice_equal(it->delivery->position, delivery->position)) {
+            if (delivery->tries > it->delivery->tries) { it->delivery->tries = delivery->tries; }
+            lc_delivery_free(delivery);
+            return;
+        }
+    }
+    struct parcel *parcel = self->parcels[self->count++] = mem_alloc(sizeof(*parcel));
+    const uint64_t now_ns = progress_now_ns();
+    *parcel = (struct parcel){
+        delivery,
+        {.message = message, .key = hash64(delivery->key, 0), .received_ns = now_ns},
+        .renewed_ns = now_ns};
+}
+
+// Reads the stream even when busy or stopping, because that is how a broken one gets replaced.
+static void take(struct sender *self, uint32_t wait_ms) {
+    for (; self->count < HELD_MAX && self->err.status == STATUS_OK; wait_ms = 0) {
         struct lc_delivery *delivery = NULL;
         struct err err;
-        const enum status st = lc_subscription_next(
-            self->subscription, self->count == 0 ? IDLE_MS : 0, &delivery, &err);
+        const enum status st = lc_subscription_next(self->subscription, wait_ms, &delivery, &err);
         if (st == STATUS_UNAVAILABLE) {
             cli_warn(self->cli, "the topic is unavailable, retrying: %s", err.message);
         } else if (st != STATUS_OK) {
             self->err = err;
         }
         if (delivery == NULL) { return; }
-        struct parcel *parcel = self->parcels[self->count++] = mem_alloc(sizeof(*parcel));
-        const uint64_t now_ns = progress_now_ns();
-        *parcel = (struct parcel){delivery, LC_WORKING, .begun_ns = now_ns, .renewed_ns = now_ns};
-        self->sink->start(self->sink, parcel);
+        hold(self, delivery);
     }
 }
 
-static void retire(struct sender *self, struct parcel *parcel, uint64_t now_ns) {
+static void note_outcome(struct sender *self, const struct parcel *parcel,
+                         enum lc_answer_kind kind) {
     const struct lc_delivery *delivery = parcel->delivery;
-    self->outcomes[parcel->outcome]++;
-    self->downs = parcel->receiver_down ? self->downs + 1 : 0;
-    if (parcel->outcome != LC_DONE && now_ns >= self->note_ns) {
-        self->note_ns = now_ns + NOTE_NS;
-        cli_warn(self->cli, "message %.*s, attempt %u, %s: %s", (int)delivery->id.size,
-                 delivery->id.data, delivery->tries,
-                 parcel->outcome == LC_LATER ? "deferred" : "refused", parcel->reason);
+    self->outcomes[kind == LC_UNSTARTED ? LC_LATER : kind]++;
+    if (kind == LC_DONE) { return; }
+    (void)snprintf(self->reason, sizeof(self->reason), "%s", parcel->reason);
+    if (progress_now_ns() < self->note_ns) { return; }
+    self->note_ns = progress_now_ns() + NOTE_NS;
+    cli_warn(self->cli, "message %.*s, attempt %u, %s: %s%s", (int)delivery->id.size,
+             delivery->id.data, delivery->tries, kind == LC_REFUSED ? "refused" : "deferred",
+             parcel->reason,
+             kind == LC_UNSTARTED ? " (not counted: the receiver may be at fault)" : "");
+}
+
+static void note_receiver(struct sender *self) {
+    if (self->noted_pause_s == self->breaker.pause_s) { return; }
+    self->noted_pause_s = self->breaker.pause_s;
+    if (self->noted_pause_s == 0) {
+        cli_warn(self->cli, "the receiver has recovered");
+    } else {
+        cli_warn(self->cli, "the receiver is down: retrying in %u s; last error: %s",
+                 self->noted_pause_s, self->reason);
     }
-    lc_delivery_free(parcel->delivery);
-    mem_free(parcel);
+}
+
+// Returns an answer of kind LC_WORKING while the parcel is to be held.
+static struct lc_answer step(struct sender *self, struct parcel *parcel, uint64_t now_ns) {
+    static const enum lc_answer_kind kinds[] = {
+        [BREAKER_WAIT] = LC_WORKING,     [BREAKER_SEND] = LC_WORKING,
+        [BREAKER_ACKNOWLEDGE] = LC_DONE, [BREAKER_RELEASE] = LC_UNSTARTED,
+        [BREAKER_RETRY] = LC_LATER,      [BREAKER_REFUSE] = LC_REFUSED,
+    };
+    const bool sent = parcel->attempt.sent_ns != 0;
+    if (!sent && (!may_send(self) || self->in_flight == self->concurrency)) {
+        return (struct lc_answer){parcel->delivery, self->in_flight > 0 ? LC_WORKING : LC_UNSTARTED,
+                                  1, NULL};
+    }
+    const enum breaker_action action = breaker_step(&self->breaker, &parcel->attempt, now_ns);
+    if (action == BREAKER_SEND) {
+        self->in_flight++;
+        self->sink->start(self->sink, parcel);
+    } else if (sent && action != BREAKER_WAIT) {
+        self->in_flight--;
+        note_outcome(self, parcel, kinds[action]);
+    }
+    return (struct lc_answer){parcel->delivery, kinds[action], parcel->attempt.delay_ms,
+                              parcel->reason};
 }
 
 // Answers for the parcels that have ended, and renews others three times in their visibility time.
-static void answer(struct sender *self) {
+static void step_all(struct sender *self) {
     const uint64_t now_ns = progress_now_ns();
-    uint32_t count = 0;
+    uint32_t answer_count = 0;
+    uint32_t finished_count = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         struct parcel *it = self->parcels[i];
-        if (it->outcome == LC_WORKING &&
-            (now_ns - it->renewed_ns) / MS < it->delivery->visibility_ms / 3) {
-            continue;
-        }
-        it->renewed_ns = now_ns;
-        self->answers[count++] =
-            (struct lc_answer){it->delivery, it->outcome, it->later_ms, it->reason};
-    }
-    lc_answer(self->subscription, self->answers, count);
-    count = 0;
-    for (uint32_t i = 0; i < self->count; i++) {
-        if (self->parcels[i]->outcome == LC_WORKING) {
-            self->parcels[count++] = self->parcels[i];
+        const struct lc_answer answer = step(self, it, now_ns);
+        if (answer.kind != LC_WORKING) {
+            self->finished[finished_count++] = it;
         } else {
-            retire(self, self->parcels[i], now_ns);
+            self->parcels[i - finished_count] = it;
+            if ((now_ns - it->renewed_ns) / MS < it->delivery->visibility_ms / 3) { continue; }
+            it->renewed_ns = now_ns;
         }
+        self->answers[answer_count++] = answer;
     }
-    self->count = count;
+    self->count -= finished_count;
+    lc_answer(self->subscription, self->answers, answer_count);
+    for (uint32_t i = 0; i < finished_count; i++) {
+        lc_delivery_free(self->finished[i]->delivery);
+        mem_free(self->finished[i]);
+    }
 }
 
-static bool goes_on(const struct sender *self) {
-    return self->err.status == STATUS_OK && !interrupt_came();
+// The sink does the waiting while it has work.
+static uint32_t wait_ms_of(const struct sender *self) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct breaker_attempt *it = &self->parcels[i]->attempt;
+        if (it->sent_ns != 0 && it->result == BREAKER_PENDING) { return 0; }
+    }
+    return self->count > 0 ? HOLDING_MS : IDLE_MS;
 }
 
-// Runs one subscription: until the receiver is down, or as a probe for one effect.
-static void serve(struct sender *self, bool probes) {
-    const uint32_t downs = self->downs;
-    self->room = probes ? 1 : (uint32_t)args_number(&self->cli->args, "concurrency");
-    self->subscription =
-        lc_subscribe(self->session.client,
-                     &(struct lc_subscribe_options){self->session.keyspace,
-                                                    self->cli->args.operands[1], self->room, 0});
-    for (bool takes = true; takes || self->count > 0;) {
-        if (takes) { take(self); }
-        if (self->count > 0) { self->sink->work(self->sink); }
-        answer(self);
-        takes = goes_on(self) && (probes ? self->downs == downs : self->downs < DOWNS_MAX);
+// Runs one subscription, until sending is suspended or the command ends.
+static void serve(struct sender *self) {
+    const struct lc_subscribe_options options = {self->session.keyspace,
+                                                 self->cli->args.operands[1], self->concurrency, 0};
+    self->subscription = lc_subscribe(self->session.client, &options);
+    while (may_send(self) || self->count > 0) {
+        take(self, wait_ms_of(self));
+        step_all(self);
+        self->sink->work(self->sink);
+        step_all(self);
+        note_receiver(self);
     }
     if (!lc_subscription_close(self->subscription) && self->err.status == STATUS_OK) {
         cli_warn(self->cli,
@@ -113,21 +182,16 @@ static void serve(struct sender *self, bool probes) {
 }
 
 static void send_all(struct sender *self) {
-    for (uint32_t pause_s = 0; goes_on(self);) {
-        serve(self, pause_s > 0);
-        if (self->downs < DOWNS_MAX) {
-            if (pause_s > 0) { cli_warn(self->cli, "the receiver has recovered"); }
-            pause_s = 0;
-            continue;
-        }
-        if (pause_s < PAUSE_S_MAX) { pause_s = pause_s == 0 ? 1 : 2 * pause_s; }
-        if (goes_on(self)) {
-            cli_warn(self->cli, "the receiver is down: retrying in %u s", pause_s);
-        }
-        for (uint32_t ms = 0; ms < 1000 * pause_s && goes_on(self); ms += IDLE_MS) {
+    self->concurrency = (uint32_t)args_number(&self->cli->args, "concurrency");
+    breaker_init(&self->breaker, self->concurrency);
+    while (goes_on(self)) {
+        if (may_send(self)) {
+            serve(self);
+        } else {
             (void)poll(NULL, 0, IDLE_MS);
         }
     }
+    breaker_deinit(&self->breaker);
 }
 
 static enum cli_exit report(const struct sender *self) {
@@ -166,7 +230,7 @@ static enum cli_exit open_sink(struct cli *cli, struct sink **out) {
                                                          : kafka ? "kafka"
                                                                  : "file"),
                                          args_text(args, webhook ? "secret-file" : "kafka-config"),
-                                         args_text(args, "ca-file"), cli->timeout_ms};
+                                         args_text(args, "ca-file"), cli->timeout_ms, cli};
     struct err err = {0};
     *out = (webhook ? sink_webhook : kafka ? sink_kafka : sink_file)(&options, &err);
     return *out != NULL ? CLI_OK : cli_fail_err(cli, &err, NULL);
@@ -197,8 +261,8 @@ static const struct args_option options[] = {
     {.name = "webhook",
      .kind = ARGS_TEXT,
      .placeholder = "URL",
-     .help = "POST each payload to this URL; 2xx acknowledges the message; 408, 425, 429, 5xx and "
-             "timeouts are retried; any other status counts as a refusal"},
+     .help = "POST each payload to this URL; 2xx acknowledges the message, and anything "
+             "else is retried"},
     {.name = "secret-file",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
@@ -237,7 +301,9 @@ const struct cli_command commands_outbox_send = {
     .details =
         "Runs until interrupted. Multiple senders share the work and take over if one fails. "
         "Delivery is at least once, so the receiver should deduplicate by message id or by the "
-        "last position of each key. --timeout applies to each request to the receiver.",
+        "last position of each key. --timeout applies to each request to the receiver. A failure "
+        "counts toward the topic's dead-letter limits only if the message, not the receiver, "
+        "appears to be at fault.",
     .examples = "  lightcone outbox send shop mail --webhook https://mail.example --secret-file F\n"
                 "  lightcone outbox send shop audit --file audit.jsonl\n"
                 "  lightcone outbox send shop orders --kafka broker1:9092,broker2:9092/orders\n",

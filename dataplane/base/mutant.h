@@ -294,6 +294,10 @@
     X(CLIENT_NO_PROBE, 64, "a client takes a slow call for a frozen node")                     \
     X(CLIENT_NO_WITNESS, 64, "a client leaves a node although no other node answers")          \
     X(CLIENT_MEASURES_FREEZE, 64, "a client takes the length of a freeze for a round trip")    \
+    X(SENDER_IGNORES_OUTAGE, 64, "a refusal counts although all keys fail")                    \
+    X(SENDER_TRUSTS_OVERLAP, 64, "the start of an outage counts against messages")             \
+    X(SENDER_TRIPS_ON_RETRY, 64, "retries of bad messages open the circuit")                   \
+    X(SENDER_PROBES_BLINDLY, 64, "probes do not prefer untried messages")                      \
     X(ADMIN_RESENT, 64, "an admin change whose answer is lost is sent to the next node")       \
     X(ADMIN_UNCHECKED, 64, "an admin change is sent without a health check")                   \
     X(CLIENT_FIXED_TIMEOUT, 64, "a client gives a distant node no more time than a near one")  \

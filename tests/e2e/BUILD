@@ -91,6 +91,11 @@ SLOW = {
         "SurvivalTest.test_rows_larger_than_one_read",
     ],
     "send_test": [
+        "SendTest.test_a_kafka_partition_without_a_leader_stalls_no_other",
+        "SendTest.test_a_request_that_spans_a_failover_is_not_repeated",
+        "SendTest.test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others",
+        "SendTest.test_an_outage_dead_letters_nothing",
+        "SendTest.test_bad_messages_do_not_stall_other_keys",
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
     ],
@@ -105,6 +110,7 @@ SLOW = {
     "verdict_test": [
         "VerdictTest.test_a_certificate_expires",
         "VerdictTest.test_a_lock_is_stuck",
+        "VerdictTest.test_wait_healthy_waits_for_an_under_replicated_shard",
         "VerdictTest.test_a_replica_falls_behind",
         "VerdictTest.test_a_wrong_clock_and_cluster_time_that_is_ahead",
         "VerdictTest.test_a_wrong_clock_hides_no_slow_disk",

@@ -13,12 +13,14 @@ import threading
 import time
 import unittest
 
-from cluster import wait
+from cluster import LIGHTCONE, wait
 from kafka_mock import Kafka
+from ports import free_ports
 from topic_case import TopicCase, emit
 
 SECRET = os.urandom(32)
 TEXT = base64.b64encode(SECRET).decode()
+TOO_LARGE = 10  # Kafka's error code
 KEYS = [b"%c%d" % (first, number) for first in b"aiz" for number in range(10)]
 
 
@@ -135,12 +137,99 @@ class SendTest(TopicCase):
         self.drained()
         self.assertIn("the receiver has recovered", self.stop(sender)[1])
 
-    def test_certificates_are_checked(self):
-        key, certificate = self.folder / "key", self.folder / "certificate"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1",
+    def check_outage(self, status):
+        server, delivered = self.serve(lambda body: status), []
+        self.commit(*(emit(key, b"%s %d" % (key, number)) for number in range(2) for key in KEYS[::3]))
+        sender = self.hook()
+        wait(lambda: len(server.posts) > len(KEYS[::3]) + 1, 60, "retries")
+        self.assertIn(f"HTTP {status}", self.stop(sender)[1])
+        self.assertEqual(self.show(dead=True), [])
+        server.judge = lambda body: delivered.append(body.split()) or 200
+        sender = self.hook()
+        self.drained()
+        self.stop(sender)
+        self.assertEqual(accepted((key, number, number) for key, number in delivered), [[0, 1]] * len(KEYS[::3]))
+
+    # Regression: a receiver that refused everything got its messages dead-lettered, and later ones passed them.
+    def test_an_outage_dead_letters_nothing(self):
+        self.alter(refusals_max=1)
+        for status in (404, 400):
+            self.check_outage(status)
+
+    def test_only_a_bad_message_reaches_the_delivery_limit(self):
+        self.alter(deliveries_max=1)
+        self.check_outage(500)
+        self.serve(int)
+        self.hook()
+        self.commit(emit(b"a", b"500"))
+        wait(lambda: self.commit(emit(b"b", b"200")) and self.show(dead=True), 60, "a dead letter")
+        self.assertRegex(self.show(dead=True)[0].reason, "delivery limit.*HTTP 500")
+
+    # Regression: a few messages that drew 502 stalled all other keys for minutes.
+    def test_bad_messages_do_not_stall_other_keys(self):
+        self.serve(int)
+        self.commit(*(emit(key, b"502") for key in KEYS))
+        sender = self.hook()
+        next(line for line in sender.stderr if "retrying in 2 s" in line)
+        self.commit(*(emit(key + b"+", b"200") for key in KEYS))
+        wait(lambda: self.payloads() == b"502" * len(KEYS), 60, "the good messages")
+
+    def test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others(self):
+        self.alter(deliveries_max=1)
+        self.url = f"http://127.0.0.1:{free_ports(1)[0]}/hidden"
+        self.commit(*map(emit, KEYS))
+        sender = self.hook()
+        self.assertIn("Connection refused", next(line for line in sender.stderr if "retrying in 2 s" in line))
+        self.send("--file", self.folder / "sent")
+        self.drained()
+        self.stop(sender)
+        self.assertEqual(self.show(dead=True), [])
+        self.assertEqual((self.folder / "sent").stat().st_mode & 0o777, 0o600)
+
+    # Regression: a sender with all slots busy did not notice that its node had died, and lost its acknowledgments.
+    def test_a_request_that_spans_a_failover_is_not_repeated(self):
+        release = threading.Event()
+        server = self.serve(lambda body: release.wait() and 200)
+        self.addCleanup(release.set)
+        self.commit(emit(b"a", b"1"), emit(b"a", b"2"))
+        self.hook("--concurrency", 1, "--timeout", 300000)
+        wait(lambda: server.posts)
+        for node in self.cluster.nodes:
+            node.kill()
+            node.start()
+            self.cluster.wait_until_whole()
+        release.set()
+        self.drained()
+        self.assertEqual([body for _, body in server.posts], [b"1", b"2"])
+
+    def certify(self, name):
+        key, certificate = self.folder / f"{name}.key", self.folder / f"{name}.crt"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1",
                         "-keyout", key, "-out", certificate], check=True, capture_output=True)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, key)
+        return tls, certificate
+
+    # Regression: --ca-file added to the system's CAs instead of replacing them.
+    def test_a_ca_file_replaces_the_system_trust_store(self):
+        tls, certificate = self.certify("ca-certificates")
+        subprocess.run(["openssl", "rehash", self.folder], check=True)
+        isolated = ["unshare", "-rm", "sh", "-c", 'mount --bind "$0" /etc/ssl/certs && exec "$@"', certificate.parent]
+        if subprocess.run([*isolated, "true"], check=False).returncode != 0:
+            self.skipTest("needs a mount namespace")
+        server = self.serve(tls=tls)
+        self.commit(emit(b"a"))
+        words = [*isolated, LIGHTCONE, "--address", self.cluster.addresses, "outbox", "send", self.name, "mail",
+                 "--webhook", self.url, "--secret-file", self.saved(TEXT.encode())]
+        sender = self.spawn(*words, "--ca-file", self.certify("private")[1], stderr=subprocess.PIPE)
+        wait(lambda: server.posts or "parked: SSL" in self.listed())
+        self.assertEqual(server.posts, [])
+        self.assertIn("self-signed", self.stop(sender)[1])
+        self.spawn(*words)
+        self.drained()
+
+    def test_certificates_are_checked(self):
+        tls, certificate = self.certify("test")
         server = self.serve(tls=tls)
         self.commit(emit(b"a"))
         sender = self.hook()
@@ -159,6 +248,7 @@ class SendTest(TopicCase):
                 ("one of",), ("used together", *hook[:2]), ("No such file", *hook, "hidden"), ("contains no secret", *hook, self.saved(b"\n")),
                 ("line 2: a secret must be at least 16", *hook, self.saved(b"\r\nhidden")),
                 ("on one line", *hook, self.saved(base64.encodebytes(bytes(90)))),
+                ("absent: No such file", *hook, "x", "--ca-file", "absent"), ("PEM certificates", *hook, "x", "--ca-file", self.saved(b"hidden")),
                 ("https://", "--webhook", "hidden", "--secret-file", "x"), ("not a regular file", "--file", self.folder),
                 ("No such file", "--file", self.folder / "a/b"), ("/TOPIC", "--kafka", "orders"),
                 ("line 1: librdkafka rejects", *settings, self.saved(b"acks=hidden")), ("acks", *settings, self.saved(b"acks = 1\r\n"))):
@@ -209,6 +299,46 @@ class SendTest(TopicCase):
             node.resume()
         self.assertIn(", retrying: ", said)
         wait(path.read_text)
+
+    # Regression: each message of a batch that was too large counted as refused.
+    def test_kafka_refuses_only_a_message_that_went_alone(self):
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+        self.alter(refusals_max=1)
+        self.commit(*map(emit, KEYS))
+        kafka.fail_next(TOO_LARGE)
+        self.send("--kafka", kafka.target, "--kafka-config", self.saved(b"max.in.flight=1"))
+        self.drained()
+        self.assertEqual(self.show(dead=True), [])
+        wait(lambda: {key for key, _, _ in kafka.read()} == set(KEYS))
+        for _ in range(2):
+            kafka.fail_next(TOO_LARGE)
+        self.commit(emit(b"a"))
+        self.drained()
+        self.assertIn("too large", self.show(dead=True)[0].reason)
+
+    # Regression: messages for a partition without a leader filled all slots until they timed out.
+    def test_a_kafka_partition_without_a_leader_stalls_no_other(self):
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+        kafka.set_leader(0, -1)
+        self.commit(*(emit(b"%d" % number) for number in range(200)))
+        sender = self.send("--kafka", kafka.target, "--concurrency", 4, "--timeout", 600000)
+        wait(lambda: len(self.show()) < 70, 60, "the messages of the other partitions")
+        kafka.set_leader(0, 1)
+        self.drained()
+        self.assertIn("has no leader", self.stop(sender)[1])
+
+    # Regression: the library's explanation of a failed login was dropped.
+    def test_kafka_errors_show_their_cause(self):
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+        settings = b"security.protocol=sasl_plaintext\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=app\nsasl.password=hidden"
+        sender = self.send("--kafka", kafka.target, "--kafka-config", self.saved(settings))
+        said = next(line for line in sender.stderr if "Kafka: " in line)
+        self.assertIn("SASL", said)
+        self.assertNotIn("hidden", said)
+        self.stop(sender)
 
     def test_kafka_has_every_effect_after_kills(self):
         kafka = Kafka()

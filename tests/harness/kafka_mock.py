@@ -43,6 +43,10 @@ class Kafka:
     def fail_next(self, error: int) -> None:
         call("mock_push_request_errors_array", self.cluster, PRODUCE, c_size_t(1), byref(c_int(error)))
 
+    def set_leader(self, partition: int, broker: int) -> None:
+        """Broker -1 leaves the partition without a leader."""
+        call("mock_partition_set_leader", self.cluster, b"orders", partition, broker)
+
     def bounce(self, broker: int) -> None:
         call("mock_broker_set_down", self.cluster, broker)
         call("mock_broker_set_up", self.cluster, broker)

@@ -4,11 +4,15 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "sink",
     srcs = [
+        "breaker.c",
         "sink_file.c",
         "sink_kafka.c",
         "sink_webhook.c",
     ],
-    hdrs = ["sink.h"],
+    hdrs = [
+        "breaker.h",
+        "sink.h",
+    ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/base",

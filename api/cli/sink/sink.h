@@ -7,6 +7,8 @@
 // See:        api/cli/sink/README.md
 #pragma once
 
+#include "api/cli/base/cli.h"
+#include "api/cli/sink/breaker.h"
 #include "api/client/lightcone_stream.h"
 
 #include <stdio.h>
@@ -14,18 +16,14 @@
 // A delivery on its way.
 struct parcel {
     struct lc_delivery *delivery;
-    enum lc_answer_kind outcome;  // LC_WORKING until it has ended
-    uint32_t later_ms;
-    bool receiver_down;  // any other effect would have failed as well
+    struct breaker_attempt attempt;  // the sink sets its result
     char reason[ERR_MESSAGE_SIZE];
-    uint64_t begun_ns;
     uint64_t renewed_ns;
 };
 
-static inline void parcel_fail(struct parcel *self, enum lc_answer_kind outcome,
+static inline void parcel_fail(struct parcel *self, enum breaker_result result,
                                const char *reason) {
-    self->outcome = outcome;
-    self->receiver_down = outcome == LC_LATER;
+    self->attempt.result = result;
     (void)snprintf(self->reason, sizeof(self->reason), "%s", reason);
 }
 
@@ -33,7 +31,7 @@ enum { SINK_PARCELS_MAX = 4096, SINK_WAIT_MS = 2 };
 
 struct sink {
     void (*start)(struct sink *self, struct parcel *parcel);
-    // Works on the parcels that were started, and waits up to SINK_WAIT_MS when none ends.
+    // Works on the parcels that were started, if any, and waits up to SINK_WAIT_MS when none ends.
     void (*work)(struct sink *self);
     void (*destroy)(struct sink *self);
 };
@@ -44,6 +42,7 @@ struct sink_options {
     const char
         *authorities;  // of a webhook: the path of certificates to trust; NULL = the system's
     uint32_t timeout_ms;
+    struct cli *cli;  // for warnings that concern no single message
 };
 // Each returns NULL with err for options that cannot work.
 struct sink *sink_webhook(const struct sink_options *options, struct err *err);

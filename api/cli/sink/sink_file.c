@@ -94,7 +94,7 @@ static bool end_last_line(int fd, off_t size) {
 // Returns 0, or the error.
 static int append(const struct file *self) {
     const char *path = self->options.target;
-    const int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+    const int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) { return errno; }
     struct stat about;
     const bool done = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &about) == 0 &&
@@ -108,8 +108,9 @@ static int append(const struct file *self) {
 
 static void work(struct sink *sink) {
     struct file *self = (struct file *)sink;
+    if (self->count == 0) { return; }
     const int error = append(self);
-    const uint64_t waited_ms = (progress_now_ns() - self->parcels[0]->begun_ns) / 1000000;
+    const uint64_t waited_ms = (progress_now_ns() - self->parcels[0]->attempt.sent_ns) / 1000000;
     if (error == EWOULDBLOCK && waited_ms < self->options.timeout_ms) {
         (void)poll(NULL, 0, SINK_WAIT_MS);
         return;
@@ -117,8 +118,8 @@ static void work(struct sink *sink) {
     const char *reason =
         error == EWOULDBLOCK ? "the file is locked by another process" : strerror(error);
     for (uint32_t i = 0; i < self->count; i++) {
-        self->parcels[i]->outcome = LC_DONE;
-        if (error != 0) { parcel_fail(self->parcels[i], LC_LATER, reason); }
+        self->parcels[i]->attempt.result = BREAKER_DELIVERED;
+        if (error != 0) { parcel_fail(self->parcels[i], BREAKER_UNREACHABLE, reason); }
     }
     self->count = 0;
     buf_reset(&self->lines);

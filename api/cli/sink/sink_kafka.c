@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // One message an effect, under its key, by an idempotent producer. A new producer may repeat what
-// the last one has sent, so id and position travel as headers.
+// the last one has sent, so id and position travel as headers. A broker rejects whole batches, so
+// their messages go again through a second producer that does not batch. That cannot reorder a key,
+// which has one message in flight.
+#include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "api/cli/sink/sink.h"
@@ -8,54 +11,126 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include <pthread.h>
 #include <string.h>
+
+enum { SCRAM_FIXED_VERSION = 0x02060100, NOTE_NS = 1000000000 };
+
+typedef int32_t (*partitioner_fn)(const rd_kafka_topic_t *topic, const void *key, size_t size,
+                                  int32_t count, void *ctx, void *parcel);
+
+struct producer {
+    rd_kafka_t *handle;
+    uint32_t under_way;
+};
 
 struct kafka {
     struct sink sink;  // first
+    struct cli *cli;
     const char *topic;
     rd_kafka_conf_t *settings;
-    rd_kafka_t *producer;
-    uint32_t under_way;
-    rd_kafka_resp_err_t trouble;  // of the brokers, since the last success
+    partitioner_fn partitioner;
+    pthread_t thread;  // the sender's
+    struct producer batched;
+    struct producer single;
+    bool all_down;                   // since the last success
+    char trouble[ERR_MESSAGE_SIZE];  // of the brokers, since the last success
+    uint64_t note_ns;                // at most one warning per second
 };
 
-static void judge(struct kafka *self, struct parcel *parcel, rd_kafka_resp_err_t error) {
-    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        parcel->outcome = LC_DONE;
-        self->trouble = error;
+static void produce(struct kafka *self, struct producer *producer, struct parcel *parcel);
+
+static enum breaker_result classify(const struct kafka *self, rd_kafka_resp_err_t error) {
+    if (error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
+        error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE) {
+        return BREAKER_INVALID;
+    }
+    if (error == RD_KAFKA_RESP_ERR_INVALID_RECORD) { return BREAKER_REJECTED; }
+    return self->all_down ? BREAKER_UNREACHABLE : BREAKER_UNAVAILABLE;
+}
+
+static void fail(struct kafka *self, struct parcel *parcel, rd_kafka_resp_err_t error) {
+    const char *reason = rd_kafka_err2str(error);
+    if (error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
+        reason = "the Kafka partition of this key has no leader";
+    } else if ((error == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT || error == RD_KAFKA_RESP_ERR__FATAL) &&
+               self->trouble[0] != '\0') {
+        reason = self->trouble;
+    }
+    parcel_fail(parcel, classify(self, error), reason);
+}
+
+static void on_report(rd_kafka_t *handle, const rd_kafka_message_t *message, void *ctx) {
+    struct kafka *self = ctx;
+    struct parcel *parcel = message->_private;
+    const bool batched = handle == self->batched.handle;
+    const enum breaker_result result = classify(self, message->err);
+    (batched ? &self->batched : &self->single)->under_way--;
+    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        parcel->attempt.result = BREAKER_DELIVERED;
+        self->all_down = false;
+        self->trouble[0] = '\0';
+    } else if (batched && (result == BREAKER_INVALID || result == BREAKER_REJECTED)) {
+        produce(self, &self->single, parcel);
+    } else {
+        fail(self, parcel, message->err);
+    }
+}
+
+static bool has_scram_bug(const struct kafka *self) {
+    char mechanism[TEXT_SIZE] = "";
+    (void)rd_kafka_conf_get(self->settings, "sasl.mechanisms", mechanism, &(size_t){TEXT_SIZE});
+    return strstr(mechanism, "SCRAM") != NULL && rd_kafka_version() < SCRAM_FIXED_VERSION;
+}
+
+static void on_error(rd_kafka_t *handle, int error, const char *text, void *ctx) {
+    struct kafka *self = ctx;
+    (void)handle;
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+        self->all_down = true;
         return;
     }
-    const bool refused =
-        error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_RECORD;
-    if (error == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT && self->trouble != 0) { error = self->trouble; }
-    parcel_fail(parcel, refused ? LC_REFUSED : LC_LATER, rd_kafka_err2str(error));
+    (void)snprintf(self->trouble, sizeof(self->trouble), "%s", text);
+    if (progress_now_ns() < self->note_ns) { return; }
+    self->note_ns = progress_now_ns() + NOTE_NS;
+    cli_warn(self->cli, "Kafka: %s", text);
+    if (error == RD_KAFKA_RESP_ERR__AUTHENTICATION && has_scram_bug(self)) {
+        cli_warn(self->cli,
+                 "SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s: if the "
+                 "password is correct, upgrade the library or use another sasl.mechanism",
+                 rd_kafka_version_str());
+    }
 }
 
-static void on_report(rd_kafka_t *producer, const rd_kafka_message_t *message, void *ctx) {
-    struct kafka *self = ctx;
-    (void)producer;
-    self->under_way--;
-    judge(self, message->_private, message->err);
-}
-
-static void on_error(rd_kafka_t *producer, int error, const char *text, void *ctx) {
-    (void)producer;
-    (void)text;
-    if (error != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) { ((struct kafka *)ctx)->trouble = error; }
+// Fails a message at once if its partition has no leader. Otherwise such messages would occupy all
+// of the sender's slots until they time out. librdkafka calls this on its own thread when the
+// topic's metadata first arrives, and no partition counts as available yet.
+// lint: allow parameters: the library's callback
+static int32_t partition_of(const rd_kafka_topic_t *topic, const void *key, size_t size,
+                            int32_t count, void *ctx, void *parcel) {
+    const struct kafka *self = ctx;
+    const int32_t partition = self->partitioner(topic, key, size, count, NULL, parcel);
+    const bool leaderless = pthread_equal(pthread_self(), self->thread) &&
+                            !rd_kafka_topic_partition_available(topic, partition);
+    return leaderless ? count : partition;  // RD_KAFKA_PARTITION_UA would queue the message
 }
 
 // Makes the producer, and another one after an error that has ended it.
-static enum status renew(struct kafka *self, struct err *err) {
+static enum status renew(struct kafka *self, struct producer *producer, struct err *err) {
     char text[ERR_MESSAGE_SIZE];
-    if (self->producer != NULL) {
-        if (self->under_way > 0 || rd_kafka_fatal_error(self->producer, text, sizeof(text)) == 0) {
+    if (producer->handle != NULL) {
+        if (producer->under_way > 0 ||
+            rd_kafka_fatal_error(producer->handle, text, sizeof(text)) == 0) {
             return STATUS_OK;
         }
-        rd_kafka_destroy(self->producer);
+        rd_kafka_destroy(producer->handle);
     }
     rd_kafka_conf_t *settings = rd_kafka_conf_dup(self->settings);
-    self->producer = rd_kafka_new(RD_KAFKA_PRODUCER, settings, text, sizeof(text));
-    if (self->producer != NULL) { return STATUS_OK; }
+    if (producer == &self->single) {
+        (void)rd_kafka_conf_set(settings, "batch.num.messages", "1", NULL, 0);
+    }
+    producer->handle = rd_kafka_new(RD_KAFKA_PRODUCER, settings, text, sizeof(text));
+    if (producer->handle != NULL) { return STATUS_OK; }
     rd_kafka_conf_destroy(settings);
     return err_set(err, STATUS_INVALID_ARGUMENT, "%s", text);
 }
@@ -70,12 +145,11 @@ static void add_header(rd_kafka_headers_t *headers, struct slice name, struct sl
                               (ssize_t)value.size);
 }
 
-static void start(struct sink *sink, struct parcel *parcel) {
-    struct kafka *self = (struct kafka *)sink;
+static void produce(struct kafka *self, struct producer *producer, struct parcel *parcel) {
     const struct lc_delivery *delivery = parcel->delivery;
     struct err err;
-    if (renew(self, &err) != STATUS_OK) {
-        parcel_fail(parcel, LC_LATER, err.message);
+    if (renew(self, producer, &err) != STATUS_OK) {
+        parcel_fail(parcel, BREAKER_UNREACHABLE, err.message);
         return;
     }
     rd_kafka_headers_t *headers = rd_kafka_headers_new(delivery->effect.header_count + 2);
@@ -93,22 +167,34 @@ static void start(struct sink *sink, struct parcel *parcel) {
         {RD_KAFKA_VTYPE_OPAQUE, {.ptr = parcel}},
     };
     rd_kafka_error_t *error =
-        rd_kafka_produceva(self->producer, parts, sizeof(parts) / sizeof(parts[0]));
-    self->under_way += error == NULL;
+        rd_kafka_produceva(producer->handle, parts, sizeof(parts) / sizeof(parts[0]));
+    producer->under_way += error == NULL;
     if (error == NULL) { return; }
-    judge(self, parcel, rd_kafka_error_code(error));
+    fail(self, parcel, rd_kafka_error_code(error));
     rd_kafka_error_destroy(error);
     rd_kafka_headers_destroy(headers);
 }
 
+static void start(struct sink *sink, struct parcel *parcel) {
+    struct kafka *self = (struct kafka *)sink;
+    produce(self, &self->batched, parcel);
+}
+
+static void poll_producer(const struct producer *producer) {
+    if (producer->handle == NULL) { return; }
+    (void)rd_kafka_poll(producer->handle, producer->under_way > 0 ? SINK_WAIT_MS : 0);
+}
+
 static void work(struct sink *sink) {
     const struct kafka *self = (struct kafka *)sink;
-    if (self->producer != NULL) { (void)rd_kafka_poll(self->producer, SINK_WAIT_MS); }
+    poll_producer(&self->batched);
+    poll_producer(&self->single);
 }
 
 static void destroy(struct sink *sink) {
     struct kafka *self = (struct kafka *)sink;
-    if (self->producer != NULL) { rd_kafka_destroy(self->producer); }
+    if (self->batched.handle != NULL) { rd_kafka_destroy(self->batched.handle); }
+    if (self->single.handle != NULL) { rd_kafka_destroy(self->single.handle); }
     rd_kafka_conf_destroy(self->settings);
     mem_free(self);
 }
@@ -125,6 +211,26 @@ static const char *take_setting(void *ctx, char *line) {
     if (value == NULL) { return "expected NAME=VALUE"; }
     *value++ = '\0';
     return set(ctx, secrets_trim(line), secrets_trim(value));
+}
+
+// Keys are never empty, so each partitioner equals its `_random` variant. Plain `random` avoids
+// partitions without a leader anyway.
+static void wrap_partitioner(struct kafka *self) {
+    rd_kafka_topic_conf_t *settings = rd_kafka_conf_get_default_topic_conf(self->settings);
+    char name[TEXT_SIZE] = "";
+    (void)rd_kafka_topic_conf_get(settings, "partitioner", name, &(size_t){TEXT_SIZE});
+    if (strstr(name, "murmur2") == name) {
+        self->partitioner = rd_kafka_msg_partitioner_murmur2;
+    } else if (strstr(name, "consistent") == name) {
+        self->partitioner = rd_kafka_msg_partitioner_consistent;
+    } else if (strstr(name, "fnv1a") == name) {
+        self->partitioner = rd_kafka_msg_partitioner_fnv1a;
+    } else {
+        return;
+    }
+    self->thread = pthread_self();
+    rd_kafka_topic_conf_set_opaque(settings, self);
+    rd_kafka_topic_conf_set_partitioner_cb(settings, partition_of);
 }
 
 static enum status configure(struct kafka *self, const struct sink_options *options,
@@ -154,12 +260,13 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
     rd_kafka_conf_set_dr_msg_cb(self->settings, on_report);
     rd_kafka_conf_set_error_cb(self->settings, on_error);
     self->topic = slash + 1;
-    return renew(self, err);
+    wrap_partitioner(self);
+    return renew(self, &self->batched, err);
 }
 
 struct sink *sink_kafka(const struct sink_options *options, struct err *err) {
     struct kafka *self = mem_alloc(sizeof(*self));
-    *self = (struct kafka){{start, work, destroy}, .settings = rd_kafka_conf_new()};
+    *self = (struct kafka){{start, work, destroy}, options->cli, .settings = rd_kafka_conf_new()};
     if (configure(self, options, err) == STATUS_OK) { return &self->sink; }
     destroy(&self->sink);
     return NULL;

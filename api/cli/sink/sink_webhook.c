@@ -10,7 +10,9 @@
 #include <curl/curl.h>
 #include <jansson.h>
 #include <openssl/hmac.h>
+#include <openssl/pem.h>
 
+#include <errno.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -30,6 +32,7 @@ struct post {
     CURL *easy;
     struct curl_slist *headers;
     struct buf line;  // of the header that is being made
+    char error[CURL_ERROR_SIZE];
 };
 
 // --- Headers ---
@@ -147,10 +150,39 @@ static void start(struct sink *sink, struct parcel *parcel) {
     (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)webhook->options.timeout_ms);
     (void)curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(easy, CURLOPT_PRIVATE, self);
+    (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, self->error);
+    // libcurl's built-in directory would add to --ca-file, and turns off its cache of parsed CAs.
+    (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
     if (webhook->options.authorities != NULL) {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, webhook->options.authorities);
     }
     if (curl_multi_add_handle(webhook->multi, easy) != CURLM_OK) { FATAL("out of memory"); }
+}
+
+static enum breaker_result classify(long code) {
+    if (code == 401 || code == 407 || code == 429 || code == 503) { return BREAKER_UNAVAILABLE; }
+    if (code == 408 || code == 425 || code / 100 == 5) { return BREAKER_FAILED; }
+    if (code == 400 || code == 409 || code == 413 || code == 415 || code == 422 || code == 431) {
+        return BREAKER_REJECTED;
+    }
+    return BREAKER_DENIED;
+}
+
+// Once the request is out, the message may be what crashed or stalled the handler.
+static void fail_transfer(const struct post *self, CURLcode result) {
+    long sent_size = 0;
+    long os_error = 0;
+    (void)curl_easy_getinfo(self->easy, CURLINFO_REQUEST_SIZE, &sent_size);
+    (void)curl_easy_getinfo(self->easy, CURLINFO_OS_ERRNO, &os_error);
+    const char *summary = curl_easy_strerror(result);
+    const char *detail = self->error;
+    if (result == CURLE_COULDNT_CONNECT && os_error != 0) { detail = strerror((int)os_error); }
+    // libcurl quotes a malformed proxy URL, with its password.
+    if (strchr(detail, '@') != NULL || strcmp(detail, summary) == 0) { detail = ""; }
+    const bool sent = sent_size > 0 && result != CURLE_COULDNT_CONNECT;
+    self->parcel->attempt.result = sent ? BREAKER_FAILED : BREAKER_UNREACHABLE;
+    (void)snprintf(self->parcel->reason, sizeof(self->parcel->reason), "%.70s%s%.180s", summary,
+                   detail[0] != '\0' ? ": " : "", detail);
 }
 
 static void judge(const struct post *self, CURLcode result) {
@@ -160,15 +192,13 @@ static void judge(const struct post *self, CURLcode result) {
     (void)curl_easy_getinfo(self->easy, CURLINFO_RESPONSE_CODE, &code);
     (void)curl_easy_getinfo(self->easy, CURLINFO_RETRY_AFTER, &after_s);
     if (result != CURLE_OK) {
-        parcel_fail(parcel, LC_LATER, curl_easy_strerror(result));
+        fail_transfer(self, result);
     } else if (code / 100 == 2) {
-        parcel->outcome = LC_DONE;
+        parcel->attempt.result = BREAKER_DELIVERED;
     } else {
-        parcel->outcome =
-            code == 408 || code == 425 || code == 429 || code / 100 == 5 ? LC_LATER : LC_REFUSED;
-        parcel->receiver_down = code == 429 || (code >= 502 && code <= 504);
+        parcel->attempt.result = classify(code);
         if (after_s > 0) {
-            parcel->later_ms =
+            parcel->attempt.retry_after_ms =
                 1000 * (uint32_t)(after_s < RETRY_AFTER_S_MAX ? after_s : RETRY_AFTER_S_MAX);
         }
         (void)snprintf(parcel->reason, sizeof(parcel->reason), "HTTP %ld%s", code,
@@ -223,6 +253,24 @@ static const char *take_secret(void *ctx, char *line) {
            "-base64 32`";
 }
 
+static enum status check_ca_file(const char *path, struct err *err) {
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--ca-file: %s: %s", path, strerror(errno));
+    }
+    STACK_OF(X509_INFO) *items = PEM_X509_INFO_read(file, NULL, NULL, (char[]){""});
+    const bool seekable = fseek(file, 0, SEEK_SET) == 0;  // libcurl reads it again
+    (void)fclose(file);
+    bool found = false;
+    for (int i = 0; i < sk_X509_INFO_num(items); i++) {
+        found = found || sk_X509_INFO_value(items, i)->x509 != NULL;
+    }
+    sk_X509_INFO_pop_free(items, X509_INFO_free);
+    if (found && seekable) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "--ca-file: %s is not a regular file of PEM certificates", path);
+}
+
 static enum status configure(struct webhook *self, struct err *err) {
     const char *target = self->options.target;
     CURLU *url = curl_url();
@@ -234,6 +282,12 @@ static enum status configure(struct webhook *self, struct err *err) {
     }
     if (code != CURLUE_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "--webhook: %s", curl_url_strerror(code));
+    }
+    if (self->options.authorities != NULL) {
+        if (check_ca_file(self->options.authorities, err) != STATUS_OK) { return err->status; }
+        if (strncasecmp(target, "http://", 7) == 0) {
+            cli_warn(self->options.cli, "warning: --ca-file has no effect on an http:// URL");
+        }
     }
     enum status st = secrets_read(self->options.secrets, take_secret, self, err);
     if (st == STATUS_OK && self->secret_count == 0) {

@@ -36,6 +36,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     "backup_format_test",
     "backup_sort_test",
     "backup_replace_test",
+    "breaker_test",
     "cli_test",
     "commands_test",
     "findings_test",
