@@ -137,4 +137,5 @@ const struct cli_command commands_elect = {
     .operand_max = UINT32_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .takes_command = true,
 };

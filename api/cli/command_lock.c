@@ -26,4 +26,5 @@ const struct cli_command commands_lock = {
     .operand_max = UINT32_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .takes_command = true,
 };

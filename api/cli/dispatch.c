@@ -127,6 +127,7 @@ static enum cli_exit check_operands(struct cli *cli) {
 static enum cli_exit run_command(struct cli *cli, struct split_line *line, struct err *err) {
     args_add_table(&cli->args, cli->command->options);
     cli->args.takes_data = cli->command->takes_data;
+    cli->args.takes_command = cli->command->takes_command;
     enum status st = args_parse(&cli->args, line->rest_count, line->rest, err);
     take_globals(cli);
     if (args_flag(&cli->args, "help")) {
@@ -183,6 +184,7 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
     struct split_line line;
     struct err err = {0};
     cli->command = NULL;
+    cli->future_option = NULL;
     args_init(&cli->args, commands_globals);
     take_globals(cli);
     enum status st = split(&line, argc, argv, &err);

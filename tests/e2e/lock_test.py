@@ -114,6 +114,21 @@ class LockTest(CommandCase):
             self.assertEqual(self.sh(f"lightcone {line}", code=code, says=says), b"")
         self.assertEqual(self.rows(), {b"data": b"Ada"})
 
+    # Regression: without --, the command silently lost the options that lightcone also has.
+    def test_an_ambiguous_command_line_is_rejected(self):
+        for noun in "lock", "elect":
+            for words in "--grace 30d", "--format json", "-h db1", "-- file":
+                self.assertEqual(self.sh(f"lightcone {noun} $KS k echo {words}", code=2, says='ambiguous .* then --, then "echo"'), b"")
+            self.assertEqual(self.sh(f"lightcone {noun} $KS k --ttl 1m echo a - -5"), b"a - -5\n")
+        self.sh("lightcone lock $KS $UNSET -- nice true", code=2, says="KEY before --")
+        self.sh("lightcone elect $KS k --text $UNSET -- true", code=2, says="--text: requires a value")
+        self.sh("lightcone lock $KS -- -key true; lightcone lock -- $KS k true")
+
+    # Regression: a newline in the leader's text started a line in another candidate's log.
+    def test_the_text_of_the_leader_is_escaped(self):
+        self.hold("--text", "a\nb", noun="elect")
+        self.sh("lightcone elect $KS k --wait 300ms -- true", code=75, says=r"\A(.*held by \w+ a\\nb\n)+\Z")
+
     def test_a_busy_lock(self):
         holder, owner = self.hold("--ttl", "1h")
         self.sh("lightcone lock $KS k --no-wait -- touch ran", code=75, says=rf"\Alightcone lock: the lock is held by {owner}\n\Z")

@@ -200,7 +200,9 @@ static enum status take_option(struct args *self, int count, char **words, int *
     const struct args_option *option = option_named(self, word, err);
     if (option == NULL) { return STATUS_INVALID_ARGUMENT; }
     const bool is_flag = option->kind == ARGS_FLAG;
-    if (is_flag ? equals != NULL : equals == NULL && *at + 1 == count) {
+    const bool is_last =
+        *at + 1 == count || (self->takes_command && strcmp(words[*at + 1], "--") == 0);
+    if (is_flag ? equals != NULL : equals == NULL && is_last) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%.80s: %s", word,
                        is_flag ? "takes no value" : "requires a value");
     }
@@ -211,10 +213,30 @@ static enum status take_option(struct args *self, int count, char **words, int *
     return st;
 }
 
+// Rejects a word that could belong either to us or to the command. `next` may be NULL.
+static enum status check_command_word(const struct args *self, const char *word, const char *next,
+                                      struct err *err) {
+    const bool is_separator = strcmp(word, "--") == 0;
+    if (is_separator && self->operand_count == 1 && next != NULL && next[0] != '-') {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "missing operand: expected KEYSPACE KEY before --");
+    }
+    if (self->operand_count <= 2 || !looks_like_option(self, word)) { return STATUS_OK; }
+    const bool known = is_separator || option_named(self, word, NULL) != NULL;
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "%.60s: %s; put lightcone's options first, then --, then \"%.60s\" and its arguments", word,
+        known ? "ambiguous after COMMAND" : "no such option", self->operands[2]);
+}
+
 enum status args_parse(struct args *self, int count, char **words, struct err *err) {
     enum status st = STATUS_OK;
     bool options_ended = false;
     for (int at = 0; at < count && st == STATUS_OK; at++) {
+        if (!options_ended && self->takes_command) {
+            st = check_command_word(self, words[at], at + 1 < count ? words[at + 1] : NULL, err);
+            if (st != STATUS_OK) { break; }
+        }
         if (!options_ended && strcmp(words[at], "--") == 0) {
             options_ended = true;
         } else if (!options_ended && looks_like_option(self, words[at])) {

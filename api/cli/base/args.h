@@ -65,6 +65,7 @@ struct args {
     size_t operand_count;                       // read-only
     // Operands behind the first are keys and values: only --word and -h are options there.
     bool takes_data;
+    bool takes_command;  // operands are KEYSPACE, KEY, then a command line
 };
 
 void args_init(struct args *self, struct args_table globals);

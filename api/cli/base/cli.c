@@ -113,6 +113,15 @@ static const char *hint_of(const struct cli_error *error) {
 enum cli_exit cli_fail(struct cli *cli, const struct cli_error *error) {
     struct cli_error hinted = *error;
     hinted.hint = hint_of(error);
+    char future[ERR_MESSAGE_SIZE];
+    if (error->status == STATUS_CLOCK_AHEAD && cli->future_option != NULL) {
+        (void)snprintf(
+            future, sizeof(future),
+            "--%s is in the future: choose an earlier time, or check the clocks with lightcone "
+            "node skew",
+            cli->future_option);
+        hinted.hint = future;
+    }
     const char *message = error->message != NULL && error->message[0] != '\0'
                               ? error->message
                               : status_text(error->status);

@@ -40,6 +40,7 @@ struct cli_command {
     bool takes_data;  // operands are KEYSPACE, KEY, then values: they may begin with a dash
     struct args_table options;
     enum cli_exit (*run)(struct cli *cli);
+    bool takes_command;  // operands are KEYSPACE, KEY, then a command line
 };
 
 struct cli {
@@ -66,6 +67,7 @@ struct cli {
     bool escapes;            // --escape
     uint64_t escaped_count;  // fields for a pipe that held a separator
     int write_error;         // errno of the first write to out that failed; 0 = none did
+    const char *future_option;  // an option whose time is not in the past; NULL = none
 };
 
 // --- For commands

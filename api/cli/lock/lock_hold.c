@@ -53,10 +53,24 @@ static bool on_waiting(void *ctx, const struct lc_holder *holder) {
     struct holding *self = ctx;
     if (holder->found && strcmp(holder->owner, self->awaited) != 0) {
         memcpy(self->awaited, holder->owner, sizeof(self->awaited));
+        struct buf text;
+        buf_init(&text, TEXT_BUF_MAX);
+        text_escape(&text, slice_from_string(holder->text), TEXT_LINE);
         cli_warn(self->cli, "waiting for %.100s, held by %s%s%s", self->cli->args.operands[1],
-                 holder->owner, holder->text[0] == '\0' ? "" : " ", holder->text);
+                 holder->owner, holder->text[0] == '\0' ? "" : " ", text_string(&text));
+        buf_deinit(&text);
     }
     return !interrupt_came();
+}
+
+// The message ends with the holder's text, which must not start a line of its own.
+static void report_busy(struct cli *cli, const struct err *err) {
+    struct buf line;
+    buf_init(&line, TEXT_BUF_MAX);
+    text_escape(&line, slice_from_string(err->message), TEXT_LINE);
+    (void)cli_fail_text(cli, err->status,
+                        cli->format == CLI_JSON ? err->message : text_string(&line), NULL);
+    buf_deinit(&line);
 }
 
 // Leaves self->lock NULL unless it is taken: giving up may have the exit code 0.
@@ -73,7 +87,7 @@ static enum cli_exit take(struct holding *self, struct lc_client *client, const 
     }
     if (self->lock != NULL) { return CLI_OK; }
     if (st != STATUS_CONDITION_FAILED) { return cli_fail_err(cli, &err, NULL); }
-    if (!cli->quiet) { (void)cli_fail_err(cli, &err, NULL); }
+    if (!cli->quiet) { report_busy(cli, &err); }
     return (enum cli_exit)args_number(&cli->args, "conflict-exit-code");
 }
 

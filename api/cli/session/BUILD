@@ -34,6 +34,7 @@ lightcone_cc_library(
         "//api/client",
         "//api/proto:lightcone",
         "//dataplane/base",
+        "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
         "//txn/command",

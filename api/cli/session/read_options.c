@@ -7,6 +7,7 @@
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -33,6 +34,9 @@ enum cli_exit read_options_timestamp(struct cli *cli, const char *name, uint64_t
     const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     if (text != NULL && moment_parse(text, now_us, out, &err) != STATUS_OK) {
         return cli_usage(cli, "--%s: %s", name, err.message);
+    }
+    if (cli->future_option == NULL && *out >= hlc_from_wall(now_us).v) {
+        cli->future_option = name;
     }
     return CLI_OK;
 }
