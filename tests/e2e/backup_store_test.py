@@ -43,6 +43,12 @@ class StoreCase(CommandCase):
         self.ask(f'restore "$TO" --into $KS-copy {options}')
         self.assertEqual(self.sh("lightcone kv export $KS-copy"), self.sh("lightcone kv export $KS"))
 
+    # Regression: the message said that there was no such backup.
+    def test_the_directory_of_one_backup_points_to_its_parent(self):
+        location = f'"${{TO%/}}/{self.create()["id"]}"'
+        for line in f"restore {location} --into copy", f"verify {location}", f"list {location}":
+            self.refused(line, "specify its parent directory")
+
     def test_an_encrypted_chain_restores_only_with_its_key(self):
         first = self.create("--key-file key")
         self.assertLess(self.create("--key-file key --compress --since last")["size"], first["size"] / 10)

@@ -11,7 +11,6 @@
 
 // No keyspace's name has a dot.
 #define BACKUP_CLUSTER_PREFIX "cluster."
-#define BACKUP_CLUSTER_FILE   "CLUSTER"
 
 // Appends the store's cluster backups to an array, the newest first.
 NODISCARD enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list,

@@ -12,6 +12,7 @@
 
 #include <limits.h>
 
+#define BACKUP_CLUSTER_FILE  "CLUSTER"
 #define BACKUP_MANIFEST_FILE "MANIFEST"
 #define BACKUP_PROGRESS_FILE "progress"
 

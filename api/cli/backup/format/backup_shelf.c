@@ -55,6 +55,9 @@ enum status backup_shelf_reload(struct backup_shelf *self, struct err *err) {
             st = add(self, name, err);
         }
     }
+    self->inside_backup =
+        self->count == 0 && (json_is_false(json_object_get(names, BACKUP_MANIFEST_FILE)) ||
+                             json_is_false(json_object_get(names, BACKUP_CLUSTER_FILE)));
     json_decref(names);
     qsort(self->items, self->count, sizeof(*self->items), by_time);
     return st;
@@ -63,8 +66,13 @@ enum status backup_shelf_reload(struct backup_shelf *self, struct err *err) {
 enum status backup_shelf_open(const struct args *args, const char *location, bool create,
                               struct backup_shelf *out, struct err *err) {
     *out = (struct backup_shelf){0};
-    const enum status st = backup_store_open(args, location, create, &out->store, err);
-    return st == STATUS_OK ? backup_shelf_reload(out, err) : st;
+    enum status st = backup_store_open(args, location, create, &out->store, err);
+    if (st == STATUS_OK) { st = backup_shelf_reload(out, err); }
+    if (st != STATUS_OK || create || !out->inside_backup) { return st; }
+    return err_set(
+        err, STATUS_NOT_FOUND,
+        "this is the directory of a single backup: specify its parent directory. To restore or "
+        "verify only this backup, add --backup ID");
 }
 
 void backup_shelf_deinit(struct backup_shelf *self) {

@@ -15,6 +15,7 @@ struct backup_shelf {
     json_t *others;       // an array of the folders that have no manifest
     uint32_t unreadable;  // manifests that are left out
     struct err why;       // of one of them; FAILED_PRECONDITION if the key does not fit some
+    bool inside_backup;   // the location is the folder of one backup
 };
 
 // Opens the store as backup_store_open does, and reads its manifests.
