@@ -4,6 +4,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/operation.h"
+#include "api/cli/session/range.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -65,6 +66,7 @@ static enum cli_exit run_add(struct cli *cli) {
     if (text[0] == '\0') {
         return cli_usage(cli, "--prefix is empty: omit it to grant access to all keys");
     }
+    range_warn_of_wildcard(cli, text);
     struct buf prefix;
     buf_init(&prefix, TEXT_BUF_MAX);
     exit = session_key(cli, text, args_flag(&cli->args, "literal"), &prefix);

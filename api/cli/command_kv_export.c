@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key order, one line a row, the same bytes each time: two exports can be compared with diff.
 #include "api/cli/base/progress.h"
-#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/output.h"
-#include "api/cli/formats/rows.h"
+#include "api/cli/formats/writer.h"
 #include "api/cli/session/range.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 
 #include <errno.h>
@@ -16,24 +16,16 @@ struct export {
     FILE *file;
     int write_error;  // errno of the write that failed; 0 = none did
     struct progress progress;
-    struct buf line;
-    uint64_t rows;
+    struct writer writer;
 };
 
 static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
     struct export *self = ctx;
-    buf_reset(&self->line);
-    rows_write_jsonl(&self->line,
-                     &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
-                                        .expires_at = lc_row_expires_at(row)});
-    text_add_string(&self->line, "\n");
-    if (fwrite(self->line.data, 1, self->line.size, self->file) != self->line.size) {
-        self->write_error = errno;
-        return CLI_FAILED;
-    }
-    self->rows++;
-    progress_show(&self->progress, self->rows, 0);
-    return CLI_OK;
+    self->write_error = writer_add(
+        &self->writer, &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
+                                          .expires_at = lc_row_expires_at(row)});
+    progress_show(&self->progress, self->writer.count, 0);
+    return self->write_error == 0 ? CLI_OK : CLI_FAILED;
 }
 
 static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit exit) {
@@ -48,18 +40,18 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
         (void)err_set(&err, STATUS_IO, "writing: %s", strerror(self->write_error));
         return cli_fail_err(cli, &err, "the export is incomplete");
     }
-    if (exit == CLI_OK) { cli_note(cli, "%" PRIu64 " rows", self->rows); }
+    if (exit == CLI_OK) { cli_note(cli, "%" PRIu64 " rows", self->writer.count); }
     return exit;
 }
 
 static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
-                               FILE *file) {
+                               struct writer_options format, FILE *file) {
     struct session session;
     enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
     if (exit != CLI_OK) { return exit; }
     struct export export = {.file = file};
-    buf_init(&export.line, TEXT_BUF_MAX);
+    writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
     struct range_walk walk = {.one_snapshot = session.cluster_version >= CLUSTER_VERSION_3,
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
@@ -78,11 +70,41 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
             walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
     exit = range_walk(cli, &session, range, &walk);
+    if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
-    buf_deinit(&export.line);
+    writer_deinit(&export.writer);
     session_close(&session);
     return exit;
+}
+
+// The options override the file name.
+static enum cli_exit choose_format(struct cli *cli, const char *path, struct writer_options *out) {
+    const struct writer_name name = writer_parse_name(path);
+    const char *format = args_text(&cli->args, "format");
+    const char *compression = args_text(&cli->args, "compression");
+    *out = name.options;
+    if (strcmp(compression, "auto") != 0) {
+        out->gzip = strcmp(compression, "gzip") == 0;
+    } else if (name.unsupported_compression) {
+        return cli_usage(
+            cli,
+            "%.150s: unsupported compression or archive format; use .gz, or pipe standard output"
+            " through another program",
+            path);
+    }
+    if (strcmp(format, "auto") != 0) {
+        const enum status st = rows_parse_format(format, &out->format);
+        ASSERT(st == STATUS_OK);
+    } else if (name.unsupported_format) {
+        return cli_usage(
+            cli,
+            "%.150s: unsupported file format; use .jsonl, .json, .csv or .tsv, or override the "
+            "name with --format",
+            path);
+    }
+    if (out->format == ROWS_AUTO) { out->format = ROWS_JSONL; }
+    return CLI_OK;
 }
 
 static enum cli_exit run_range(struct cli *cli, const struct range *range) {
@@ -96,11 +118,16 @@ static enum cli_exit run_range(struct cli *cli, const struct range *range) {
     if (at != 0 && args_flag(&cli->args, "rescue")) {
         return cli_usage(cli, "--rescue cannot be used with --at");
     }
-    if (path == NULL || strcmp(path, "-") == 0) { return export_to(cli, range, at, cli->out); }
+    struct writer_options format;
+    exit = choose_format(cli, path != NULL ? path : "-", &format);
+    if (exit != CLI_OK) { return exit; }
+    if (path == NULL || strcmp(path, "-") == 0) {
+        return export_to(cli, range, at, format, cli->out);
+    }
     struct output output;
     int error = output_open(&output, path);
     if (error == 0) {
-        exit = export_to(cli, range, at, output.file);
+        exit = export_to(cli, range, at, format, output.file);
         error = output_close(&output, exit == CLI_OK);
     }
     if (error == 0 || exit != CLI_OK) { return exit; }
@@ -130,22 +157,31 @@ static const struct args_option options[] = {
              "be missing"},
     {.name = "format",
      .kind = ARGS_CHOICE,
-     .placeholder = "jsonl",
-     .help = "format of the output file",
-     .fallback = "jsonl",
-     .choices = "jsonl"},
+     .placeholder = "FORMAT",
+     .help = "output format: jsonl, json, csv or tsv; auto follows the file name, or else is jsonl",
+     .fallback = "auto",
+     .choices = "auto|jsonl|json|csv|tsv"},
+    {.name = "compression",
+     .kind = ARGS_CHOICE,
+     .placeholder = "gzip|none",
+     .help = "output compression; auto uses gzip if the file name ends in .gz",
+     .fallback = "auto",
+     .choices = "auto|gzip|none"},
 };
 
 const struct cli_command commands_kv_export = {
     .noun = "kv",
     .verb = "export",
     .operands = "KEYSPACE [FILE|-]",
-    .summary = "export rows as JSON lines, in key order",
+    .summary = "export rows as JSON, CSV or TSV, in key order",
     .details =
-        "Writes a consistent snapshot of all shards in the format that `kv import` reads. The "
-        "export preserves expiry times and the types of counters, sets and registers. FILE is "
-        "replaced only after the export completes.",
+        "Writes a consistent snapshot of all shards that `kv import` reads back unchanged, "
+        "including expiry times and the types of counters, sets and registers. The extension of "
+        "FILE selects the format: .jsonl, .json, .csv or .tsv, optionally followed by .gz. In "
+        "CSV and TSV, text that a spreadsheet would evaluate is escaped with an apostrophe. FILE"
+        " is replaced only after the export completes. A new FILE is readable only by its owner.",
     .examples = "  lightcone kv export users users.jsonl\n"
+                "  lightcone kv export users users.csv.gz\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,
     .operand_max = 2,

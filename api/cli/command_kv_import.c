@@ -4,6 +4,7 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
+#include "api/cli/bulk/expiry.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows_file.h"
 #include "api/cli/session/lifetime.h"
@@ -26,6 +27,8 @@ struct import {
     uint64_t replacing_line;   // of the first
     struct pipeline_stats stats;
     double seconds;
+    struct expiry expiry;
+    uint64_t expired_count;  // skipped, because writing them would delete live keys
 };
 
 // Returns whether the key came before.
@@ -60,8 +63,16 @@ static enum status read_rows(struct import *self, struct progress *progress, str
     for (;;) {
         struct rows_row row;
         bool end = false;
-        const enum status st = rows_next(rows, &row, &end, err);
+        enum status st = rows_next(rows, &row, &end, err);
         if (st != STATUS_OK || end) { return st; }
+        bool expired = false;
+        st = expiry_check(&self->expiry, row.key, row.expires_at, &expired, err);
+        if (st != STATUS_OK) {
+            err_wrap(err, "line %" PRIu64, row.line);
+            return st;
+        }
+        self->expired_count += expired;
+        if (expired) { continue; }
         const struct pipeline_row put = {row.key,
                                          row.value,
                                          row.line,
@@ -76,6 +87,19 @@ static enum status read_rows(struct import *self, struct progress *progress, str
 }
 
 // --- Reports
+
+// Prints the reader's warnings, and adds them to `list` unless that is NULL.
+static void report_warnings(struct cli *cli, const struct import *self, json_t *list) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    for (enum warnings_kind kind = 0; kind < WARNINGS_COUNT; kind++) {
+        buf_reset(&text);
+        if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
+        cli_warn(cli, "warning: %s", text_string(&text));
+        if (list != NULL) { (void)json_array_append_new(list, json_string(text_string(&text))); }
+    }
+    buf_deinit(&text);
+}
 
 static void print_table(struct cli *cli, const struct import *self, const char *read_as) {
     const struct pipeline_stats *stats = &self->stats;
@@ -98,6 +122,10 @@ static void print_table(struct cli *cli, const struct import *self, const char *
         (void)fprintf(cli->out, "rows with their own expiry time: %s\n",
                       text_format_count(self->ending_count, rows));
     }
+    if (self->expired_count > 0) {
+        (void)fprintf(cli->out, "rows skipped because they have already expired: %s\n",
+                      text_format_count(self->expired_count, rows));
+    }
     if (stats->retries > 0) {
         (void)fprintf(cli->out, "retries: %s\n", text_format_count(stats->retries, rows));
     }
@@ -112,12 +140,14 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_json_u64(object, "keys", self->keys.count);
     cli_json_u64(object, "repeated_keys", self->repeated_count);
     cli_json_u64(object, "rows_with_end", self->ending_count);
+    cli_json_u64(object, "rows_ended", self->expired_count);
     cli_json_u64(object, "ends_left_out", self->file.rows.ends_left_out);
     cli_json_u64(object, "bytes", self->stats.bytes);
     cli_json_u64(object, "retries", self->stats.retries);
     (void)json_object_set_new(object, "seconds", json_real(self->seconds));
     (void)json_object_set_new(object, "rows_per_second",
                               json_real((double)self->stats.rows / self->seconds));
+    report_warnings(cli, self, cli_json_array(object, "warnings"));
     cli_print_json(cli, object);
 }
 
@@ -183,6 +213,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     enum cli_exit exit = bulk_open(cli, session, options, &self->pipeline);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
+    self->expiry = (struct expiry){session, .timeout_ms = options.retry_ms + cli->timeout_ms};
     struct progress progress;
     const uint64_t begin_ns = progress_now_ns();
     progress_init(&progress, cli, "rows");
@@ -191,6 +222,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     exit = bulk_close(cli, self->pipeline, &self->stats);
     self->seconds = (double)(progress_now_ns() - begin_ns) / 1e9;
     if (exit != CLI_OK) { return exit; }
+    report_warnings(cli, self, NULL);
     warn_of_ends(cli, session, self);
     if (st == STATUS_OK) { return report(cli, self); }
     return rows_file_fail(cli, &self->file, &err,

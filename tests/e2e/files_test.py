@@ -7,6 +7,7 @@ import json
 import lzma
 import os
 import random
+import re
 import subprocess
 import unittest
 
@@ -16,6 +17,7 @@ from stubs import pb
 
 IMPORT = "lightcone kv import $KS - "
 PAIRS = [("007", 'say "hi"'), ("Zoë", "a,b;c\td|e"), ("path", "C:\\temp\r\nnext"), ("zero", ""), ("😀", " -1.10 ")]
+EXPORT_HEADER = b"key,value,type,expires_at,lightcone_base64\n"
 
 
 def table(rows, **dialect):
@@ -76,6 +78,68 @@ class ImportTest(CommandCase):
                 self.assertEqual(self.rows(), {})
         self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: overwrote.*--last-wins")
 
+    # Regression: keys kept their padding, and the underline of a Markdown header became a row.
+    def test_spaces_around_keys(self):
+        for text, options, says, rows in [
+                ("id,v\n1 , x \n\u00a02\u200b,y\n", "", r'line 2: "1 " was trimmed.*\(2 such rows', {b"1": b" x ", b"2": b"y"}),
+                ('v      , id\n"x, "  ,  1\ny      , 22\n', "", r"\A\Z", {b"1": b"x, ", b"22": b"y"}),
+                ('id,v\n"1 ",x\n', "", "including the whitespace", {b"1 ": b"x"}),
+                ('{"id":"1 "}', "", "including the whitespace", {b"1 ": b'{"id":"1 "}'}),
+                ("id ,v\n1 ,x \n", "--keep-spaces", r"\A\Z", {b"1 ": b"x "}),
+                ('| id | v |\n|---:|:--|\n|  1 | "x" y |\n', "", "line 2: .*Markdown", {b"1": b'"x" y'}),
+                ("id,v\nab\0,x\n", "", "control character", {b"ab\0": b"x"}),
+                ("id,v\n--,x\n", "", "missing value", {b"--": b"x"})]:
+            with self.subTest(text=text):
+                self.renew()
+                self.sh(IMPORT + options, text.encode(), says=says)
+                self.assertEqual(self.rows(), rows)
+        self.sh(IMPORT, b"id,v\n1,x\n1 ,y\n", 1, "line 3: overwrote")
+
+    # Regression: these keys were imported silently.
+    def test_suspicious_keys_are_imported_with_a_warning(self):
+        cases = dict.fromkeys(("42.0", "42,00", "1.2E+11", "1,234", "'007"), "reformatted")
+        cases |= {"Total": "totals row", "Summe": "other keys are integers", "#N/A": "missing value"}
+        for key, says in cases.items():
+            self.sh(IMPORT, f"id;v\n1;x\n2;x\n{key};x\n".encode(), says=f'line 4: "{re.escape(key)}" .*{says}')
+        self.assertEqual({key.decode() for key in self.rows()}, {"1", "2", *cases})
+        for text in b'{"id":42.0}', b'{"key":42.0,"value":""}':
+            self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text))["warnings"], "42.0")
+        self.sh(IMPORT, b"id\n1\n2\n1.5\n10.0.0.0\n12e34\n2030-01-01\n")
+
+    # Regression: the messages missed the cause, and valid JSON was rejected.
+    def test_shapes_are_named(self):
+        for text, options, says in [
+                (b'{"users": [{"id": 1}]}', "", r"""wraps an array.*'\."users"\[]'"""), (b'{"users": [{"n": 1}]}', "--key-column n", "wraps"),
+                (b'{"users": [' + b'{"id": 1},' * 700000, "", "wraps"), (b'{"a": "1"}', "", "maps keys to values"),
+                (self.sh("lightcone --format json kv scan $KS"), "", "output of `kv scan`"), (b"v,id\nkg, \n", "", 'column "id" is empty'),
+                (b'{"id": ""}', "", 'field "id" is empty'), (rb'{"id":1,"a":{"\u0000":x}}', "", "invalid JSON")]:
+            self.sh(IMPORT + options, text, 1, says)
+        record = rb'{"id":1,"a":{"b\u0000":1}}'
+        self.sh(IMPORT, record)
+        self.assertEqual(self.rows(), {b"1": record})
+
+    # Regression: an expired row deleted the live key, and counted as imported.
+    def test_expired_rows_are_skipped(self):
+        put(self.node, self.keyspace, b"a", b"live")
+        self.assertIn(b"already expired: 1", self.sh(IMPORT, b'{"key":"a","value":"old","expires_at":"2020-01-01T00:00:00Z"}'))
+        # The last row expires after the import has first read the cluster's time.
+        feed = "cat; until lightcone kv get $KS b &>/dev/null; do sleep 0.05; done; echo a,old,,$(date +%s.%6N),; "
+        result = json.loads(self.sh(f"{{ {feed}}} | lightcone --format json kv import $KS -", EXPORT_HEADER + b"b,new,,2090-01-01T00:00:00Z,\n"))
+        self.assertEqual((result["rows"], result["rows_ended"], self.rows()), (1, 1, {b"a": b"live", b"b": b"new"}))
+
+    def test_only_exports_are_unescaped(self):
+        self.sh(IMPORT, b"key,value\n'=a,''b\n")
+        self.sh(IMPORT, b"key,value,type,expires_at\nc,'=1,,\n", says="sets no expiry time")
+        self.sh(IMPORT, b"\xef\xbb\xbfValue;Lightcone Base64;Key\r\n'=1;;d\r\n'tis;;e\r\n=1;;f\r\n")
+        for text, says in ((b"k,v,,,yes", "must be key, value"), (b"k,v,,,value", '"value" is not valid base64'), (b"k,v,list,,", "unknown type"),
+                           (b"k,v,,soon,", "not a valid time"), (b"k,,set,2090-01-01T00:00:00Z,", "a set cannot have")):
+            self.sh(IMPORT, EXPORT_HEADER + text, 1, f"line 2: .*{says}")
+        self.sh(IMPORT + "--key-column value", EXPORT_HEADER + b"k,v,,,", 1, "cannot be changed")
+        self.sh(IMPORT, b"note," + EXPORT_HEADER + b"x,g,'-1,,,", 1, "columns were added")
+        self.sh(IMPORT + "--value-column value", b"note," + EXPORT_HEADER + b"x,g,'-1,,,")
+        self.assertEqual(self.rows(), {b"'=a": b"''b", b"c": b"""{"value":"'=1","type":"","expires_at":""}""",
+                                       b"d": b"=1", b"e": b"'tis", b"f": b"=1", b"g": b"-1"})
+
     def test_random_tables_as_python_writes_them(self):
         rows = [[str(i)] + ["".join(random.choices(' ",;\t\r\n\\aé😀', k=random.randrange(40))) for _ in "ab"] for i in range(8000)]
         self.sh(IMPORT, gzip.compress(table([["id", "a", "b"], *rows]).encode("utf-16")))
@@ -120,6 +184,41 @@ class ExportTest(CommandCase):
         merge(b"a")
         self.assertEqual(self.rows(), wanted)
 
+    # Regression: every export was JSON Lines, and readable by all users.
+    def test_the_name_selects_the_format(self):
+        self.sh("for name in e.json e.csv e.jsonl.gz; do lightcone kv export $KS $name; lightcone kv import $KS $name; done")
+        put(self.node, self.keyspace, b"k", b"v")
+        line, sheet = b'{"key":"k","value":"v"}\n', EXPORT_HEADER + b"k,v,,,\n"
+        for name, text in (("jsonl", line), ("json", b"[\n" + line + b"]\n"), ("csv", sheet), ("tsv", sheet.replace(b",", b"\t"))):
+            self.assertEqual(self.sh(f"umask 022; lightcone kv export $KS a.{name}; stat -c %a a.*; cat a.*; rm a.*"), b"600\n" + text)
+            self.assertEqual(self.sh(f"lightcone kv export $KS b.{name.upper()}.gz; zcat b.*; rm b.*"), text)
+            self.assertEqual(self.sh(f"lightcone kv export $KS --format {name} --compression gzip | zcat"), text)
+        for name in "x.xlsx", "x.parquet.gz", "x.csv.zst", "x.tar.gz", "x.xz --format csv":
+            self.sh(f"lightcone kv export $KS {name}", code=2, says="unsupported")
+        self.assertEqual(list(self.folder.glob("x*")), [])
+        # Release 0.2 wrote JSON Lines under any name.
+        for name in "old.csv.gz", "old.xlsx":
+            self.assertEqual(self.sh(f"lightcone kv export $KS {name} --format jsonl --compression none; cat {name}"), line)
+            self.assertRegex(self.sh(f"lightcone kv import $KS {name}"), b"1 rows.*\nread as JSON lines")
+
+    def test_every_format_reads_back_and_has_no_formulas(self):
+        rng = random.Random(1)
+        pieces = [it.encode() for it in "=+-@'\"\t\r\n ,;|\\aé＝\u00a0\ufeff"] * 4 + [b"\0", b"\xf8"]
+        rows = {b"".join(rng.choices(pieces, k=rng.randint(1, 5))): b"".join(rng.choices(pieces, k=rng.randrange(8))) for _ in range(900)}
+        rows |= {b" ": b"", b"key": b"value", b"42.0": b"007", b"quotes": b'"' * (1 << 20), b"noise": rng.randbytes(100000)}
+        self.commit([pb.Mutation(put=pb.Put(key=key, value=value)) for key, value in rows.items()])
+        self.commit([pb.Mutation(merge=pb.Merge(key=b"%d" % it, type=it, **({"amount": 4 * it - 5} if it < 3 else {"element": b"="})))
+                     for it in range(1, 6)])
+        names = "out.csv out.tsv out.json.gz"
+        self.sh(f"lightcone kv put $KS ttl x --ttl 1h; for name in dump {names}; do lightcone kv export $KS $name; done")
+        for name in names.split():
+            self.renew()
+            self.sh(f"lightcone kv import $KS {name}; lightcone kv export $KS | cmp - dump")
+        self.addCleanup(csv.field_size_limit, csv.field_size_limit(1 << 23))
+        for name, delimiter in ("out.csv", ","), ("out.csv", ";"), ("out.tsv", "\t"):
+            with open(self.folder / name, newline="", encoding="utf-8") as file:
+                self.assertEqual([cell for row in csv.reader(file, delimiter=delimiter) for cell in row if re.match(" *[-=+@＝]", cell)], [])
+
     # Regression: an export mixed rows from several snapshots.
     def test_one_snapshot_for_a_slow_reader(self):
         for i in range(60):
@@ -141,6 +240,21 @@ class ExportTest(CommandCase):
             self.node.resume()
         self.assertEqual((self.sh("cat dump"), sorted(os.listdir(self.folder))), (b"yesterday\n", ["dump", "link"]))
         self.assertEqual(self.sh("lightcone kv export $KS link; lightcone kv export $KS /dev/stdout | cmp - dump; stat -c %a dump"), b"640\n")
+
+
+class MessageTest(CommandCase):
+    # Regression: the advice was to try again.
+    def test_a_future_time_is_named(self):
+        for line in "kv get $KS k --at", "kv count $KS --at-least", "kv export $KS --at":
+            self.sh(f"lightcone {line} 2090-01-01T00:00:00Z", code=1, says=f"next: {line.split()[-1]} is in the future")
+
+    # Regression: a pattern silently matched nothing.
+    def test_a_wildcard_is_named(self):
+        put(self.node, self.keyspace, b"eu/1", b"v")
+        for line in "kv delete $KS --prefix 'eu/*'", "kv delete $KS 'eu/*'", "kv scan $KS --prefix eu/%", "grant add ada reader $KS --prefix 'eu/*'":
+            self.sh(f"lightcone {line}", says="is not a wildcard")
+        self.sh("lightcone kv delete $KS --prefix 'eu/*' --literal")
+        self.assertEqual(self.rows(), {b"eu/1": b"v"})
 
 
 if __name__ == "__main__":

@@ -163,6 +163,8 @@ static void seed_rows(const struct fuzz_seeds *seeds) {
                    "2Package: p\nVersion: 1.0\nDescription: d\n more\n\nPackage: q\n"
                    "Version: 2\n",
                    "0sep=;\r\nid;a;\r\n1;\"x\"\"\ny\";\r\n", "0key\tv\tw\n1\t\"a\tb\"\t\n",
+                   "0key,value,type,expires_at,lightcone_base64\n'=a,'+A==,,never,value\n",
+                   "0| id | v |\n|---|---|\n| 1.0 | x |\n",
                    "0[{\"id\": 1, \"a\": [null]}, {\"id\": \"b\"}]", "06b6579 76616c7565\n", NULL});
 }
 

@@ -59,9 +59,26 @@ size_t json_text_span(struct slice text) {
     return 0;
 }
 
+// Jansson rejects \u0000 in a field name, although it is valid. Parses a copy with \u0001 instead.
+static json_t *load_without_nul(struct slice text, json_error_t *error) {
+    const struct slice nul = SLICE_LITERAL("\\u0000");
+    struct buf copy;
+    buf_init(&copy, TEXT_BUF_MAX);
+    text_add(&copy, text);
+    for (size_t at = 0; at + nul.size <= copy.size; at++) {
+        if (memcmp(copy.data + at, nul.data, nul.size) == 0) { copy.data[at + nul.size - 1] = '1'; }
+    }
+    json_t *value = json_loadb((const char *)copy.data, copy.size, FLAGS, error);
+    buf_deinit(&copy);
+    return value;
+}
+
 enum status json_text_check(struct slice text, struct err *err) {
     json_error_t error;
     json_t *value = json_loadb((const char *)text.data, text.size, FLAGS, &error);
+    if (value == NULL && json_error_code(&error) == json_error_null_byte_in_key) {
+        value = load_without_nul(text, &error);
+    }
     if (value == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "invalid JSON: %s (column %d)", error.text,
                        error.column);

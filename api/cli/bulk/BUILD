@@ -6,11 +6,13 @@ lightcone_cc_library(
     srcs = [
         "batch.c",
         "bulk.c",
+        "expiry.c",
         "pipeline.c",
     ],
     hdrs = [
         "batch.h",
         "bulk.h",
+        "expiry.h",
         "pipeline.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
@@ -19,6 +21,7 @@ lightcone_cc_library(
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",
+        "//dataplane/hlc",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:uthash",
     ],

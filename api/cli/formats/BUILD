@@ -5,6 +5,8 @@ lightcone_cc_library(
     name = "formats",
     srcs = [
         "csv.c",
+        "csv_export.c",
+        "csv_export.h",
         "digest.c",
         "input.c",
         "journal.c",
@@ -13,12 +15,15 @@ lightcone_cc_library(
         "output.c",
         "rows.c",
         "rows_debian.c",
+        "rows_fields.c",
         "rows_file.c",
         "rows_internal.h",
         "rows_json.c",
         "rows_table.c",
         "sample.c",
         "secrets.c",
+        "warnings.c",
+        "writer.c",
     ],
     hdrs = [
         "csv.h",
@@ -32,6 +37,8 @@ lightcone_cc_library(
         "rows_file.h",
         "sample.h",
         "secrets.h",
+        "warnings.h",
+        "writer.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [

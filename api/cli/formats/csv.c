@@ -6,6 +6,7 @@
 
 #include "api/cli/base/text.h"
 
+#include <ctype.h>
 #include <string.h>
 
 enum { RECORDS_SAMPLED = 50, SAMPLE_SIZE_MAX = 64 << 10 };
@@ -14,6 +15,40 @@ struct slice csv_field(const struct csv_record *self, size_t i) {
     const size_t start = i == 0 ? 0 : self->ends[i - 1];
     return self->ends[i] == start ? SLICE_EMPTY
                                   : slice_make(self->text.data + start, self->ends[i] - start);
+}
+
+size_t csv_space_size(struct slice text) {
+    static const char *const spaces[] = {"\u00A0", "\u2002", "\u2003", "\u2007",
+                                         "\u2009", "\u200B", "\u200E", "\u200F",
+                                         "\u202F", "\u2060", "\u3000", "\uFEFF"};
+    if (text.size == 0) { return 0; }
+    if (text.data[0] < 0x80) { return isspace(text.data[0]) != 0; }
+    for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
+        if (slice_has_prefix(text, slice_from_string(spaces[i]))) { return strlen(spaces[i]); }
+    }
+    return 0;
+}
+
+struct slice csv_trim(struct slice text) {
+    for (size_t size; (size = csv_space_size(text)) > 0;) {
+        text = slice_make(text.data + size, text.size - size);
+    }
+    while (text.size > 0) {
+        size_t last = text.size - 1;
+        while (last > 0 && (text.data[last] & 0xC0) == 0x80) {
+            last--;
+        }
+        if (csv_space_size(slice_make(text.data + last, text.size - last)) == 0) { break; }
+        text.size = last;
+    }
+    return text;
+}
+
+static size_t skip_padding(struct input *input, const struct csv_dialect *dialect, size_t at) {
+    while (dialect->padded && input_byte(input, at) == ' ') {
+        at++;
+    }
+    return at;
 }
 
 static bool ends_field(const struct csv_dialect *dialect, int c) {
@@ -40,10 +75,15 @@ static bool holds(const struct buf *text, size_t from, char c) {
 }
 
 static enum status read_field(struct input *input, struct csv_dialect *dialect, size_t *at,
-                              struct buf *out, struct err *err) {
+                              struct csv_record *record, struct err *err) {
+    struct buf *out = &record->text;
     const size_t before = out->size;
-    if (dialect->quotes != ROWS_QUOTES_NONE && input_byte(input, *at) == '"') {
-        const size_t end = read_quoted(input, *at, out);
+    *at = skip_padding(input, dialect, *at);
+    const bool quoted = dialect->quotes != ROWS_QUOTES_NONE && input_byte(input, *at) == '"';
+    record->quoted[record->count] = quoted;
+    if (quoted) {
+        size_t end = read_quoted(input, *at, out);
+        if (end != 0) { end = skip_padding(input, dialect, end); }
         const bool whole = end != 0 && ends_field(dialect, input_byte(input, end));
         // A newline beside a tab may also be two rows, each with a stray quote.
         if (dialect->quotes == ROWS_QUOTES_AUTO &&
@@ -70,8 +110,11 @@ static enum status read_field(struct input *input, struct csv_dialect *dialect, 
     while (!ends_field(dialect, input_byte(input, end))) {
         end++;
     }
-    copy(input, start, end, out);
     *at = end;
+    while (dialect->padded && end > start && input_byte(input, end - 1) == ' ') {
+        end--;
+    }
+    copy(input, start, end, out);
     if (dialect->quotes == ROWS_QUOTES_AUTO && holds(out, before, '"')) {
         dialect->quotes = ROWS_QUOTES_NONE;
     }
@@ -87,7 +130,7 @@ enum status csv_read(struct input *input, struct csv_dialect *dialect, size_t *a
         if (out->count == CSV_FIELDS_MAX) {
             return err_set(err, STATUS_INVALID_ARGUMENT, "more than %d fields", CSV_FIELDS_MAX);
         }
-        const enum status st = read_field(input, dialect, at, &out->text, err);
+        const enum status st = read_field(input, dialect, at, out, err);
         if (st != STATUS_OK) { return st; }
         out->ends[out->count++] = (uint32_t)out->text.size;
         const int end = input_byte(input, *at);
@@ -101,7 +144,7 @@ enum status csv_read(struct input *input, struct csv_dialect *dialect, size_t *a
 // Returns how many records in a row, up to `wanted`, have the same number of two or more fields.
 static size_t count_even(struct input *input, char delimiter, struct csv_record *record,
                          size_t wanted) {
-    struct csv_dialect dialect = {delimiter, ROWS_QUOTES_CSV, true};
+    struct csv_dialect dialect = {delimiter, ROWS_QUOTES_CSV, .padded = true};
     size_t even = 0;
     size_t fields = 0;
     for (size_t at = 0; even < wanted && at < SAMPLE_SIZE_MAX;) {

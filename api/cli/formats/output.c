@@ -59,10 +59,10 @@ int output_open(struct output *self, const char *path) {
     (void)snprintf(unfinished, sizeof(unfinished), "%s.part-XXXXXX", self->target);
     const int fd = mkostemp(unfinished, O_CLOEXEC);
     if (fd < 0) { return errno; }
-    const mode_t mask = umask(0);
-    (void)umask(mask);
-    if (exists) { (void)!fchown(fd, old.st_uid, old.st_gid); }
-    (void)fchmod(fd, exists ? old.st_mode & 0777 : 0666 & ~mask);
+    if (exists) {
+        (void)!fchown(fd, old.st_uid, old.st_gid);
+        (void)fchmod(fd, old.st_mode & 0777);
+    }
     self->file = fdopen(fd, "w");
     if (self->file == NULL) { FATAL("out of memory opening a stream"); }
     catch_signals(self);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // output.h - a file that takes the place of its target only when it is whole and durable.
 // Invariants: until then the target is untouched. A device or pipe is written directly.
+//             A new file has mode 0600; a replaced file keeps its mode.
 // Ownership:  owns the stream; one output is open at a time.
 // Thread:     the main thread. SIGINT, SIGTERM and SIGHUP remove the unfinished file.
 // See:        docs/how-to/import-export.md "Export"; tests/e2e/files_test.py

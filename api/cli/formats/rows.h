@@ -9,6 +9,7 @@
 
 #include "api/cli/formats/keyset.h"
 #include "api/cli/formats/lines.h"
+#include "api/cli/formats/warnings.h"
 
 enum { ROWS_KEY_SIZE_MAX = 4096, ROWS_VALUE_SIZE_MAX = 1 << 20 };
 
@@ -33,6 +34,7 @@ struct rows_options {
     enum rows_quotes quotes;
     bool no_header;  // the columns are named 1, 2, ...
     uint64_t skip_lines;
+    bool keep_spaces;  // around unquoted keys, and in aligned columns
 };
 
 struct rows_row {
@@ -57,6 +59,8 @@ struct rows {
     struct rows_table *table;  // CSV and TSV
     bool in_array;             // JSON
     struct keyset packages;    // Debian
+    // read-only
+    struct warnings warnings;
 };
 
 // Reads one of ROWS_FORMATS.

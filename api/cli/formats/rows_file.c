@@ -14,7 +14,8 @@ static enum cli_exit take_options(struct cli *cli, struct rows_options *out) {
     *out = (struct rows_options){.key_column = args_text(&cli->args, "key-column"),
                                  .value_column = args_text(&cli->args, "value-column"),
                                  .no_header = args_flag(&cli->args, "no-header"),
-                                 .skip_lines = args_number(&cli->args, "skip-lines")};
+                                 .skip_lines = args_number(&cli->args, "skip-lines"),
+                                 .keep_spaces = args_flag(&cli->args, "keep-spaces")};
     if (strcmp(quotes, "auto") != 0) {
         out->quotes = strcmp(quotes, "csv") == 0 ? ROWS_QUOTES_CSV : ROWS_QUOTES_NONE;
     }

@@ -40,6 +40,8 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
     {.name = "quotes", .kind = ARGS_CHOICE, .placeholder = "csv|none", .fallback = "auto", \
      .choices = "auto|csv|none", \
      .help = "whether quotes enclose fields (csv) or are literal text (none)"}, \
+    {.name = "keep-spaces", .kind = ARGS_FLAG, \
+     .help = "do not trim unquoted keys or aligned columns in CSV and TSV"}, \
     {.name = "encoding", .kind = ARGS_TEXT, .placeholder = "NAME", \
      .help = "character encoding of the file, such as windows-1252; not needed for UTF-8 or UTF-16"}
 // clang-format on

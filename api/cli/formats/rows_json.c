@@ -5,7 +5,6 @@
 // Bytes that are not UTF-8 travel in base64 under another name ("key_base64"), so text stays
 // readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
 #include "api/cli/base/json_text.h"
-#include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/rows_internal.h"
 
@@ -21,14 +20,10 @@ struct object {
     const char *const *names;
     struct slice members[MEMBER_COUNT];
     struct slice other;  // the name of the first other member
+    struct slice list;   // the name of the first member that is an array of objects
     bool has_id;
+    bool has_row_count;
 };
-
-const char *rows_type_name(uint32_t type) {
-    static const char *const names[] = {NULL,       "counter", "grow_counter",
-                                        "grow_set", "set",     "register"};
-    return type < sizeof(names) / sizeof(names[0]) ? names[type] : NULL;
-}
 
 // --- One object
 
@@ -57,6 +52,11 @@ static bool take_member(struct rows *self, struct slice name, struct slice text,
         i++;
     }
     out->has_id |= slice_equal(buf_slice(to), SLICE_LITERAL("id"));
+    out->has_row_count |= slice_equal(buf_slice(to), SLICE_LITERAL("row_count"));
+    struct slice items = text;
+    if (out->list.size == 0 && pass(&items, '[') && (pass(&items, '{') || pass(&items, ']'))) {
+        out->list = name;
+    }
     if (i < MEMBER_COUNT) {
         if (out->members[i].size > 0) { return false; }
         out->members[i] = text;
@@ -104,6 +104,10 @@ static enum status check_member(const struct object *object, enum member member,
             "\"%.60s\" is null, which is ambiguous; omit the row, or use the string \"null\"",
             name);
     }
+    if (member == KEY && slice_equal(text, SLICE_LITERAL("\"\""))) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key is 0 bytes: field \"%.60s\" is empty",
+                       name);
+    }
     const bool fits =
         first == '"' || member == VALUE || (member == KEY && (isdigit(first) || first == '-'));
     return fits ? STATUS_OK
@@ -133,34 +137,42 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
 // Takes a time that means the same whenever the file is read, so no age. Null is no end.
 static enum status finish_end(struct slice member, struct rows_row *row, struct err *err) {
     if (member.size == 0 || slice_equal(member, SLICE_LITERAL("null"))) { return STATUS_OK; }
-    if (row->type != 0) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "a %s cannot have \"expires_at\"",
-                       rows_type_name(row->type));
-    }
     if (member.data[0] == '"') { member = slice_make(member.data + 1, member.size - 2); }
-    char text[TEXT_SIZE];
-    (void)snprintf(text, sizeof(text), "%.*s", (int)member.size, (const char *)member.data);
-    row->names_end = true;
-    if (strcmp(text, "never") == 0 ||
-        (member.size < sizeof(text) && moment_parse(text, 0, &row->expires_at, NULL) == STATUS_OK &&
-         row->expires_at != 1)) {
+    return rows__parse_expiry(member, row, err);
+}
+
+// Explains a file that is one object without a key. Does not wait for more input to be sure.
+static enum status check_shape(const struct rows *self, const struct object *object,
+                               struct err *err) {
+    if (self->count > 0 || self->in_array ||
+        object->members[KEY].size + object->members[KEY_BASE64].size > 0 ||
+        text_trim(input_view(&self->lines.input)).size > 0) {
         return STATUS_OK;
     }
+    const struct slice list = object->list;
+    if (object->has_row_count && slice_equal(list, SLICE_LITERAL("\"rows\""))) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "this is the output of `kv scan`, an object that wraps the array \"rows\"; use `kv "
+            "export` instead");
+    }
+    if (list.size > 0) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "the file is one object that wraps an array; extract the rows with jq -c '.%.*s[]'",
+            rows__shown(list), (const char *)list.data);
+    }
+    if (self->options.key_column != NULL || object->members[VALUE].size > 0) { return STATUS_OK; }
     return err_set(
         err, STATUS_INVALID_ARGUMENT,
-        "\"expires_at\" is not a valid time: expected \"2030-01-01T00:00:00Z\", a Unix time, "
-        "or \"never\"");
+        "the file is one object without a \"key\" or \"id\" field. If it maps keys to values, "
+        "convert it with jq -c 'to_entries[]'; if it is a single row, use --key-column NAME");
 }
 
 static enum status finish_put(struct rows *self, const struct object *object, struct rows_row *row,
                               struct err *err) {
     const struct slice type = object->members[TYPE];
-    for (uint8_t i = 1; type.size > 2 && rows_type_name(i) != NULL; i++) {
-        if (slice_equal(slice_make(type.data + 1, type.size - 2),
-                        slice_from_string(rows_type_name(i)))) {
-            row->type = i;
-        }
-    }
+    if (type.size > 2) { row->type = rows__parse_type(slice_make(type.data + 1, type.size - 2)); }
     const bool odd_type = type.size > 0 && row->type == 0;
     const struct slice unknown = odd_type ? type : object->other;
     if (unknown.size > 0) {
@@ -168,23 +180,28 @@ static enum status finish_put(struct rows *self, const struct object *object, st
             err, STATUS_INVALID_ARGUMENT,
             "unknown %s %.*s: expected {\"key\": ..., \"value\": ...}; to import the whole object "
             "as the value, select its key with --key-column NAME",
-            odd_type ? "type" : "field", (int)(unknown.size < 40 ? unknown.size : 40),
-            (const char *)unknown.data);
+            odd_type ? "type" : "field", rows__shown(unknown), (const char *)unknown.data);
     }
     enum status st = finish_end(object->members[EXPIRES_AT], row, err);
     if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
+    if (st == STATUS_OK && object->members[KEY].size > 0 && object->members[KEY].data[0] != '"') {
+        warnings_check_key(&self->warnings, row->line, buf_slice(&self->key));
+    }
     return st == STATUS_OK ? finish_bytes(self, object, VALUE, err) : st;
 }
 
-static enum status read_record(struct rows *self, struct slice text, struct err *err) {
+static enum status read_record(struct rows *self, struct slice text, uint64_t line,
+                               struct err *err) {
     const char *const names[MEMBER_COUNT] = {
         [KEY] = self->options.key_column,
         [VALUE] = self->options.value_column,
         [EXPIRES_AT] = self->options.value_column != NULL ? put_names[EXPIRES_AT] : NULL};
     struct object object = {.names = names};
     enum status st = parse(self, text, &object, err);
+    if (st == STATUS_OK) { st = check_shape(self, &object, err); }
     if (st == STATUS_OK) { st = check_member(&object, KEY, err); }
     if (st != STATUS_OK) { return st; }
+    warnings_check_key(&self->warnings, line, buf_slice(&self->key));
     self->ends_left_out += object.members[EXPIRES_AT].size > 0;
     if (names[VALUE] != NULL && strcmp(names[VALUE], names[KEY]) != 0) {
         return check_member(&object, VALUE, err);
@@ -197,17 +214,18 @@ static enum status read_record(struct rows *self, struct slice text, struct err 
 // The first object decides whether the file holds puts or records.
 static enum status read_object(struct rows *self, struct slice text, struct rows_row *row,
                                struct err *err) {
-    if (self->options.key_column != NULL) { return read_record(self, text, err); }
+    if (self->options.key_column != NULL) { return read_record(self, text, row->line, err); }
     struct object object = {.names = put_names};
-    const enum status st = parse(self, text, &object, err);
+    enum status st = parse(self, text, &object, err);
     if (st != STATUS_OK) { return st; }
     const bool by_id = self->count == 0 && object.has_id &&
                        object.members[KEY].size + object.members[KEY_BASE64].size == 0;
     if (!by_id && self->options.value_column == NULL) {
-        return finish_put(self, &object, row, err);
+        st = check_shape(self, &object, err);
+        return st == STATUS_OK ? finish_put(self, &object, row, err) : st;
     }
     self->options.key_column = by_id ? "id" : "key";
-    return read_record(self, text, err);
+    return read_record(self, text, row->line, err);
 }
 
 // --- Between objects
@@ -251,6 +269,11 @@ enum status rows__next_json(struct rows *self, struct rows_row *row, struct err 
     if (st != STATUS_OK) { return st; }
     size_t size = 0;
     while ((size = json_text_span(input_view(input))) == 0 && input_more(input)) {}
+    if (input->failure.status == STATUS_RESOURCE_EXHAUSTED && self->count == 0 && !self->in_array) {
+        const struct err cause = input->failure;
+        return err_set(&input->failure, cause.status,
+                       "%s; if one object wraps all rows, extract them with jq", cause.message);
+    }
     struct slice text = input_view(input);
     if (size > 0) { text.size = size; }
     input_take(input, text.size);

@@ -4,9 +4,11 @@
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/csv.h"
+#include "api/cli/formats/csv_export.h"
 #include "api/cli/formats/rows_internal.h"
 #include "dataplane/base/mem.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #define NO_COLUMN SIZE_MAX
@@ -18,6 +20,8 @@ struct rows_table {
     size_t key;
     size_t value;  // NO_COLUMN = all other columns
     size_t other_count;
+    bool is_export;
+    size_t export_columns[CSV_EXPORT_COUNT];
 };
 
 void rows__free_table(struct rows_table *table) {
@@ -28,7 +32,7 @@ void rows__free_table(struct rows_table *table) {
 }
 
 static struct slice name_of(const struct rows_table *table, size_t column) {
-    return text_trim(csv_field(&table->names, column));
+    return csv_trim(csv_field(&table->names, column));
 }
 
 void rows__describe_table(const struct rows_table *table, struct buf *out) {
@@ -37,6 +41,8 @@ void rows__describe_table(const struct rows_table *table, struct buf *out) {
         text_addf(out, ", delimiter '%c%s'", table->dialect.delimiter,
                   table->dialect.spaced ? " " : "");
     }
+    if (table->dialect.padded) { text_add_string(out, ", aligned columns (spaces trimmed)"); }
+    if (table->is_export) { text_add_string(out, ", written by `kv export`"); }
     text_add_string(out, "; key: ");
     text_escape(out, name_of(table, table->key), TEXT_LINE);
     text_add_string(out, "; value: ");
@@ -69,13 +75,23 @@ static enum status read_record(struct rows *self, struct csv_record *out, struct
 
 // --- The header
 
-// Prefers the exact name to one in another case.
+// Matches "Expires At" with "expires_at".
+static bool is_similar(struct slice name, const char *wanted) {
+    if (name.size != strlen(wanted)) { return false; }
+    for (size_t i = 0; i < name.size; i++) {
+        const bool is_gap = wanted[i] == '_' && (name.data[i] == ' ' || name.data[i] == '-');
+        if (!is_gap && tolower(name.data[i]) != tolower((uint8_t)wanted[i])) { return false; }
+    }
+    return true;
+}
+
+// Prefers the exact name to a similar one.
 static size_t find_column(const struct rows_table *table, const char *wanted) {
     size_t found = NO_COLUMN;
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = name_of(table, i);
         if (slice_equal(name, slice_from_string(wanted))) { return i; }
-        if (found == NO_COLUMN && text_is_named(name, wanted)) { found = i; }
+        if (found == NO_COLUMN && is_similar(name, wanted)) { found = i; }
     }
     return found;
 }
@@ -96,6 +112,33 @@ static enum status no_column(struct rows *self, const char *wanted, struct err *
                    "no column is named key or id (%.60s). Is this line the header "
                    "(--key-column NAME), a row (--no-header) or a title (--skip-lines N)?",
                    text_string(list));
+}
+
+static enum status choose_export_columns(struct rows *self, struct err *err) {
+    struct rows_table *table = self->table;
+    size_t *columns = table->export_columns;
+    size_t found = 0;
+    for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
+        columns[i] = find_column(table, csv_export_names[i]);
+        found += columns[i] != NO_COLUMN;
+        if (i <= CSV_EXPORT_VALUE && columns[i] == NO_COLUMN) {
+            return no_column(self, csv_export_names[i], err);
+        }
+    }
+    const bool picked = self->options.value_column != NULL;
+    if (table->key != columns[CSV_EXPORT_KEY] ||
+        (picked && table->value != columns[CSV_EXPORT_VALUE])) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "in a file from `kv export`, the key and value columns cannot be changed");
+    }
+    if (!picked && table->other_count + 1 > found) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "columns were added to a file from `kv export`; use --value-column value to ignore "
+            "them");
+    }
+    table->value = columns[CSV_EXPORT_VALUE];
+    return STATUS_OK;
 }
 
 static enum status choose_columns(struct rows *self, struct err *err) {
@@ -120,7 +163,7 @@ static enum status choose_columns(struct rows *self, struct err *err) {
         if (used && i != table->key) { table->value = table->other_count++ == 0 ? i : NO_COLUMN; }
     }
     if (value != NULL) { table->value = picked; }
-    return STATUS_OK;
+    return table->is_export ? choose_export_columns(self, err) : STATUS_OK;
 }
 
 // Names by its number each column without a name that is filled in the first row, as the index of
@@ -156,6 +199,22 @@ static char take_announced(struct input *input) {
     return (char)sign;
 }
 
+// A single space after a delimiter is not padding.
+static bool is_padded(const struct csv_record *header) {
+    for (size_t i = 0; i < header->count; i++) {
+        const struct slice name = csv_field(header, i);
+        if (name.size < 2 ||
+            (name.data[0] == '"' && memchr(name.data + 1, '"', name.size - 1) == NULL)) {
+            continue;
+        }
+        if (slice_has_prefix(name, SLICE_LITERAL("  ")) ||
+            (i + 1 < header->count && name.data[name.size - 1] == ' ')) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum status find_dialect(struct rows *self, struct err *err) {
     struct input *input = &self->lines.input;
     struct csv_dialect *dialect = &self->table->dialect;
@@ -179,12 +238,56 @@ static enum status find_dialect(struct rows *self, struct err *err) {
     for (size_t i = 1; i < first->count; i++) {
         dialect->spaced &= slice_has_prefix(csv_field(first, i), SLICE_LITERAL(" "));
     }
+    dialect->padded = has_header && !self->options.keep_spaces && is_padded(first);
     self->format = dialect->delimiter == '\t' ? ROWS_TSV : ROWS_CSV;
     dialect->quotes = self->options.quotes;
     if (dialect->quotes == ROWS_QUOTES_AUTO && (self->format == ROWS_CSV || quoted)) {
         dialect->quotes = ROWS_QUOTES_CSV;
     }
     return STATUS_OK;
+}
+
+static enum status read_header(struct rows *self, struct rows_row *row, struct err *err) {
+    struct rows_table *table = self->table;
+    const enum status st = read_record(self, &table->names, row, err);
+    table->is_export = find_column(table, csv_export_names[CSV_EXPORT_BASE64]) != NO_COLUMN;
+    if (table->is_export) {
+        table->dialect.quotes = ROWS_QUOTES_CSV;
+    } else if (find_column(table, "expires_at") != NO_COLUMN &&
+               find_column(table, "value") != NO_COLUMN) {
+        warnings_add(&self->warnings, WARNINGS_EXPIRY_COLUMN, row->line,
+                     SLICE_LITERAL("expires_at"));
+    }
+    return st;
+}
+
+// Recognizes the line under the header of a Markdown table, or of an SQL shell's output.
+static bool is_ruler(const struct rows_table *table) {
+    const struct csv_record *record = &table->record;
+    const struct slice ruler =
+        table->dialect.delimiter == '|' ? SLICE_LITERAL("-") : SLICE_LITERAL("--");
+    for (size_t i = 0; i < record->text.size; i++) {
+        if (strchr("-:+ ", record->text.data[i]) == NULL) { return false; }
+    }
+    for (size_t i = 0; i < record->count && i < table->names.count; i++) {
+        const struct slice field = csv_field(record, i);
+        const bool underlined =
+            field.size > 0 && memmem(field.data, field.size, ruler.data, ruler.size) != NULL;
+        if (record->quoted[i] || (!underlined && name_of(table, i).size > 0)) { return false; }
+    }
+    return record->count > 0 && table->names.count > 1;
+}
+
+static enum status read_first_row(struct rows *self, struct rows_row *row, struct err *err) {
+    struct rows_table *table = self->table;
+    const enum status st = read_record(self, &table->record, row, err);
+    if (st != STATUS_OK || !is_ruler(table)) { return st; }
+    warnings_add(&self->warnings, WARNINGS_RULER, row->line, buf_slice(&table->record.text));
+    if (table->dialect.delimiter == '|') {
+        table->dialect.padded = !self->options.keep_spaces;
+        if (self->options.quotes == ROWS_QUOTES_AUTO) { table->dialect.quotes = ROWS_QUOTES_NONE; }
+    }
+    return read_record(self, &table->record, row, err);
 }
 
 // Reads the header and the first row.
@@ -195,12 +298,10 @@ static enum status open_table(struct rows *self, struct rows_row *row, struct er
     buf_init(&table->record.text, TEXT_BUF_MAX);
     row->line = self->lines.input.line;
     enum status st = find_dialect(self, err);
-    if (st == STATUS_OK && !self->options.no_header) {
-        st = read_record(self, &table->names, row, err);
-    }
+    if (st == STATUS_OK && !self->options.no_header) { st = read_header(self, row, err); }
     if (st != STATUS_OK) { return st; }
     const uint64_t header_line = row->line;
-    st = read_record(self, &table->record, row, err);
+    st = read_first_row(self, row, err);
     if (st == STATUS_OK) { number_columns(self); }
     // A fault of the header comes first: it may be the cause of the row's.
     if (table->names.count == 0 || choose_columns(self, err) == STATUS_OK) { return st; }
@@ -252,13 +353,36 @@ static void write_object(const struct rows_table *table, struct buf *out) {
     text_add_string(out, "}");
 }
 
+static enum status read_exported(struct rows *self, struct rows_row *row, struct err *err) {
+    struct slice cells[CSV_EXPORT_COUNT];
+    for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
+        const size_t column = self->table->export_columns[i];
+        cells[i] = column == NO_COLUMN ? SLICE_EMPTY : csv_field(&self->table->record, column);
+    }
+    return csv_export_read(self, cells, row, err);
+}
+
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err) {
     enum status st = self->table == NULL ? open_table(self, row, err)
                                          : read_record(self, &self->table->record, row, err);
     if (st == STATUS_OK && row->line != 0) { st = check_fields(self, err); }
     if (st != STATUS_OK || row->line == 0) { return st; }
     const struct rows_table *table = self->table;
-    text_add(&self->key, csv_field(&table->record, table->key));
+    const struct slice cell = csv_field(&table->record, table->key);
+    const bool exact = self->options.keep_spaces || table->record.quoted[table->key];
+    const struct slice key = exact ? cell : csv_trim(cell);
+    if (key.size == 0) {
+        const struct slice name = name_of(table, table->key);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "the key is 0 bytes: column \"%.*s\" is empty; remove the row, or choose another "
+            "--key-column",
+            rows__shown(name), name.size > 0 ? (const char *)name.data : "");
+    }
+    if (table->is_export) { return read_exported(self, row, err); }
+    if (key.size != cell.size) { warnings_add(&self->warnings, WARNINGS_TRIMMED, row->line, cell); }
+    warnings_check_key(&self->warnings, row->line, self->options.keep_spaces ? csv_trim(key) : key);
+    text_add(&self->key, key);
     if (table->value != NO_COLUMN) {
         text_add(&self->value, csv_field(&table->record, table->value));
     } else if (table->other_count > 0) {

@@ -17,8 +17,21 @@ void range_prefix_end(struct slice prefix, struct buf *out) {
     out->data[out->size - 1]++;
 }
 
+void range_warn_of_wildcard(struct cli *cli, const char *text) {
+    if (text == NULL || text[0] == '\0' || args_flag(&cli->args, "literal")) { return; }
+    const bool has_star = strchr(text, '*') != NULL;
+    if (has_star || text[strlen(text) - 1] == '%') {
+        cli_warn(
+            cli,
+            "in \"%.80s\", %c is not a wildcard and matches only itself; --prefix TEXT matches "
+            "every key that starts with TEXT",
+            text, has_star ? '*' : '%');
+    }
+}
+
 static enum cli_exit add_option(struct cli *cli, const char *name, struct buf *out) {
     const char *text = args_text(&cli->args, name);
+    range_warn_of_wildcard(cli, text);
     return text == NULL ? CLI_OK : session_key(cli, text, args_flag(&cli->args, "literal"), out);
 }
 

@@ -19,6 +19,8 @@ NODISCARD enum cli_exit range_init(struct cli *cli, struct range *out);
 void range_deinit(struct range *self);
 // The smallest key above all that begin with `prefix`; empty = there is none.
 void range_prefix_end(struct slice prefix, struct buf *out);
+// Warns if a key or prefix looks like a pattern, unless --literal is set. `text` may be NULL.
+void range_warn_of_wildcard(struct cli *cli, const char *text);
 
 // Called for each row; another code than CLI_OK ends the walk and is returned by it.
 typedef enum cli_exit (*range_row_fn)(void *ctx, const struct lc_row *row);

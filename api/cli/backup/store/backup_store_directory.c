@@ -58,10 +58,7 @@ static enum status make_directories(const char *path, struct err *err) {
 static enum status begin(struct backup_store *store, struct backup_path path, struct err *err) {
     struct directory *self = (struct directory *)store;
     resolve(store, path, self->writing);
-    const mode_t mask = umask(0077);
-    const int error = output_open(&self->output, self->writing);
-    (void)umask(mask);
-    return io_status(self->writing, error, err);
+    return io_status(self->writing, output_open(&self->output, self->writing), err);
 }
 
 static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {

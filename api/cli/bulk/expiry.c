@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/bulk/expiry.h"
+
+#include "api/cli/base/progress.h"
+#include "dataplane/hlc/hlc.h"
+
+static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
+    if (expires_at <= self->timestamp) { return false; }
+    const uint64_t elapsed_us = (progress_now_ns() - self->asked_ns) / 1000;
+    return self->timestamp == 0 ||
+           expires_at <= hlc_add_us((struct hlc_ts){self->timestamp}, elapsed_us).v;
+}
+
+static enum status read_time(struct expiry *self, struct slice key, struct err *err) {
+    const struct lc_read read = {self->session->keyspace, &key, .key_count = 1};
+    struct lc_reply reply;
+    self->asked_ns = progress_now_ns();
+    const enum status st = lc_read_wait(self->session->client, &read, self->timeout_ms, &reply);
+    if (st != STATUS_OK) {
+        (void)err_set(err, st, "%.*s", (int)reply.result.message.size,
+                      (const char *)reply.result.message.data);
+    }
+    lc_reply_free(&reply);
+    self->timestamp = lc_session_token(self->session->client);
+    return st;
+}
+
+enum status expiry_check(struct expiry *self, struct slice key, uint64_t expires_at,
+                         bool *out_expired, struct err *err) {
+    const enum status st = is_in_doubt(self, expires_at) ? read_time(self, key, err) : STATUS_OK;
+    *out_expired = expires_at != 0 && expires_at <= self->timestamp;
+    return st;
+}

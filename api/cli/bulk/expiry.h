@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// expiry.h - tells whether a row has already expired, without a request for every row.
+// Invariants: only a timestamp from the cluster proves expiry; this machine's clock may be wrong.
+// Ownership:  borrows the session.
+// Thread:     confined to its owner.
+// See:        api/cli/command_kv_import.c; tests/e2e/files_test.py
+#pragma once
+
+#include "api/cli/session/session.h"
+
+struct expiry {
+    const struct session *session;
+    uint32_t timeout_ms;
+    // private
+    uint64_t timestamp;  // of the last read; 0 = none yet
+    uint64_t asked_ns;   // when that read began
+};
+
+// May read the key, and fails if that read does. An `expires_at` of 0 means never.
+NODISCARD enum status expiry_check(struct expiry *self, struct slice key, uint64_t expires_at,
+                                   bool *out_expired, struct err *err);

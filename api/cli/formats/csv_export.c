@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+// Quotes do not stop a spreadsheet from evaluating a cell, but a leading apostrophe does. A
+// spreadsheet that expects semicolons also ignores our quotes, and starts new cells inside a value,
+// so those positions are escaped too.
+#include "api/cli/formats/csv_export.h"
+
+#include "api/cli/base/text.h"
+#include "api/cli/formats/csv.h"
+#include "api/cli/formats/rows_internal.h"
+
+#include <string.h>
+
+const char *const csv_export_names[CSV_EXPORT_COUNT] = {"key", "value", "type", "expires_at",
+                                                        "lightcone_base64"};
+
+enum { BASE64_KEY = 1, BASE64_VALUE = 2, BASE64_COUNT = 4 };
+static const char *const base64_names[BASE64_COUNT] = {"", "key", "value", "both"};
+
+static bool is_break(uint8_t c) {
+    return c == '\t' || c == '\r' || c == '\n';
+}
+
+static bool may_start_cell(struct slice text, size_t at) {
+    return at == 0 || text.data[at - 1] == ';' || is_break(text.data[at - 1]);
+}
+
+// Never looks past the next position that may start a cell, so escaping does not change the answer.
+static bool needs_apostrophe(struct slice text, size_t at, bool is_first) {
+    static const char *const starts[] = {"=",      "+",      "-",      "@",     "'",
+                                         "\uFF1D", "\uFF0B", "\uFF0D", "\uFF20"};
+    if (is_first && csv_space_size(slice_make(text.data + at, text.size - at)) > 0) { return true; }
+    while (at < text.size && text.data[at] == '"') {
+        at++;
+    }
+    while (at < text.size && text.data[at] == ' ') {
+        at++;
+    }
+    const struct slice rest = slice_make(text.data + at, text.size - at);
+    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
+        if (slice_has_prefix(rest, slice_from_string(starts[i]))) { return true; }
+    }
+    return false;
+}
+
+// --- Writing
+
+static bool is_binary(struct slice bytes) {
+    for (size_t i = 0; i < bytes.size; i++) {
+        if (bytes.data[i] < ' ' && !is_break(bytes.data[i])) { return true; }
+    }
+    return !utf8_is_valid(bytes);
+}
+
+static void write_text(struct buf *out, struct slice text) {
+    if (text.size == 0) { return; }
+    bool quoted = text.data[text.size - 1] == ' ';
+    for (size_t i = 0; i < text.size && !quoted; i++) {
+        const uint8_t c = text.data[i];
+        quoted = c == '"' || c == ',' || c == ';' || is_break(c);
+    }
+    if (quoted) { text_add_string(out, "\""); }
+    size_t start = 0;
+    for (size_t at = 0; at < text.size; at++) {
+        const bool escapes = may_start_cell(text, at) && needs_apostrophe(text, at, at == 0);
+        if (!escapes && text.data[at] != '"') { continue; }
+        text_add(out, slice_make(text.data + start, at - start));
+        start = at;
+        if (escapes) { text_add_string(out, "'"); }
+        if (text.data[at] == '"') { text_add_string(out, "\""); }
+    }
+    text_add(out, slice_make(text.data + start, text.size - start));
+    if (quoted) { text_add_string(out, "\""); }
+}
+
+// Returns whether it used base64, which may itself start with a plus sign.
+static bool write_bytes(struct buf *out, struct slice bytes) {
+    if (!is_binary(bytes)) {
+        write_text(out, bytes);
+        return false;
+    }
+    struct buf encoded;
+    buf_init(&encoded, TEXT_BUF_MAX);
+    text_base64(&encoded, bytes);
+    write_text(out, buf_slice(&encoded));
+    buf_deinit(&encoded);
+    return true;
+}
+
+void csv_export_header(struct buf *out, char delimiter) {
+    for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
+        if (i > 0) { text_add(out, slice_make(&delimiter, 1)); }
+        text_add_string(out, csv_export_names[i]);
+    }
+}
+
+void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row) {
+    char expiry[TEXT_SIZE] = "";
+    const char *type = rows_type_name(row->type);
+    size_t base64 = write_bytes(out, row->key) ? BASE64_KEY : 0;
+    text_add(out, slice_make(&delimiter, 1));
+    if (write_bytes(out, row->value)) { base64 |= BASE64_VALUE; }
+    if (row->expires_at != 0) { (void)text_format_timestamp(row->expires_at, expiry); }
+    text_addf(out, "%c%s%c%s%c%s", delimiter, type != NULL ? type : "", delimiter, expiry,
+              delimiter, base64_names[base64]);
+}
+
+// --- Reading
+
+// Keeps an apostrophe that write_text would not have added: someone has typed it.
+static void read_text(struct buf *out, struct slice cell) {
+    if (cell.size == 0) { return; }
+    size_t start = 0;
+    for (size_t at = 0; at < cell.size; at++) {
+        if (cell.data[at] == '\'' && may_start_cell(cell, at) &&
+            needs_apostrophe(cell, at + 1, at == 0)) {
+            text_add(out, slice_make(cell.data + start, at - start));
+            start = at + 1;
+        }
+    }
+    text_add(out, slice_make(cell.data + start, cell.size - start));
+}
+
+static enum status read_bytes(struct buf *out, struct slice cell, bool base64,
+                              struct buf *scratch) {
+    buf_reset(scratch);
+    read_text(base64 ? scratch : out, cell);
+    return base64 ? text_unbase64(out, text_trim(buf_slice(scratch))) : STATUS_OK;
+}
+
+enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPORT_COUNT],
+                            struct rows_row *row, struct err *err) {
+    size_t base64 = 0;
+    while (
+        !slice_equal(csv_trim(cells[CSV_EXPORT_BASE64]), slice_from_string(base64_names[base64]))) {
+        if (++base64 == BASE64_COUNT) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" must be key, value, both or empty",
+                           csv_export_names[CSV_EXPORT_BASE64]);
+        }
+    }
+    if (read_bytes(&rows->key, cells[CSV_EXPORT_KEY], (base64 & BASE64_KEY) != 0, &rows->scratch) !=
+        STATUS_OK) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "\"key\" is not valid base64");
+    }
+    if (read_bytes(&rows->value, cells[CSV_EXPORT_VALUE], (base64 & BASE64_VALUE) != 0,
+                   &rows->scratch) != STATUS_OK) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "\"value\" is not valid base64");
+    }
+    const struct slice type = csv_trim(cells[CSV_EXPORT_TYPE]);
+    const struct slice expiry = csv_trim(cells[CSV_EXPORT_EXPIRES_AT]);
+    row->type = rows__parse_type(type);
+    if (type.size > 0 && row->type == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unknown type \"%.*s\"", rows__shown(type),
+                       (const char *)type.data);
+    }
+    return expiry.size > 0 ? rows__parse_expiry(expiry, row, err) : STATUS_OK;
+}
