@@ -25,12 +25,15 @@ uint64_t rpc_core_handshakes_failed(void) {
     return rpc_handshakes_failed;
 }
 
+#define ABSEIL_SET_MODE(abi) \
+    "_ZN4absl7" abi "29SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE"
+
 // Debian builds abseil with its lock-order checker on, which costs a global lock in every mutex of
 // the core (10 to 15 % of the CPU of a small call). Its switch is a C++ function without a C name;
 // where it is absent, or renamed by another version, nothing happens.
 static void rpc_abseil_checks_off(void) {
-    void *symbol = dlsym(RTLD_DEFAULT,
-                         "_ZN4absl7debian329SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE");
+    void *symbol = dlsym(RTLD_DEFAULT, ABSEIL_SET_MODE("debian3"));                    // Debian 12
+    if (symbol == NULL) { symbol = dlsym(RTLD_DEFAULT, ABSEIL_SET_MODE("debian7")); }  // Debian 13
     if (symbol == NULL) { return; }
     void (*set_mode)(int mode);
     *(void **)&set_mode = symbol;
