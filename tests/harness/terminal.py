@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types into the CLI as a user does."""
 import os
-import pty
 import select
 import signal
 import termios
@@ -14,9 +13,11 @@ class Terminal:
     """The command on a pseudo terminal."""
 
     def __init__(self, environment: dict[str, str], *arguments: str) -> None:
-        self.pid, self.fd = pty.fork()
-        if self.pid == 0:
-            os.execve(LIGHTCONE, [LIGHTCONE, *arguments], environment)
+        # Spawned, because gRPC's fork handler can hang. A session leader controls the first terminal that it opens.
+        self.fd, device = os.openpty()
+        self.pid = os.posix_spawn(LIGHTCONE, [LIGHTCONE, *arguments], environment, setsid=True, file_actions=[
+            (os.POSIX_SPAWN_OPEN, 0, os.ttyname(device), os.O_RDWR, 0), (os.POSIX_SPAWN_DUP2, 0, 1), (os.POSIX_SPAWN_DUP2, 0, 2)])
+        os.close(device)
         self.seen = b""
 
     def type(self, keys: bytes) -> None:
