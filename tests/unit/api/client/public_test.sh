@@ -25,7 +25,7 @@ int main(void) {
     return 0;
 }
 END
-for compiler in 'gcc c c99' 'clang-14 c c17' 'g++ c++ c++11' 'clang++-14 c++ c++20'; do
+for compiler in 'gcc c c99' 'clang c c17' 'g++ c++ c++11' 'clang++ c++ c++20'; do
     read -r program language standard <<<"$compiler"
     "$program" -x "$language" "-std=$standard" "${strict[@]}" "$work/inline.c" -o "$work/inline"
     "$work/inline"
