@@ -22,6 +22,7 @@ struct rocksdb_engine_options {
     bool create_if_missing;      // the directory too
     uint64_t cache_size;         // block cache bytes; 0 = 8 MiB
     uint64_t write_buffer_size;  // bytes of one memtable; 0 = 64 MiB
+    bool manual_compaction;      // for tests: RocksDB starts no compaction by itself
 };
 
 // STATUS_NOT_FOUND: there is no store and none is to be created.

@@ -453,6 +453,7 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     self->cache = make_cache(options->cache_size > 0 ? options->cache_size : CACHE_SIZE_DEFAULT);
     st = make_options(self, err);
     if (st != STATUS_OK) { goto out; }
+    rocksdb_options_set_disable_auto_compactions(self->options, options->manual_compaction);
     st = open_db(self, options->create_if_missing, err);
     if (st != STATUS_OK) { goto out; }
     st = ensure_format(self, err);

@@ -19,6 +19,7 @@ def record(library: pathlib.Path, header: str) -> str:
             struct[:] = []
             struct.attrib.pop("size-in-bits", None)
             struct.set("is-declaration-only", "yes")
+    corpus[:] = [part for part in corpus if not part.tag.startswith("undefined-")]  # newer versions of abidw list imports too
     drop_unreachable(corpus)
     # Without full debug information abidiff compares only the names of the symbols, and passes.
     used = public & set(re.findall(r"struct (\w+) [*\w]", header))

@@ -40,7 +40,8 @@ class ServerTest(unittest.TestCase):
     def test_host_must_be_a_name_of_loopback(self):
         for host in ("127.0.0.1", f"127.0.0.1:{self.console.port}", "localhost:8000", "LOCALHOST", "[::1]:8000"):
             self.assertEqual(self.code("data/about", host=host), 200, host)
-        for host in (None, "", "other.test", f"other.test:{self.console.port}", "localhost.other.test", "127.0.0.1.other.test:80", "127.0.0.10",
+        self.assertIn(self.code("data/about", host=None), (400, 403))  # libmicrohttpd 1.0 rejects it first
+        for host in ("", "other.test", f"other.test:{self.console.port}", "localhost.other.test", "127.0.0.1.other.test:80", "127.0.0.10",
                      "localhost:80@other.test", "localhost:"):
             self.assertEqual(self.code("data/about", host=host), 403, host)
 

@@ -57,6 +57,11 @@ class CertCase(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
+    def sign_expired(self, *words):
+        output = self.openssl("x509", *words, "-days", 0)  # OpenSSL 3.5 rejects a negative number
+        time.sleep(1.1)
+        return output
+
     def field(self, file, *words):
         return self.openssl("x509", "-noout", "-in", file, *words).strip()
 
@@ -257,7 +262,7 @@ class ShowTest(CertCase):
         self.assertIn(shown.pop("days_left"), (364, 365))
         self.assertEqual(shown, {
             "source": file, "kind": "node", "cluster": "prod-eu", "name": "n1", "uri": "lightcone://prod-eu/node/n1", "hosts": [],
-            "issuer": self.field(file, "-issuer").rpartition("= ")[2], "serial": self.field(file, "-serial").partition("=")[2].lower(),
+            "issuer": self.field(file, "-issuer").rpartition("=")[2].strip(), "serial": self.field(file, "-serial").partition("=")[2].lower(),
             "sha256": self.field(file, "-fingerprint", "-sha256").partition("=")[2].replace(":", "").lower(),
             "begins": begins, "expires": ends, "state": "valid"})
         rows = [line.split() for line in self.cert("show", "certs/n1").stdout.splitlines()]
@@ -270,7 +275,7 @@ class ShowTest(CertCase):
         shutil.copy(self.certs / "n1/node.key", self.certs / "any")
         shutil.copy(self.home / "other/ca.crt", self.certs / "root")
         self.openssl("req", "-new", "-key", "certs/n1/node.key", "-subj", "/CN=n1", "-out", "request")
-        self.openssl("x509", "-req", "-in", "request", "-CA", "certs/ca.crt", "-CAkey", "certs/ca.key", "-days", -1, "-out", "certs/n1/node.crt")
+        self.sign_expired("-req", "-in", "request", "-CA", "certs/ca.crt", "-CAkey", "certs/ca.key", "-out", "certs/n1/node.crt")
         self.assertEqual(self.states(), [("ca", "valid"), ("*", "wrong-key"), ("n1", "expired"), ("root", "unknown-ca")])
 
     def test_it_asks_a_port_that_wants_a_certificate(self):
@@ -332,7 +337,7 @@ class BadInputTest(CertCase):
             ("ca.key", self.openssl("pkey", "-in", "certs/ca.key", "-aes128", "-passout", "pass:secret"), "no unencrypted key"),
             ("ca.key", (self.certs / "n1/node.key").read_text(), "does not match any certificate"),
             ("ca.crt", self.openssl("req", "-x509", "-key", "certs/ca.key", "-subj", "/CN=foreign"), "URI of the form"),
-            ("ca.crt", self.openssl("x509", "-in", "certs/ca.crt", "-key", "certs/ca.key", "-days", -1), "has expired"),
+            ("ca.crt", self.sign_expired("-in", "certs/ca.crt", "-key", "certs/ca.key"), "has expired"),
         ]:
             with self.subTest(text):
                 (self.certs / "ca.crt").write_text(ca)

@@ -54,8 +54,12 @@ static int teardown(void **state) {
 static struct engine *open_at(const char *path, enum rocksdb_engine_use use) {
     struct engine *engine = NULL;
     struct err err = {0};
-    const struct rocksdb_engine_options options = {
-        .use = use, .path = path, .create_if_missing = true, .cache_size = 1 << 20};
+    // RocksDB 9 would compact the range deletions before the code under test can.
+    const struct rocksdb_engine_options options = {.use = use,
+                                                   .path = path,
+                                                   .create_if_missing = true,
+                                                   .cache_size = 1 << 20,
+                                                   .manual_compaction = true};
     if (rocksdb_engine_open(&options, &engine, &err) != STATUS_OK) { fail_msg("%s", err.message); }
     return engine;
 }
@@ -317,7 +321,7 @@ static void sink_level0(const char *path) {
     char *error = NULL;
     char *files = NULL;
     rocksdb_options_t *options = raw_options();
-    rocksdb_options_set_max_bytes_for_level_base(options, FILE_SIZE);
+    rocksdb_options_set_max_bytes_for_level_base(options, UINT64_C(4) * FILE_SIZE);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, 1);
     rocksdb_t *db = rocksdb_open(options, path, &error);
     assert_null(error);
@@ -436,10 +440,10 @@ static void test_rocksdb_ranges_over_damage_are_left(void **state) {
     remove_rows(engine, ENGINE_LOCAL, 0, ROWS - 10);
     assert_int_equal(engine_flush(engine), STATUS_OK);
     engine_close(engine);
-    sink_level0(f->path);
     for (int i = 1; i < f->file_count; i++) {
         scratch_file_flip(f->files[i], 20);
     }
+    sink_level0(f->path);
     engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
     assert_false(sweep(engine));
     put_rows(engine, ENGINE_LOCAL, 0, 10);
