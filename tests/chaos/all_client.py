@@ -77,12 +77,13 @@ class Recorder:
             elif commit.outcome in (COMMITTED, REFUSED):
                 self.history.append(Retry(first, commit))
 
-    def _commit(self, call: Any, request: Any, may_settle: bool) -> int:
+    async def _commit(self, call: Any, request: Any, may_settle: bool) -> Any:
         commit = Commit(request.txn_id, [_op_of(part) for part in (*request.conditions, *request.mutations)], time.time())
         try:
             with self._recording(commit, self._firsts.setdefault(commit.txn_id, commit)):
-                commit.timestamp = send_commit(call, request, may_settle)
-            return commit.timestamp
+                response = await send_commit(call, request, may_settle)
+                commit.timestamp = response.timestamp
+            return response
         finally:
             if commit.outcome in (COMMITTED, REFUSED):
                 self.answered.append(request)

@@ -25,6 +25,21 @@ cluster_test(
 )
 
 cluster_test(
+    name = "python_test",
+    data = [":fixtures"],
+    slow = [
+        "ForkTest",
+        "SlowTest",
+    ],
+)
+
+cluster_test(
+    name = "asyncio_test",
+    data = [":fixtures"],
+    slow = ["FaultTest"],
+)
+
+cluster_test(
     name = "owners_test",
     data = [":fixtures"],
 )

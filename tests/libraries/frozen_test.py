@@ -159,9 +159,9 @@ class PythonTest(Failover, Probes, JobCase):
     def test_a_fast_answer_lowers_the_round_trip(self):
         address = self.cluster.nodes[0].rpc
         db = self.enterContext(lightcone.connect(self.url(address), timeout=120))
-        db._nodes.round_trips[address] = 3600  # Each freeze raises it.
+        db._core.nodes.round_trips[address] = 3600  # Each freeze raises it.
         db.get("a")
-        self.assertLess(db._nodes.round_trips[address], 3600)
+        self.assertLess(db._core.nodes.round_trips[address], 3600)
 
 
 class JavaScriptTest(Failover, Probes, JobCase):

@@ -1,22 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Client for Lightcone, a sharded transactional key-value database. Start with `connect`."""
-from .database import Database, connect
+"""Client for Lightcone, a sharded transactional key-value database. Start with `connect`, or `aio.connect` for asyncio."""
+from . import aio as aio  # noqa: F401
+from .database import Consumer, Database, Lock, Mirror, Transaction, Watch, connect
 from .effects import Effect
 from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,
-                     LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, Unauthenticated, Unavailable,
-                     UnknownOutcome)
+                     LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated,
+                     Unavailable, UnknownOutcome)
 from .expiry import time_of
 from .holder import Leader
 from .lightcone_pb2 import Condition, Mutation
-from .lock import Lock
-from .mutations import absent, add, consume, delete, emit, equals, exists, put
+from .mutations import absent, add, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, set_counter, version_equals
 from .row import Row
-from .transaction import Transaction
-from .watch import Change, Watch
+from .tuples import pack, unpack
+from .watch import Change
 
 __all__ = [
-    "connect", "Database", "Transaction", "Effect", "Change", "Watch", "Row", "time_of", "Lock", "Leader", "LockBusy",
-    "Mutation", "put", "delete", "add", "emit", "consume", "Condition", "exists", "absent", "equals",
+    "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",
+    "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "emit", "consume",
+    "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
-    "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "Unauthenticated", "Unavailable", "UnknownOutcome",
+    "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
+    "UnknownOutcome",
 ]

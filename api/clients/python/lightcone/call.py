@@ -8,7 +8,9 @@ from typing import Any
 from . import wire
 from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unauthenticated,
                      Unavailable, UnknownOutcome)
+from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
+from .runtime import Metadata
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
@@ -18,10 +20,10 @@ _DAY = 86400
 _TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
 
 
-def check_timeout(timeout: float) -> float:
-    if not timeout > 0:
-        raise InvalidArgument(f"the timeout must be greater than 0, not {timeout}")
-    return timeout
+def check_timeout(timeout: Duration, name: str = "timeout") -> float:
+    if not (seconds := to_seconds(timeout, name)) > 0:
+        raise InvalidArgument(f"the {name} must be greater than 0, not {seconds}")
+    return seconds
 
 
 def is_settled(error: LightconeError) -> bool:
@@ -48,9 +50,9 @@ class Call:
     def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None) -> None:
         self.nodes, self.keyspace = nodes, keyspace
         self.is_in_doubt = False  # a commit was sent, and may have been applied
-        self.timeout, self._traceparent = check_timeout(timeout), traceparent
+        self.timeout, self._traceparent = timeout, traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
-        self._metadata: wire.Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
+        self._metadata: Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
         self._link: Link | None = None
         self._failures = 0
         self._reasons: dict[str, LightconeError] = {}  # by address, the latest one last
@@ -66,34 +68,38 @@ class Call:
         """Returns a call with the same settings and a timeout of its own."""
         return Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent)
 
+    def expect_slow_response(self) -> None:
+        """Gives one attempt the whole timeout. Health checks still detect a frozen node."""
+        self._patience = min(self.timeout, _DAY)
+
     def left(self) -> float:
         return self._deadline - time.monotonic()
 
     def patience(self) -> float:
         return max(0.001, min(self._patience, self.left()))
 
-    def once(self, method: str, request: bytes) -> Any:
+    async def once(self, method: str, request: bytes) -> Any:
         link = self._link = self.nodes.take()
         is_sent = False
         try:
             if method == "Commit":  # A node that was never reached shall leave no doubt.
-                wire.greet(self.nodes, link, self.patience())
+                await wire.greet(self.nodes, link, self.patience())
                 is_sent = True
-            return wire.unary(self.nodes, link, method, request, self.patience(), self._metadata)
+            return await wire.unary(self.nodes, link, method, request, self.patience(), self._metadata)
         except LightconeError as error:
             self.is_in_doubt |= is_sent and leaves_doubt(error)
             raise
         finally:
             self.nodes.give_back(link)
 
-    def ask(self, method: str, request: Any) -> Any:
+    async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
         encoded = wire.encode(request)
         while True:
             try:
-                return self.once(method, encoded)
+                return await self.once(method, encoded)
             except LightconeError as error:
-                self.recover(error)
+                await self.recover(error)
 
     def open(self, method: str, request: Any = None) -> wire.Stream:
         self._link = self.nodes.take()
@@ -107,13 +113,13 @@ class Call:
         if self._link is not None:
             self.nodes.leave(self._link)
 
-    def recover(self, error: LightconeError) -> None:
+    async def recover(self, error: LightconeError) -> None:
         """Prepares the next try, or raises an error when there shall be none."""
         if not may_repeat(error):
             raise error
         cause = ""
         if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
-            cause = self.nodes.examine(self._link, self.patience())
+            cause = await self.nodes.examine(self._link, self.patience())
         if _wants_next_node(error):
             self.leave_node()
         if cause:  # The fault may be this node's alone, so it is final only when all have it.
@@ -133,4 +139,4 @@ class Call:
             *others, last = sorted(self._reasons.values(), key=lambda reason: (reason.from_node, isinstance(reason, Unauthenticated)))
             last.message += f"; gave up after {self.timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
             raise last from None
-        self.nodes.closed.wait(pause)
+        await self.nodes.closed.wait(pause)

@@ -92,6 +92,11 @@ class FailedPrecondition(LightconeError):
     status = "FAILED_PRECONDITION"
 
 
+class SnapshotTooOld(LightconeError):
+    """The history at this timestamp is gone. Start over with a new scan."""
+    status = "SNAPSHOT_TOO_OLD"
+
+
 class NotSupported(LightconeError):
     """The cluster or this client lacks the feature."""
     status = "NOT_SUPPORTED"

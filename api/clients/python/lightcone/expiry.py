@@ -6,11 +6,12 @@ import math
 from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
-End = int | datetime.datetime  # A number is a cluster timestamp.
+Instant = int | datetime.datetime  # A number is a cluster timestamp.
 
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _TTL_DAYS_MAX = 3660
+_YEAR_2001 = 978307200_000000 << 12  # Unix times are smaller, even in nanoseconds.
 
 
 def to_seconds(duration: Duration, name: str) -> float:
@@ -27,16 +28,36 @@ def to_ttl_ms(seconds: float) -> int:
     return max(1, math.ceil(round(seconds * 1000, 3)))
 
 
-def to_end(end: End) -> int:
+def to_optional_ttl_ms(ttl: Duration | None) -> int:
+    """Returns 0 for no TTL."""
+    return 0 if ttl is None or ttl == math.inf else to_ttl_ms(to_seconds(ttl, "ttl"))
+
+
+def to_ms(duration: Duration, name: str, low_ms: int, high_ms: int) -> int:
+    if not low_ms <= (seconds := to_seconds(duration, name)) * 1000 <= high_ms:
+        raise InvalidArgument(f"the {name} must be between {low_ms / 1000:g} and {high_ms // 1000} s, not {seconds}")
+    return math.ceil(round(seconds * 1000, 6))
+
+
+def to_end(end: Instant, name: str = "expires_at") -> int:
     if isinstance(end, datetime.datetime):
         end = max(1, (end.astimezone() - _EPOCH) // _MICROSECOND << 12)  # 0 would mean never.
     elif isinstance(end, bool) or not isinstance(end, int):
-        raise TypeError(f"expires_at must be a timestamp or a datetime, not {type(end).__name__}")
+        raise TypeError(f"{name} must be a timestamp or a datetime, not {type(end).__name__}")
     if not 0 <= end < 2**64:
-        raise InvalidArgument("expires_at is outside the range of timestamps")
+        raise InvalidArgument(f"{name} is outside the range of timestamps")
     return end
+
+
+def to_timestamp(instant: Instant | None, name: str, sentinel_max: int = 0) -> int:
+    """Rejects a number that is too small for a timestamp, unless it has a special meaning."""
+    timestamp = 0 if instant is None else to_end(instant, name)
+    if sentinel_max < timestamp < _YEAR_2001 and not isinstance(instant, datetime.datetime):
+        raise InvalidArgument(f"{name}={instant} is before 2001; pass a datetime, or a timestamp: microseconds since 1970, times 4096")
+    return timestamp
 
 
 def time_of(timestamp: int) -> datetime.datetime | None:
     """Converts a timestamp to a UTC datetime. Returns None for 0 (no expiry)."""
+    timestamp = to_timestamp(timestamp, "timestamp", sentinel_max=1)
     return _EPOCH + (timestamp >> 12) * _MICROSECOND if timestamp else None

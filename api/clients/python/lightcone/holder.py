@@ -4,7 +4,6 @@ import contextlib
 import math
 import re
 import time
-from collections.abc import Generator
 from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
@@ -26,9 +25,9 @@ def named(key: bytes) -> str:
     return f'"{key.decode(errors="backslashreplace")}"'
 
 
-def read(call: Call, key: bytes) -> tuple[Leader | None, pb.ResponseHeader]:
+async def read(call: Call, key: bytes) -> tuple[Leader | None, pb.ResponseHeader]:
     call.renew()
-    answer: pb.ReadResponse = call.ask("Read", pb.ReadRequest(keyspace=call.keyspace, keys=[key], hlc=call.nodes.newest))
+    answer: pb.ReadResponse = await call.ask("Read", pb.ReadRequest(keyspace=call.keyspace, keys=[key], hlc=call.nodes.newest))
     call.nodes.observe(answer.header.certificate.timestamp)
     row = answer.rows[0]
     if not row.found:
@@ -38,7 +37,7 @@ def read(call: Call, key: bytes) -> tuple[Leader | None, pb.ResponseHeader]:
     return Leader(parts[1].decode(), (parts[2] or b"").decode(errors="replace"), row.expires_at), answer.header
 
 
-def pause(call: Call, key: bytes, holder: Leader | None, header: pb.ResponseHeader, limit: float = math.inf) -> None:
+async def pause(call: Call, key: bytes, holder: Leader | None, header: pb.ResponseHeader, limit: float = math.inf) -> None:
     """Waits until the key may differ from what `read` has told, for at most `limit` seconds."""
     after = header.certificate.timestamp
     left = ((holder.expires_at - max(after, header.hlc)) >> 12) / 1e6 if holder and holder.expires_at else _PAUSE_MAX
@@ -46,24 +45,34 @@ def pause(call: Call, key: bytes, holder: Leader | None, header: pb.ResponseHead
     request = pb.WatchRequest(keyspace=call.keyspace, start=key, end=key + b"\0", after=after)
     try:
         with contextlib.closing(call.open("Watch", request)) as stream:
-            while time.monotonic() < end and not stream.receive(end - time.monotonic()).changes:
+            while time.monotonic() < end and not (await stream.receive(end - time.monotonic())).changes:
                 pass
     except LightconeError:  # The watch is only a hint. The next read meets what is wrong.
         if not call.is_node_frozen():
-            call.nodes.closed.wait(max(0, end - time.monotonic()))
+            await call.nodes.closed.wait(max(0, end - time.monotonic()))
 
 
-def observe(call: Call, key: bytes) -> Generator[Leader | None, None, None]:
-    shown: str | None = None
-    while not call.nodes.closed.is_set():
+class Observer:
+    def __init__(self, call: Call, key: bytes) -> None:
+        self._call, self._key = call, key
+        self._last: tuple[Leader | None, pb.ResponseHeader] | None = None
+        self._owner: str | None = None
+        self._is_closed = False
+
+    async def next(self) -> list[Leader | None] | None:
+        last, self._last = self._last, None
+        if last and not self._is_closed:
+            await pause(self._call, self._key, *last)
+        if self._is_closed:
+            return None
         try:
-            leader, header = read(call, key)
+            leader, _ = self._last = await read(self._call, self._key)
         except LightconeError:
-            if call.nodes.closed.is_set():
-                return
+            if self._call.nodes.closed.is_set():
+                return None
             raise
-        owner = leader.owner if leader else ""
-        if owner != shown:
-            shown = owner
-            yield leader
-        pause(call, key, leader, header)
+        previous, self._owner = self._owner, leader.owner if leader else ""
+        return [] if self._owner == previous else [leader]
+
+    def close(self) -> None:
+        self._is_closed = True

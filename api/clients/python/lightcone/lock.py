@@ -1,20 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """Locks: keys that expire unless renewed. All clients follow the protocol in docs/how-to/locks.md."""
+import asyncio
+import contextlib
+import functools
 import math
 import os
 import threading
 import time
 from collections.abc import Callable
 
-from . import holder, mutations, outcome
+from . import fork, holder, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
 from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound
 from .expiry import Duration, to_seconds
+from .runtime import Flag
 
 _TTL_MIN, _TTL_MAX = 0.1, 86400
 _TEXT_MAX = 1024
 _PAUSE = 0.1
+_UNDO_WAIT = 10.0
 _MARK = "10cc10cc10cc"  # tells a restore that the value is a lock
 
 
@@ -23,51 +28,71 @@ def _now() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
-class Lock:
+class BaseLock:
     """An acquired lock, renewed in the background until `release` or the end of a `with` block. Thread-safe.
 
     It can be lost at any time. To prevent stale writes, add `condition` to commits or have external systems check `token`.
     """
 
+    def __init__(self, core: "Ownership") -> None:
+        self.key, self.owner, self.value, self.token, self.condition = core.key, core.owner, core.value, core.token, core.condition
+        self.lost = core.lost
+        self._core = core
+
+    def __repr__(self) -> str:
+        return f"Lock(key={self.key!r}, owner={self.owner!r}, token={self.token})"
+
+    @property
+    def held(self) -> bool:
+        """True until the lock is lost or released. Checked locally."""
+        return not fork.is_unsafe and self._core.held
+
+
+class Ownership:
     def __init__(self, call: Call, key: bytes, ttl: float, text: str | None) -> None:
         self.key = key
         self.owner = os.urandom(10).hex() + _MARK
         self.value = (self.owner if text is None else f"{self.owner} {text}").encode()  # the key's value
         self.token = 0  # fencing token, greater than any previous owner's
         self.condition = mutations.equals(key, self.value)  # true while this owner holds the lock
-        self.lost = threading.Event()
+        self.lost = call.nodes.runtime.event()
         self._call, self._ttl = call, ttl
         self._put = mutations.put(key, self.value, ttl=ttl)
         self._sent = -math.inf  # when the last put that committed was first sent
-        self._over = threading.Event()  # lost or given back
+        self._over = Flag(call.nodes.runtime.monitor())  # lost or given back
         self._mutex = threading.RLock()
-
-    def __repr__(self) -> str:
-        return f"Lock(key={self.key!r}, owner={self.owner!r}, token={self.token})"
-
-    def __enter__(self) -> "Lock":
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self.release()
 
     @property
     def held(self) -> bool:
-        """True until the lock is lost or released. Checked locally."""
         with self._mutex:
             if self._left() <= 0:
                 self._lose()
             return not self._over.is_set()
 
-    def release(self) -> bool:
+    async def release(self) -> bool:
         """Releases the lock. Returns False if it was already gone, or if the call failed and it is left to expire."""
+        if fork.is_unsafe:  # The lock is the parent's.
+            return False
         with self._mutex:
             self._over.set()
         try:
-            self._commit(mutations.delete(self.key), self.condition, min(self._ttl, self._call.timeout))
+            await self._commit(mutations.delete(self.key), self.condition, min(self._ttl, self._call.timeout))
         except LightconeError:
             return False
+        except asyncio.CancelledError:
+            self._call.nodes.runtime.clean_up(self._undo)
+            raise
         return True
+
+    async def _undo(self, txn_id: bytes = b"") -> None:
+        """Frees the key after an interruption. Uses a connection of its own, because the database is often closed next."""
+        with contextlib.closing(self._call.nodes.clone()) as nodes, contextlib.suppress(LightconeError):
+            call = Call(nodes, self._call.keyspace, min(self._ttl, self._call.timeout, _UNDO_WAIT), None)
+            if txn_id:  # The put may still be in flight.
+                await outcome.settle(call, txn_id, self.key)
+            request = pb.CommitRequest(keyspace=call.keyspace, txn_id=os.urandom(16), mutations=[mutations.delete(self.key)],
+                                       conditions=[self.condition])
+            await outcome.commit(call, request, may_settle=False)
 
     def _left(self) -> float:
         return self._sent + self._ttl - _now()
@@ -78,65 +103,69 @@ class Lock:
                 self.lost.set()
                 self._over.set()
 
-    def _commit(self, mutation: pb.Mutation, condition: pb.Condition, timeout: float) -> int:
-        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=os.urandom(16), mutations=[mutation], conditions=[condition],
+    async def _commit(self, mutation: pb.Mutation, condition: pb.Condition, timeout: float, txn_id: bytes = b"") -> int:
+        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=txn_id or os.urandom(16), mutations=[mutation], conditions=[condition],
                                    hlc=self._call.nodes.newest)
-        return outcome.commit(self._call.sequel(timeout), request, may_settle=False)
+        return (await outcome.commit(self._call.sequel(timeout), request, may_settle=False)).timestamp
 
-    def _take(self) -> bool:
+    async def _take(self) -> bool:
         """Tries once. Returns False if the key is another's."""
+        txn_id = os.urandom(16)
         try:
             self._sent = _now()
-            self.token = self._commit(self._put, mutations.absent(self.key), self._call.timeout)
+            self.token = await self._commit(self._put, mutations.absent(self.key), self._call.timeout, txn_id)
             if _now() > self._sent + self._ttl / 3:  # The answer was slow, so the key may have ended already.
                 self._sent = _now()
-                self._commit(self._put, self.condition, self._call.timeout)
+                await self._commit(self._put, self.condition, self._call.timeout)
             return True
         except ConditionFailed:
             return False
-        except BaseException as error:
-            if self.token or not isinstance(error, LightconeError) or error.txn_id:  # The key may be this owner's.
-                self.release()
+        except LightconeError as error:
+            if self.token or error.txn_id:  # The key may be this owner's.
+                await self.release()
+            raise
+        except BaseException:
+            self._call.nodes.runtime.clean_up(functools.partial(self._undo, txn_id))
             raise
 
-    def _keep_once(self) -> None:
+    async def _keep_once(self) -> None:
         sent = _now()
         try:
-            self._commit(self._put, self.condition, max(0.001, self._left()))
+            await self._commit(self._put, self.condition, max(0.001, self._left()))
         except (ConditionFailed, NotFound):
             self._lose()
         except LightconeError:
-            self._over.wait(max(0, min(_PAUSE, self._ttl / 10, self._left())))
+            await self._over.wait(max(0, min(_PAUSE, self._ttl / 10, self._left())))
         else:
             with self._mutex:
                 if self.held:  # An answer after the deadline revives nothing.
                     self._sent = sent
 
-    def _keep(self, on_lost: Callable[[], object] | None) -> None:
+    async def _keep(self, on_lost: Callable[[], object] | None) -> None:
         try:
             with self._call.nodes.at_close(self._lose):
                 while self.held:
                     if (due := self._left() - self._ttl * 2 / 3) > 0:
-                        self._over.wait(due)
+                        await self._over.wait(due)
                     else:
-                        self._keep_once()
+                        await self._keep_once()
         finally:
             self._lose()
             if on_lost and self.lost.is_set():
-                on_lost()
+                await self._call.nodes.runtime.invoke(on_lost)
 
 
-def _await_free(call: Call, key: bytes, end: float) -> None:
+async def _await_free(call: Call, key: bytes, end: float) -> None:
     while True:
-        found, header = holder.read(call, key)
+        found, header = await holder.read(call, key)
         if found is None:
             return
         if _now() >= end:
             raise LockBusy(f"{holder.named(key)} is held by {found.owner} {found.text}".rstrip(), key=key)
-        holder.pause(call, key, found, header, end - _now())
+        await holder.pause(call, key, found, header, end - _now())
 
 
-def take(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Duration, on_lost: Callable[[], object] | None) -> Lock:
+async def acquire(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Duration, on_lost: Callable[[], object] | None) -> Ownership:
     ttl, wait = to_seconds(ttl, "ttl"), to_seconds(wait, "wait")
     if not _TTL_MIN <= ttl <= _TTL_MAX:
         raise InvalidArgument(f"the lock TTL must be {_TTL_MIN} to {_TTL_MAX} s, not {ttl}")
@@ -146,19 +175,21 @@ def take(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Durat
         raise InvalidArgument("the lock key must not be empty")
     if text is not None and len(text.encode()) > _TEXT_MAX:
         raise InvalidArgument(f"the text has {len(text.encode())} bytes; the limit is {_TEXT_MAX}")
+    if on_lost is not None:
+        call.nodes.runtime.check_callback(on_lost, "on_lost")
     end = _now() + wait
     while True:
-        lock = Lock(call, key, ttl, text)
+        lock = Ownership(call, key, ttl, text)
         try:
-            if not lock._take():
-                _await_free(call, key, end)
+            if not await lock._take():
+                await _await_free(call, key, end)
                 if lock.token and _now() >= end:
                     raise LockBusy(f"{holder.named(key)} expired before the node responded: the TTL is too short", key=key)
                 continue
         except LightconeError as error:
             if not may_repeat(error) or _now() >= end:
                 raise
-            call.nodes.closed.wait(_PAUSE)
+            await call.nodes.closed.wait(_PAUSE)
             continue
-        threading.Thread(target=lock._keep, args=(on_lost,), name="lightcone-lock", daemon=True).start()
+        call.nodes.runtime.spawn(functools.partial(lock._keep, on_lost), "lock")
         return lock

@@ -1,30 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts of a commit: mutations and conditions."""
-import datetime
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from . import lightcone_pb2 as pb
 from .effects import Effect
 from .errors import InvalidArgument
-from .expiry import Duration, End, to_end, to_seconds, to_ttl_ms
-from .values import Data, to_bytes
+from .expiry import Duration, Instant, to_end, to_optional_ttl_ms, to_seconds, to_timestamp, to_ttl_ms
+from .values import Data, Key, expect, prefix_range, to_bytes, to_key
 
 
 def _int64(number: int, name: str) -> int:
-    if not isinstance(number, int):
+    if isinstance(number, bool) or not isinstance(number, int):
         raise TypeError(f"the {name} must be an integer, not {type(number).__name__}")
     if not -2**63 <= number < 2**63:
         raise InvalidArgument(f"the {name} does not fit in 64 bits")
     return number
 
 
-def put(key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End | None = None) -> pb.Mutation:
+def put(key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> pb.Mutation:
     """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL).
 
     `ttl=math.inf` or `expires_at=0` disables expiry.
     """
-    key, value = to_bytes(key, "key"), to_bytes(value, "value")
+    key, value = to_key(key), to_bytes(value, "value")
     if ttl is None:
         if expires_at is None:
             return pb.Mutation(put=pb.Put(key=key, value=value))
@@ -36,21 +35,59 @@ def put(key: Data, value: Data, *, ttl: Duration | None = None, expires_at: End 
     return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, ttl_ms=to_ttl_ms(seconds)))
 
 
-def delete(key: Data) -> pb.Mutation:
-    return pb.Mutation(delete=pb.Delete(key=to_bytes(key, "key")))
+def delete(key: Key) -> pb.Mutation:
+    return pb.Mutation(delete=pb.Delete(key=to_key(key)))
 
 
-def add(key: Data, amount: int, *, min: int | None = None, max: int | None = None) -> pb.Mutation:
-    """Increments a counter. Concurrent increments do not conflict. The commit fails if a bound would be exceeded."""
+def delete_range(start: Key, end: Key) -> pb.Mutation:
+    """Deletes the keys in [start, end). The commit fails if a shard has more than 10,000 of them."""
+    start, end = to_key(start, "start") or b"\0", to_key(end, "end")
+    if start >= end:
+        raise InvalidArgument("the end of a range to delete must be greater than its start")
+    return pb.Mutation(delete_range=pb.DeleteRange(start=start, end=end))
+
+
+def delete_prefix(prefix: Key) -> pb.Mutation:
+    start, end = prefix_range(prefix)
+    if not start or not end:
+        raise InvalidArgument("the prefix to delete must not be empty or consist only of 0xff bytes; use delete_range")
+    return delete_range(start, end)
+
+
+def _bounds(min: int | None, max: int | None) -> tuple[pb.MergeBound | None, pb.MergeBound | None]:
     low, high = (None if bound is None else pb.MergeBound(value=_int64(bound, "bound")) for bound in (min, max))
-    return pb.Mutation(merge=pb.Merge(key=to_bytes(key, "key"), type=pb.MERGE_TYPE_COUNTER, amount=_int64(amount, "amount"), min=low, max=high))
+    if min is not None and max is not None and min > max:
+        raise InvalidArgument(f"min ({min}) is greater than max ({max})")
+    return low, high
 
 
-def emit(topic: str, key: Data, payload: Data = b"", *, headers: Mapping[str, str] | None = None,
-         not_before: datetime.datetime | None = None) -> pb.Mutation:
+def increment(key: Key, amount: int, ttl: Duration | None, min: int | None, max: int | None) -> pb.Mutation:
+    low, high = _bounds(min, max)
+    return pb.Mutation(increment=pb.Increment(key=to_key(key), amount=_int64(amount, "amount"), min=low, max=high, ttl_ms=to_optional_ttl_ms(ttl)))
+
+
+def add(key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None) -> pb.Mutation:
+    """Increments a counter. Concurrent increments do not conflict. The commit fails if a bound would be exceeded.
+
+    `ttl` counts from the increment that creates the counter. The keyspace's default TTL never applies to counters.
+    """
+    if to_optional_ttl_ms(ttl):
+        return increment(key, amount, ttl, min, max)
+    low, high = _bounds(min, max)  # Older clusters support only Merge.
+    return pb.Mutation(merge=pb.Merge(key=to_key(key), type=pb.MERGE_TYPE_COUNTER, amount=_int64(amount, "amount"), min=low, max=high))
+
+
+def set_counter(key: Key, value: int) -> pb.Mutation:
+    """Replaces any value with a counter that does not expire."""
+    return pb.Mutation(assign=pb.Assign(key=to_key(key), type=pb.MERGE_TYPE_COUNTER, value=b"%d" % _int64(value, "value")))
+
+
+def emit(topic: str, key: Key, payload: Data = b"", *, headers: Mapping[str, str] | None = None, not_before: Instant | None = None) -> pb.Mutation:
     """Adds an outbox message to a topic. Delivery is ordered per key."""
-    due = 0 if not_before is None else max(0, round(not_before.timestamp() * 1e6)) << 12
-    return pb.Mutation(emit=pb.Effect(topic=topic, key=to_bytes(key, "key"), payload=to_bytes(payload, "payload"), headers=headers, not_before=due))
+    if headers is not None and not (isinstance(headers, Mapping) and all(isinstance(text, (str, bytes)) for text in (*headers, *headers.values()))):
+        raise TypeError("the headers must map strings to strings")
+    return pb.Mutation(emit=pb.Effect(topic=expect(topic, str, "the topic"), key=to_key(key), payload=to_bytes(payload, "payload"), headers=headers,
+                                      not_before=to_timestamp(not_before, "not_before")))
 
 
 def consume(effect: Effect) -> pb.Mutation:
@@ -58,13 +95,24 @@ def consume(effect: Effect) -> pb.Mutation:
     return pb.Mutation(consume=pb.EffectRef(topic=effect.topic, key=effect.key, position=effect.position))
 
 
-def exists(key: Data) -> pb.Condition:
-    return pb.Condition(key=to_bytes(key, "key"), exists=True)
+def exists(key: Key) -> pb.Condition:
+    return pb.Condition(key=to_key(key), exists=True)
 
 
-def absent(key: Data) -> pb.Condition:
-    return pb.Condition(key=to_bytes(key, "key"), absent=True)
+def absent(key: Key) -> pb.Condition:
+    return pb.Condition(key=to_key(key), absent=True)
 
 
-def equals(key: Data, value: Data) -> pb.Condition:
-    return pb.Condition(key=to_bytes(key, "key"), value_equals=to_bytes(value, "value"))
+def equals(key: Key, value: Data) -> pb.Condition:
+    return pb.Condition(key=to_key(key), value_equals=to_bytes(value, "value"))
+
+
+def version_equals(key: Key, version: int) -> pb.Condition:
+    """Holds if the key is unchanged since it was read with this `Row.version`. For a missing key, use `absent`."""
+    return pb.Condition(key=to_key(key), version_equals=to_timestamp(expect(version, int, "the version"), "version"))
+
+
+def to_conditions(when: Iterable[pb.Condition] | None) -> list[pb.Condition]:
+    if isinstance(when, (pb.Condition, str, bytes, bool)):
+        raise TypeError(f"when must be a list of conditions, not {type(when).__name__}")
+    return [expect(condition, pb.Condition, "each item of when") for condition in when or ()]

@@ -1,15 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """The addresses of a cluster, and the connection that calls use at present."""
 import contextlib
+import functools
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
 
 import grpc
 
-from . import liveness, probe
+from . import fork, liveness, probe
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled
+from .runtime import Flag, Runtime
+
+if TYPE_CHECKING:
+    from .subscription import Subscription
 
 _OPTIONS = [
     ("grpc.max_receive_message_length", 20 << 20),
@@ -22,46 +28,62 @@ _OPTIONS = [
 class Link:
     """A connection to one node; without files a plain one."""
 
-    def __init__(self, address: str, files: Files | None = None, token: str = "") -> None:
-        self.address, self.files = address, files
+    def __init__(self, runtime: Runtime, address: str, files: Files | None = None, token: str = "") -> None:
+        self.address, self.files, self._runtime = address, files, runtime
         self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
         if files is None:
-            self.channel = grpc.insecure_channel(f"dns:///{address}", options=_OPTIONS)
+            self.channel = runtime.channel(f"dns:///{address}", None, _OPTIONS)
         else:
             shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
-            self.channel = grpc.secure_channel(f"dns:///{address}", shown, options=[*_OPTIONS, ("grpc.ssl_target_name_override", HOST)])
+            self.channel = runtime.channel(f"dns:///{address}", shown, [*_OPTIONS, ("grpc.ssl_target_name_override", HOST)])
         self.has_answered = False
         self.answers = 0  # messages received
         self.is_monitored = False
         self.is_frozen = False
-        self.finding: probe.Finding | None = None  # of the one probe after its failure
-        self.probing = threading.Lock()
+        self.is_closed = False
+        self.finding = probe.Finding()  # of the one probe after its failure
+        self.probing = threading.Lock()  # never released
+        self.probed = Flag(runtime.monitor())
 
     def sibling(self, address: str) -> "Link":
         """Returns a link to another node, with the same certificates and no token."""
-        return Link(address, self.files)
+        return Link(self._runtime, address, self.files)
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.channel.close()
 
 
 class Nodes:
     """All calls share one link. A link that was left is closed when its last call has ended."""
 
-    def __init__(self, addresses: list[str], credentials: Credentials | None) -> None:
-        self.closed = threading.Event()
+    def __init__(self, runtime: Runtime, addresses: list[str], credentials: Credentials | None) -> None:
+        self.runtime = runtime
+        self.closed = Flag(runtime.monitor())
+        self.subscriptions: set["Subscription"] = set()  # to be flushed before closing
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
         self.addresses = addresses
         self.round_trips: dict[str, float] = {}  # by address, in seconds
         self._credentials = credentials
         self._turn = 0
+        self._fork_token = object()
         self._present: Link | None = None
         self._users: dict[Link, int] = {}
         self._at_close: set[Callable[[], None]] = set()
         self._lock = threading.RLock()  # The garbage collector may end a stream while its thread holds the lock.
+
+    def clone(self) -> "Nodes":
+        """Returns independent connections to the same cluster, starting at the current node."""
+        other = Nodes(self.runtime, self.addresses, self._credentials)
+        other._turn = self._turn
+        return other
 
     def observe(self, timestamp: int) -> None:
         with self._lock:
             self.newest = max(self.newest, timestamp)
 
     def take(self) -> Link:
+        self.runtime.check()
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
@@ -73,7 +95,7 @@ class Nodes:
             was_monitored, link.is_monitored = link.is_monitored, True
         if not was_monitored and len(self.addresses) > 1 and not sys.is_finalizing():
             with contextlib.suppress(RuntimeError):  # An exiting interpreter starts no thread.
-                threading.Thread(target=liveness.monitor, args=(self, link), name="lightcone-liveness", daemon=True).start()
+                self.runtime.spawn(functools.partial(liveness.monitor, self, link), "liveness")
         return link
 
     def is_in_use(self, link: Link) -> bool:
@@ -88,25 +110,27 @@ class Nodes:
 
     def _dial(self, files: Files | None) -> Link:
         """Replaces the present link, at the present address."""
-        link = Link(self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
+        fork.connected.add(self._fork_token)
+        link = Link(self.runtime, self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
         if old is not None:
             self.give_back(old)
         return link
 
-    def examine(self, link: Link, timeout: float) -> str:
+    async def examine(self, link: Link, timeout: float) -> str:
         """Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed."""
         credentials = self._credentials
-        if link.has_answered or link.is_frozen or (credentials and link.files is None) or not link.probing.acquire(timeout=timeout):
+        if link.has_answered or link.is_frozen or (credentials and link.files is None):
             return ""
-        try:
-            if link.finding is None:
+        if link.probing.acquire(blocking=False):
+            try:
                 with self._lock:
                     files = credentials.files(at_once=True) if credentials else None
-                link.finding = probe.examine(link.address, files, timeout)
-        finally:
-            link.probing.release()
+                link.finding = await self.runtime.offload(lambda: probe.examine(link.address, files, timeout))
+            finally:
+                link.probed.set()
+        await link.probed.wait(timeout)
         if not (link.finding.is_plain and credentials and credentials.allows_plain):
             return link.finding.cause
         with self._lock:
@@ -122,7 +146,7 @@ class Nodes:
             if self._users[link] > 0:
                 return
             del self._users[link]
-        link.channel.close()
+        link.close()
 
     def leave(self, link: Link) -> None:
         """Goes on to the next address, unless another call has done so."""
@@ -140,7 +164,7 @@ class Nodes:
             self._users.pop(link, None)
             if link is self._present:
                 self._present, self._turn = None, self.addresses.index(successor)
-        link.channel.close()
+        link.close()
 
     @contextlib.contextmanager
     def at_close(self, act: Callable[[], None]) -> Iterator[None]:
@@ -163,4 +187,5 @@ class Nodes:
         for act in acts:
             act()
         for link in links:
-            link.channel.close()
+            link.close()
+        fork.connected.discard(self._fork_token)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commits, and what became of one whose answer was lost."""
+import contextlib
 from collections.abc import Sequence
 
 from . import lightcone_pb2 as pb
@@ -11,6 +12,8 @@ Outcome = pb.CommitResponse | pb.TxnStatusResponse
 
 
 def _key_of(mutation: pb.Mutation) -> bytes:
+    if mutation.HasField("delete_range"):
+        return mutation.delete_range.start
     key: bytes = getattr(mutation, mutation.WhichOneof("kind")).key
     return key
 
@@ -27,23 +30,23 @@ def _unknown(txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome
     return UnknownOutcome(f"transaction {txn_id.hex()} may have been committed: {cause.message}", address=cause.address, key=key, txn_id=txn_id)
 
 
-def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
+async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
     """Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way."""
     request = wire.encode(pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True))
     while True:
         try:
-            answer: pb.TxnStatusResponse = call.once("TxnStatus", request)
+            answer: pb.TxnStatusResponse = await call.once("TxnStatus", request)
             if answer.known:
                 return answer
             raise Unavailable("the transaction is prepared but not decided yet")
         except LightconeError as error:
-            call.recover(error)
+            await call.recover(error)
 
 
-def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
+async def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
     """Settles a commit that is in doubt, within a timeout of its own."""
     try:
-        return settle(call.sequel(), txn_id, key)
+        return await settle(call.sequel(), txn_id, key)
     except LightconeError as error:
         raise _unknown(txn_id, key, error) from error
 
@@ -55,16 +58,16 @@ def without_doubt(error: LightconeError) -> LightconeError:
     return error
 
 
-def _condition_failed(position: int, request: pb.CommitRequest | None) -> ConditionFailed:
+def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | None) -> ConditionFailed:
     if request is None or position >= len(request.conditions) + len(request.mutations):
-        return ConditionFailed("a counter would go out of bounds, or an outbox message was already consumed")
-    if position < len(request.conditions):
+        what = "a counter would go out of bounds, or an outbox message was already consumed"
+    elif position < len(request.conditions):
         key, what = request.conditions[position].key, "the condition does not hold"
     else:
         mutation = request.mutations[position - len(request.conditions)]
         key = _key_of(mutation)
         what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
-    return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}', key=key)
+    return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}' if key else what, key=key)
 
 
 def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None = None) -> int:
@@ -73,22 +76,34 @@ def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None 
     if outcome.result == pb.COMMIT_RESULT_COMMITTED:
         return outcome.timestamp
     if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
-        raise _condition_failed(outcome.failed_condition, request)
-    raise FailedPrecondition("the commit was rejected: a key holds a value of another type")
+        raise _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request)
+    raise FailedPrecondition("the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 
 
-def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> int:
+async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Outcome:
     """Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last."""
     outcome: Outcome
     try:
-        outcome = call.ask("Commit", request)
+        outcome = await call.ask("Commit", request)
     except LightconeError as error:
         if not call.is_in_doubt or is_settled(error):
             raise
         home = home_of(request.mutations, request.conditions)
         if not may_settle:
             raise _unknown(request.txn_id, home, error) from error
-        outcome = resolve(call, request.txn_id, home)
+        outcome = await resolve(call, request.txn_id, home)
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
-    return timestamp_of(call, outcome, request)
+    timestamp_of(call, outcome, request)
+    return outcome
+
+
+async def increment(call: Call, request: pb.CommitRequest) -> int:
+    """Commits one increment, and returns the counter's new value."""
+    response = await commit(call, request, may_settle=True)
+    if isinstance(response, pb.TxnStatusResponse):  # Only a replay of the commit returns the value.
+        with contextlib.suppress(LightconeError):
+            response = await call.sequel().ask("Commit", request)
+    if isinstance(response, pb.CommitResponse) and response.counters:
+        return response.counters[0].value
+    raise UnknownOutcome("the increment was applied, but its result was lost", key=home_of(request.mutations), txn_id=request.txn_id)

@@ -14,10 +14,12 @@ class _Pair(NamedTuple):
 class Row(_Pair):
     """Unpacks and compares as a (key, value) tuple."""
     expires_at = 0  # a timestamp; 0 = never
+    version = 0  # the value's commit timestamp, for `version_equals`; 0 for a transaction's own write
 
 
 def row_of(key: bytes, told: pb.ReadRow | pb.ScanRow) -> Row:
-    row = Row(key, told.value)
+    row = tuple.__new__(Row, (key, told.value))  # faster than the generated constructor
+    row.version = told.version
     if told.expires_at:
         row.expires_at = told.expires_at
     return row

@@ -1,26 +1,50 @@
 # SPDX-License-Identifier: Apache-2.0
 """Range scans at a single snapshot, with failover."""
-import contextlib
-from collections.abc import Iterator
+from typing import Any
 
 from . import lightcone_pb2 as pb
 from .call import Call
-from .errors import LightconeError
+from .cursor import Resumable
 from .row import Row, row_of
+from .values import Key, expect, range_of, to_int
 
 
-def rows(call: Call, request: pb.ScanRequest) -> Iterator[Row]:
-    call.renew()
-    while True:
-        try:
-            with contextlib.closing(call.open("Scan", request)) as stream:
-                while True:
-                    page: pb.ScanResponse = stream.receive(call.patience())
-                    request.start, request.at = page.resume, request.at or page.header.certificate.timestamp
-                    call.nodes.observe(request.at)
-                    yield from (row_of(row.key, row) for row in page.rows)
-                    if not page.more:
-                        return
-                    call.renew()
-        except LightconeError as error:
-            call.recover(error)
+class Remainder:
+    """The part of a scan that has not been read yet."""
+
+    def __init__(self, prefix: Key, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
+                 reverse: bool = False) -> None:
+        self.reverse = expect(reverse, bool, "reverse")
+        self.limit = 0 if limit is None else to_int(limit, "limit", 1, 2**63)  # 0 = none
+        bounds = range_of(prefix, start, end, after, reverse)
+        self.is_empty = bounds is None
+        self.start, self.end = bounds or (b"", b"")
+
+    def advance(self, count: int, page: pb.ScanResponse | pb.TransactRows) -> None:
+        self.is_empty = not page.more or 0 < self.limit <= count
+        self.limit = max(0, self.limit - count)
+        if self.reverse:
+            self.end = page.resume
+        else:
+            self.start = page.resume
+
+
+class Scan(Resumable):
+    def __init__(self, call: Call, remainder: Remainder, snapshot: dict[str, Any]) -> None:
+        super().__init__(call, "Scan")
+        self.timestamp: int = snapshot.get("at", 0)  # of the snapshot, once it is known
+        self._remainder, self._snapshot = remainder, snapshot
+
+    def _resume(self) -> pb.ScanRequest:
+        rest = self._remainder
+        return pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
+                              one_snapshot=True, **self._snapshot)
+
+    async def next(self) -> list[Row] | None:
+        if self._remainder.is_empty or (page := await self._receive()) is None:
+            return None
+        self.timestamp = self.timestamp or page.header.certificate.timestamp
+        self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
+        self._call.nodes.observe(self.timestamp)
+        self._remainder.advance(len(page.rows), page)
+        return [row_of(row.key, row) for row in page.rows]

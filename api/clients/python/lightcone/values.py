@@ -1,8 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Conversion of keys and values to bytes."""
+"""Argument validation, and conversion of keys and values to bytes."""
+import inspect
 from collections.abc import Iterable
+from typing import Any, TypeVar
 
+from .errors import InvalidArgument
+from .tuples import Packed, pack
+
+T = TypeVar("T")
 Data = str | bytes | bytearray | memoryview
+Key = str | bytes | bytearray | memoryview | tuple[Any, ...]
+
+_KEY_SIZE_MAX = 4096
 
 
 def to_bytes(data: Data, name: str) -> bytes:
@@ -13,14 +22,65 @@ def to_bytes(data: Data, name: str) -> bytes:
     raise TypeError(f"the {name} must be a string or bytes, not {type(data).__name__}")
 
 
-def to_keys(keys: Iterable[Data]) -> list[bytes]:
-    if isinstance(keys, str):
-        raise TypeError("the keys must be a list, not a single string")
-    return [to_bytes(key, "key") for key in keys]
+def to_key(key: Key, name: str = "key") -> bytes:
+    return to_bytes(pack(key) if isinstance(key, tuple) else key, name)
 
 
-def range_of(prefix: Data) -> tuple[bytes, bytes]:
+def to_keys(keys: Iterable[Key], name: str = "keys") -> list[bytes]:
+    if isinstance(keys, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"the {name} must be a list, not a single string")
+    return [to_key(key) for key in keys]
+
+
+def expect(value: object, kind: type[T], name: str) -> T:
+    if not isinstance(value, kind):
+        raise TypeError(f"{name} must be of type {kind.__name__}, not {type(value).__name__}")
+    return value
+
+
+def to_int(number: int, name: str, low: int, high: int) -> int:
+    if isinstance(number, bool) or not isinstance(number, int):
+        raise TypeError(f"{name} must be an integer, not {type(number).__name__}")
+    if not low <= number <= high:
+        raise InvalidArgument(f"{name} must be between {low} and {high}, not {number}")
+    return number
+
+
+def to_txn_id(txn_id: bytes) -> bytes:
+    if len(expect(txn_id, bytes, "txn_id")) != 16:
+        raise InvalidArgument(f"txn_id has {len(txn_id)} bytes instead of 16")
+    return txn_id
+
+
+def check_callable(function: object, name: str) -> None:
+    if not callable(function):
+        raise TypeError(f"{name} must be callable, not {type(function).__name__}")
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(f"{name} must not be a generator")
+
+
+def _prefix_end(prefix: bytes) -> bytes:
+    stem = prefix.rstrip(b"\xff")
+    return stem and stem[:-1] + bytes([stem[-1] + 1])
+
+
+def prefix_range(prefix: Key) -> tuple[bytes, bytes]:
     """Returns start and end of the keys with a prefix. An empty end is unbounded."""
-    start = to_bytes(prefix, "prefix")
-    stem = start.rstrip(b"\xff")
-    return start, stem and stem[:-1] + bytes([stem[-1] + 1])
+    start = to_key(prefix, "prefix")
+    # No element starts with 0xff. After a string's terminator, that byte continues the string.
+    return start, start + b"\xff" if isinstance(prefix, (tuple, Packed)) else _prefix_end(start)
+
+
+def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None = None, reverse: bool = False) -> tuple[bytes, bytes] | None:
+    """Intersects a prefix, [start, end) and the keys beyond a cursor. Returns None if no key can match."""
+    first, last, cursor = (b"" if key is None else to_key(key, name) for key, name in ((start, "start"), (end, "end"), (after, "cursor")))
+    if last and first > last:
+        raise InvalidArgument("start is greater than end; start is the lower bound, even in a reverse scan")
+    low, high = prefix_range(prefix)
+    if cursor and not reverse:
+        following = cursor + b"\0" if len(cursor) < _KEY_SIZE_MAX else _prefix_end(cursor)
+        if not following:
+            return None
+        low = max(low, following)
+    low, high = max(low, first), min(filter(None, (high, last, cursor if reverse else b"")), default=b"")
+    return None if high and low >= high else (low, high)

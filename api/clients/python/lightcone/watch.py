@@ -1,78 +1,77 @@
 # SPDX-License-Identifier: Apache-2.0
 """Change streams. Each change arrives once, in commit order, even across node failures."""
-import contextlib
-from collections.abc import Generator, Iterator
 from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call
-from .errors import Cancelled, LightconeError
+from .cursor import Resumable
+from .errors import Cancelled, LightconeError, NotSupported
 
 
 class _Triple(NamedTuple):
     key: bytes
-    value: bytes | None  # None: the key was deleted
+    value: bytes | None  # None: the key was deleted or has expired
     timestamp: int
 
 
 class Change(_Triple):
     """Unpacks and compares as (key, value, timestamp)."""
-    expires_at = 0  # a timestamp; 0 = never. Expiry produces no event.
+    expires_at = 0  # a timestamp; 0 = never
+    expired = False  # the deletion is an expiry
+    old_value: bytes | None = None  # with `old_values`, if the key existed
 
 
-def _change_of(told: pb.Change) -> Change:
-    change = Change(told.key, None if told.deleted else told.value, told.timestamp)
-    if told.expires_at:
-        change.expires_at = told.expires_at
+Batch = tuple[list[Change], int]
+
+
+def _change_of(event: pb.Change) -> Change:
+    change = Change(event.key, None if event.deleted else event.value, event.timestamp)
+    if event.expires_at:
+        change.expires_at = event.expires_at
+    if event.expired:
+        change.expired = True
+    if event.HasField("old") and event.old.found:
+        change.old_value = event.old.value
     return change
 
 
-def _follow(call: Call, request: pb.WatchRequest) -> Generator[tuple[list[Change], int], None, None]:
-    call.renew()
-    while not call.nodes.closed.is_set():
-        held: list[Change] = []  # a part of one timestamp; it comes again after a break
-        try:
-            with contextlib.closing(call.open("Watch", request)) as stream:
-                while True:
-                    message = stream.receive(call.patience() + HEARTBEAT)
-                    held += map(_change_of, message.changes)
-                    request.after = resolved = max(request.after, message.resolved)
-                    whole, held = [it for it in held if it.timestamp <= resolved], [it for it in held if it.timestamp > resolved]
-                    yield whole, resolved
-                    call.renew()
-        except LightconeError as error:
-            if not call.nodes.closed.is_set():
-                call.recover(error)
-
-
-class Watch:
-    """A change stream. Iterate it or `batches()` once; it then closes."""
-
-    def __init__(self, call: Call, request: pb.WatchRequest) -> None:
-        self._batches = _follow(call, request)
+class Feed(Resumable):
+    def __init__(self, call: Call, request: pb.WatchRequest, needs_expirations: bool = False) -> None:
+        super().__init__(call, "Watch", HEARTBEAT)
+        self._request, self._needs_expirations = request, needs_expirations
+        self._unresolved: list[Change] = []
         self._start: int | None = None
 
-    def start(self) -> int:
+    def _resume(self) -> pb.WatchRequest:
+        self._unresolved = []  # The new stream sends them again.
+        return self._request
+
+    async def start(self) -> int:
         """Starts the watch before iteration. Returns the timestamp after which changes are delivered."""
         if self._start is None:
-            first = next(self._batches, None)  # The first message has no changes.
-            if first is None:
-                raise Cancelled("the watch or the database is closed")
-            self._start = first[1]
+            await self.next_batch()  # The first response has no changes.
+        if self._start is None:
+            raise Cancelled("the watch or the database is closed")
         return self._start
 
-    def batches(self) -> Iterator[tuple[list[Change], int]]:
-        """Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete."""
-        with contextlib.closing(self):
-            for changes, resolved in self._batches:
-                if self._start is None:
-                    self._start = resolved
-                yield changes, resolved
+    async def next_batch(self) -> Batch | None:
+        try:
+            if (response := await self._receive()) is None:
+                return None
+        except LightconeError:
+            if self._call.nodes.closed.is_set():
+                return None
+            raise
+        if self._needs_expirations and not response.expirations:
+            self._disconnect()
+            raise NotSupported("expiry events require cluster version 11; see `lightcone cluster upgrade`")
+        changes = [*self._unresolved, *map(_change_of, response.changes)]
+        self._request.after = resolved = max(self._request.after, response.resolved)
+        self._unresolved = [change for change in changes if change.timestamp > resolved]
+        if self._start is None:
+            self._start = resolved
+        return [change for change in changes if change.timestamp <= resolved], resolved
 
-    def __iter__(self) -> Iterator[Change]:
-        for changes, _ in self.batches():
-            yield from changes
-
-    def close(self) -> None:
-        """Closes the watch. To interrupt a blocked loop, use `Database.close`."""
-        self._batches.close()
+    async def next(self) -> list[Change] | None:
+        batch = await self.next_batch()
+        return None if batch is None else batch[0]

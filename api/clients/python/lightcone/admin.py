@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creating keyspaces, and creating and deleting topics. All of it is idempotent."""
+from typing import Any
+
+from . import lightcone_pb2 as pb
+from .call import Call
+from .errors import FailedPrecondition, LightconeError, NotFound, NotSupported
+
+
+async def _create(call: Call, method: str, request: Any) -> bool:
+    try:
+        await call.ask(method, request)
+    except LightconeError as error:
+        if error.status != "ALREADY_EXISTS":
+            raise
+        return False
+    return True
+
+
+async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest) -> bool:
+    is_new = await _create(call, "KeyspaceCreate", request)
+    if request.replicas or request.ttl_ms:
+        listing = await call.ask("KeyspaceList", pb.KeyspaceListRequest())
+        for keyspace in (keyspace for keyspace in listing.keyspaces if keyspace.name == request.name):
+            for name, wanted, actual in (("replicas", request.replicas, keyspace.policy.voters or keyspace.replicas),
+                                         ("ttl", request.ttl_ms / 1000, keyspace.ttl_ms / 1000)):
+                if wanted and wanted != actual:
+                    raise FailedPrecondition(f'keyspace "{request.name}" exists with {name}={actual}, not {wanted}; see `lightcone keyspace alter`')
+    return is_new
+
+
+async def create_topic(call: Call, name: str, settings: dict[str, Any]) -> bool:
+    is_new = await _create(call, "TopicCreate", pb.TopicCreateRequest(keyspace=call.keyspace, name=name))
+    if settings:
+        response = await call.ask("TopicAlter", pb.TopicAlterRequest(keyspace=call.keyspace, name=name, **settings))
+        if settings.get("deliveries_max") and not response.topic.deliveries_max:
+            raise NotSupported(f'topic "{name}" exists, but has no delivery limit: deliveries_max requires cluster version 11')
+    return is_new
+
+
+async def delete_topic(call: Call, name: str, force: bool) -> bool:
+    try:
+        await call.ask("TopicDelete", pb.TopicDeleteRequest(keyspace=call.keyspace, name=name, force=force))
+    except NotFound:
+        await call.ask("TopicList", pb.TopicListRequest(keyspace=call.keyspace))  # A missing keyspace is still an error.
+        return False
+    return True

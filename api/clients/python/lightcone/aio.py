@@ -1,0 +1,241 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The asyncio API. It has the calls of the blocking one; mutations, conditions and errors come from `lightcone`."""
+import asyncio
+import collections
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable
+from typing import Any, Concatenate, TypeVar, overload
+
+from . import lightcone_pb2 as pb
+from .attempt import Attempt
+from .client import Client
+from .cursor import Cursor
+from .effects import Effect
+from .expiry import Duration
+from .facade import P, T, U, awaitable, wrapped
+from .lock import BaseLock, Ownership
+from .mirror import BaseMirror, Replica
+from .runtime_asyncio import Asyncio
+from .subscription import Subscription
+from .transaction import BaseTransaction
+from .watch import Batch, Change, Feed
+
+__all__ = ["connect", "Database", "Transaction", "Consumer", "Watch", "Mirror", "Lock", "Stream"]
+
+_Self = TypeVar("_Self")
+
+
+def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None) -> "Database":
+    """Like `lightcone.connect`. The database belongs to the event loop of its first call. Awaiting the result is optional."""
+    return Database(Client(Asyncio(), url, timeout, certs, token))
+
+
+class _Closing:
+    close: Callable[..., Coroutine[Any, Any, None]]
+
+    async def aclose(self) -> None:
+        await self.close()
+
+    async def __aenter__(self: _Self) -> _Self:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+
+class _Opening(Coroutine[Any, Any, T]):
+    """A coroutine that also works directly in `async with`."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
+        self._coroutine = coroutine
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    def __await__(self) -> Generator[Any, None, T]:
+        return self._coroutine.__await__()
+
+    async def __aenter__(self) -> T:
+        result = await self._coroutine
+        self._resource: Any = result
+        return result
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._resource.__aexit__(*error)
+
+
+def _opening(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]], kind: Callable[[T], U]) -> Callable[Concatenate[Any, P], _Opening[U]]:
+    async def finish(coroutine: Coroutine[Any, Any, T]) -> U:
+        return kind(await coroutine)
+    return wrapped(method, lambda coroutine: _Opening(finish(coroutine)))
+
+
+class Stream(_Closing, AsyncIterator[T]):
+    """An async iterator that loses nothing when a wait for it is canceled. It closes when it is no longer referenced."""
+
+    def __init__(self, cursor: Cursor[T]) -> None:
+        self._cursor = cursor
+        self._items: collections.deque[T] = collections.deque()
+        self._turn = asyncio.Lock()
+
+    async def __anext__(self) -> T:
+        while not self._items:
+            async with self._turn:
+                if self._items:
+                    break
+                if (items := await self._cursor.next()) is None:
+                    self._cursor.close()
+                    raise StopAsyncIteration
+                self._items.extend(items)
+        return self._items.popleft()
+
+    async def close(self) -> None:
+        self._cursor.close()
+
+    def __del__(self) -> None:
+        self._cursor.close()
+
+
+def _iterating(method: Callable[Concatenate[Any, P], Cursor[T]]) -> Callable[Concatenate[Any, P], Stream[T]]:
+    return wrapped(method, lambda cursor: Stream(cursor))
+
+
+class _Loop:
+    """A cursor over single items. It references the owner, which would otherwise close."""
+
+    def __init__(self, owner: object, fetch: Callable[[], Awaitable[Any]], leave: Callable[[], None]) -> None:
+        self._owner, self._fetch, self._leave = owner, fetch, leave
+
+    async def next(self) -> list[Any] | None:
+        return None if (item := await self._fetch()) is None else [item]
+
+    def close(self) -> None:
+        self._leave()
+
+
+class Transaction(BaseTransaction):
+    """Reads are awaited, and concurrent ones share a round trip. Writes are buffered, so they are not awaited."""
+
+    get = awaitable(Attempt.get)
+    get_many = awaitable(Attempt.get_many)
+    get_row = awaitable(Attempt.get_row)
+    get_rows = awaitable(Attempt.get_rows)
+    scan = _iterating(Attempt.scan)
+    count = awaitable(Attempt.count)
+
+
+class Consumer(_Closing, AsyncIterator[Effect]):
+    """An async iterator over outbox messages. It unsubscribes when it is closed or no longer referenced."""
+
+    def __init__(self, core: Subscription) -> None:
+        self._core = core
+
+    close = awaitable(Subscription.close)
+
+    async def __anext__(self) -> Effect:
+        if (message := await self._core.next()) is None:
+            raise StopAsyncIteration
+        return message
+
+    def __aiter__(self) -> Stream[Effect]:
+        return Stream(_Loop(self, self._core.next, self._core.move_on))
+
+    def __del__(self) -> None:
+        self._core.leave()
+
+
+class Watch(Stream[Change]):
+    """A change stream. Iterate either it or `batches()`."""
+
+    def __init__(self, core: Feed) -> None:
+        super().__init__(core)
+        self._core = core
+
+    start = awaitable(Feed.start)
+
+    def batches(self) -> Stream[Batch]:
+        """Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete."""
+        return Stream(_Loop(self, self._core.next_batch, self._core.close))
+
+
+class Mirror(_Closing, BaseMirror):
+    __doc__ = BaseMirror.__doc__
+
+    wait_for = awaitable(Replica.wait_for)
+
+    async def close(self) -> None:
+        self._core.close()
+
+
+class Lock(BaseLock):
+    __doc__ = BaseLock.__doc__
+
+    lost: asyncio.Event
+    release = awaitable(Ownership.release)
+
+    async def __aenter__(self) -> "Lock":
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.release()
+
+
+class Database(_Closing):
+    """A handle to a keyspace, shared by the tasks of one event loop. A canceled commit is applied either completely or not at all."""
+
+    def __init__(self, core: Client) -> None:
+        self.keyspace = core.keyspace
+        self._core = core
+
+    def __await__(self) -> Generator[Any, None, "Database"]:
+        return self.__aenter__().__await__()
+
+    @overload
+    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
+                       traceparent: str | None = None) -> T: ...
+
+    @overload
+    async def transact(self, function: Callable[[Transaction], None], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
+                       traceparent: str | None = None) -> None: ...
+
+    async def transact(self, function: Callable[[Transaction], Any], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
+                       traceparent: str | None = None) -> Any:
+        """Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
+
+        The function is retried after a conflict or node failure, so it should have no side effects.
+        """
+        return await self._core.transact(Transaction, function, when, timeout, traceparent)
+
+    close = awaitable(Client.close)
+    get = awaitable(Client.get)
+    get_many = awaitable(Client.get_many)
+    get_row = awaitable(Client.get_row)
+    get_rows = awaitable(Client.get_rows)
+    scan = _iterating(Client.scan)
+    count = awaitable(Client.count)
+    put = awaitable(Client.put)
+    delete = awaitable(Client.delete)
+    delete_range = awaitable(Client.delete_range)
+    delete_prefix = awaitable(Client.delete_prefix)
+    add = awaitable(Client.add)
+    increment = awaitable(Client.increment)
+    set_counter = awaitable(Client.set_counter)
+    commit = awaitable(Client.commit)
+    settle = awaitable(Client.settle)
+    consume = wrapped(Client.consume, Consumer)
+    work = awaitable(Client.work)
+    watch = wrapped(Client.watch, Watch)
+    mirror = _opening(Client.mirror, Mirror)
+    lock = _opening(Client.lock, Lock)
+    campaign = _opening(Client.campaign, Lock)
+    leader = awaitable(Client.leader)
+    observe = _iterating(Client.observe)
+    create_keyspace = awaitable(Client.create_keyspace)
+    create_topic = awaitable(Client.create_topic)
+    delete_topic = awaitable(Client.delete_topic)

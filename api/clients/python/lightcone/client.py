@@ -1,0 +1,265 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The operations on a keyspace. `database` exposes them as blocking calls, and `aio` as coroutines."""
+import math
+import os
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from . import admin, credentials, fork, holder, mutations, outcome, transaction
+from . import lightcone_pb2 as pb
+from .call import Call, check_timeout
+from .consistency import Level, snapshot_fields
+from .cursor import Cursor
+from .effects import Effect
+from .errors import InvalidArgument
+from .expiry import Duration, Instant, to_ms, to_optional_ttl_ms, to_timestamp
+from .holder import Leader
+from .lock import Ownership, acquire
+from .mirror import Replica
+from .nodes import Nodes
+from .row import Row, rows_of
+from .runtime import Event, Runtime
+from .scan import Remainder, Scan
+from .subscription import Subscription
+from .url import parse
+from .values import Data, Key, expect, range_of, to_int, to_key, to_keys, to_txn_id
+from .watch import Feed
+from .worker import Worker
+
+_ROOM_MAX = 4096
+_KEEPALIVE = 3600
+
+
+class Client:
+    def __init__(self, runtime: Runtime, url: str | None, timeout: Duration, certs: str | os.PathLike[str] | None, token: str | None) -> None:
+        fork.check()
+        addresses, self.keyspace, tls = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else expect(url, str, "the URL"))
+        self.nodes = Nodes(runtime, addresses, credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token))
+        self._timeout = check_timeout(timeout)
+
+    async def close(self) -> None:
+        """Flushes acknowledgments and closes all connections. Loops over streams stop, locks are lost, and other pending calls fail."""
+        if fork.is_unsafe:  # The connections are the parent's.
+            return
+        try:
+            subscriptions = list(self.nodes.subscriptions)
+            for subscription in subscriptions:
+                subscription.leave()
+            for subscription in subscriptions:
+                await subscription.finish()
+        finally:
+            self.nodes.close()
+        await self.nodes.runtime.drain()
+
+    def _call(self, timeout: Duration | None, traceparent: str | None) -> Call:
+        fork.check()
+        return Call(self.nodes, self.keyspace, self._timeout if timeout is None else check_timeout(timeout), traceparent)
+
+    # --- Reads ---
+
+    async def _read(self, call: Call, keys: list[bytes], *snapshot: Any) -> pb.ReadResponse:
+        request = pb.ReadRequest(keyspace=self.keyspace, keys=keys, **snapshot_fields(self.nodes.newest, *snapshot))
+        response: pb.ReadResponse = await call.ask("Read", request) if keys else pb.ReadResponse()
+        self.nodes.observe(response.header.certificate.timestamp)
+        return response
+
+    async def get(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                  at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> bytes | None:
+        """Returns the latest value, or the value at timestamp `at`; None if not found.
+
+        A weaker `consistency`, or `max_staleness`, allows follower reads. `at_least` is a lower bound for the snapshot.
+        """
+        row = (await self._read(self._call(timeout, traceparent), [to_key(key)], at, consistency, max_staleness, at_least)).rows[0]
+        return row.value if row.found else None
+
+    async def get_many(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                       at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[bytes | None]:
+        """Reads up to 1000 keys from a single snapshot."""
+        response = await self._read(self._call(timeout, traceparent), to_keys(keys), at, consistency, max_staleness, at_least)
+        return [row.value if row.found else None for row in response.rows]
+
+    async def get_row(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                      at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Row | None:
+        """Like `get`, but includes the version and expiry time."""
+        wanted = [to_key(key)]
+        return rows_of(wanted, (await self._read(self._call(timeout, traceparent), wanted, at, consistency, max_staleness, at_least)).rows)[0]
+
+    async def get_rows(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                       at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[Row | None]:
+        wanted = to_keys(keys)
+        return rows_of(wanted, (await self._read(self._call(timeout, traceparent), wanted, at, consistency, max_staleness, at_least)).rows)
+
+    def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
+             reverse: bool = False, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+             at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Row]:
+        """Yields the rows that have the prefix and lie in [start, end), in key order, from a single snapshot.
+
+        To paginate in either direction, pass the last key of the previous page as `after`.
+        """
+        return Scan(self._call(timeout, traceparent), Remainder(prefix, start, end, after, limit, reverse),
+                    snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+
+    async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None,
+                    at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                    at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Counts the rows that `scan` would yield, without transferring them."""
+        call, snapshot = self._call(timeout, traceparent), snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least)
+        if (bounds := range_of(prefix, start, end)) is None:
+            return 0
+        call.expect_slow_response()
+        response: pb.CountResponse = await call.ask("Count", pb.CountRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], **snapshot))
+        self.nodes.observe(response.header.certificate.timestamp)
+        return response.count
+
+    # --- Writes ---
+
+    async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None,
+                  timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
+        return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), timeout=timeout, traceparent=traceparent)
+
+    async def delete(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        return await self.commit(mutations.delete(key), timeout=timeout, traceparent=traceparent)
+
+    async def delete_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Atomically deletes the keys in [start, end). Fails if a shard has more than 10,000 of them."""
+        return await self.commit(mutations.delete_range(start, end), timeout=timeout, traceparent=traceparent)
+
+    async def delete_prefix(self, prefix: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Like `delete_range`, for the keys with a nonempty prefix."""
+        return await self.commit(mutations.delete_prefix(prefix), timeout=timeout, traceparent=traceparent)
+
+    async def add(self, key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
+                  timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Like `increment`, but returns the commit timestamp, not the sum."""
+        return await self.commit(mutations.add(key, amount, ttl=ttl, min=min, max=max), timeout=timeout, traceparent=traceparent)
+
+    async def increment(self, key: Key, amount: int = 1, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
+                        timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Adds to a counter, which is read as decimal text, and returns its new value. Raises ConditionFailed beyond a bound.
+
+        `ttl` counts from the increment that creates the counter. The keyspace's default TTL never applies to counters.
+        """
+        mutation = mutations.increment(key, amount, ttl, min, max)
+        mutation.increment.returns_value = True
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16), mutations=[mutation], hlc=self.nodes.newest)
+        return await outcome.increment(self._call(timeout, traceparent), request)
+
+    async def set_counter(self, key: Key, value: int, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Replaces any value with a counter that does not expire."""
+        return await self.commit(mutations.set_counter(key, value), timeout=timeout, traceparent=traceparent)
+
+    async def commit(self, *parts: pb.Mutation, when: Iterable[pb.Condition] = (), txn_id: bytes | None = None,
+                     timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Applies the mutations atomically, once, if all conditions hold. Returns the commit timestamp.
+
+        A 16-byte `txn_id` makes the call idempotent for 24 hours: retries return the original outcome.
+        """
+        for part in parts:
+            expect(part, pb.Mutation, "each positional argument of commit")
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16) if txn_id is None else to_txn_id(txn_id), mutations=parts,
+                                   conditions=mutations.to_conditions(when), hlc=self.nodes.newest)
+        return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=txn_id is None)).timestamp
+
+    async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
+                       timeout: Duration | None, traceparent: str | None) -> Any:
+        return await transaction.run(self._call(timeout, traceparent), kind, function, mutations.to_conditions(when))
+
+    async def settle(self, txn_id: bytes, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int | None:
+        """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted."""
+        status = await outcome.settle(self._call(timeout, traceparent), to_txn_id(txn_id), to_key(key))
+        self.nodes.observe(status.timestamp)
+        return status.timestamp if status.result == pb.COMMIT_RESULT_COMMITTED else None
+
+    # --- Streams ---
+
+    def consume(self, topic: str, *, room: int = 16, keepalive: Duration = _KEEPALIVE,
+                timeout: Duration | None = None, traceparent: str | None = None) -> Subscription:
+        """Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit.
+
+        Prefetched messages are kept alive, and so is the current one, for up to `keepalive` seconds.
+        """
+        return Subscription(self._call(timeout, traceparent), expect(topic, str, "the topic"), to_int(room, "room", 0, _ROOM_MAX),
+                            check_timeout(keepalive, "keepalive"))
+
+    async def work(self, topic: str, handler: Callable[[Effect], object], *, concurrency: int = 1, room: int | None = None,
+                   keepalive: Duration = _KEEPALIVE, stop: Event | None = None, on_error: Callable[[Exception, Effect], object] | None = None,
+                   timeout: Duration | None = None, traceparent: str | None = None) -> None:
+        """Runs the handler on each message. Returning acknowledges it; an exception is logged or passed to `on_error`, and retries it.
+
+        Stops when `stop` is set or, without `stop` and on the main thread, at SIGTERM or SIGINT. Running handlers finish first.
+        """
+        to_int(concurrency, "concurrency", 1, _ROOM_MAX)
+        room = concurrency if room is None else to_int(room, "room", concurrency, _ROOM_MAX)
+        subscription = self.consume(topic, room=room, keepalive=keepalive, timeout=timeout, traceparent=traceparent)
+        await Worker(self.nodes.runtime, subscription, handler, on_error, stop).run(concurrency)
+
+    def watch(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Instant = 0, old_values: bool = False,
+              expirations: bool | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+        """Streams changes to the keys that have the prefix and lie in [start, end), later than timestamp `after` (default: when it starts).
+
+        Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
+        """
+        if (bounds := range_of(prefix, start, end)) is None:
+            raise InvalidArgument("the range to watch is empty")
+        request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
+                                  old_values=expect(old_values, bool, "old_values"),
+                                  expirations=expirations is None or expect(expirations, bool, "expirations"))
+        return Feed(self._call(timeout, traceparent), request, needs_expirations=bool(expirations))
+
+    async def mirror(self, prefix: Key = b"", *, timeout: Duration | None = None, traceparent: str | None = None) -> Replica:
+        """Loads the keys with a prefix into a read-only map that keeps itself up to date. Its reads fail after `timeout` without progress."""
+        replica = Replica(self._call(timeout, traceparent), prefix)
+        await replica.open()
+        return replica
+
+    # --- Locks ---
+
+    async def lock(self, key: Key, *, ttl: Duration = 15, wait: Duration = math.inf, on_lost: Callable[[], object] | None = None,
+                   timeout: Duration | None = None, traceparent: str | None = None) -> Ownership:
+        """Acquires a lock and renews it in the background. Raises LockBusy after `wait` seconds; 0 tries once.
+
+        The lock expires `ttl` seconds after its last renewal. If it is lost, the renewal thread or task calls `on_lost`.
+        """
+        return await acquire(self._call(timeout, traceparent), to_key(key), None, ttl=ttl, wait=wait, on_lost=on_lost)
+
+    async def campaign(self, key: Key, text: str, *, ttl: Duration = 15, wait: Duration = math.inf, on_lost: Callable[[], object] | None = None,
+                       timeout: Duration | None = None, traceparent: str | None = None) -> Ownership:
+        """Like `lock`, but publishes `text`, such as the leader's address."""
+        if not isinstance(text, str):
+            raise TypeError(f"the text must be a string, not {type(text).__name__}")
+        return await acquire(self._call(timeout, traceparent), to_key(key), text, ttl=ttl, wait=wait, on_lost=on_lost)
+
+    async def leader(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Leader | None:
+        """Returns the election's leader or the lock's holder, if any."""
+        return (await holder.read(self._call(timeout, traceparent), to_key(key)))[0]
+
+    def observe(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Leader | None]:
+        """Yields the result of `leader` now and after each change. Short-lived leaders may be skipped."""
+        return holder.Observer(self._call(timeout, traceparent), to_key(key))
+
+    # --- Administration ---
+
+    async def create_keyspace(self, name: str | None = None, *, replicas: int | None = None, shards: int | None = None, splits: Iterable[Key] = (),
+                              ttl: Duration | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
+        """Creates a keyspace (default: the URL's). Returns False if it exists; its `replicas` and default `ttl` must then match."""
+        request = pb.KeyspaceCreateRequest(name=self.keyspace if name is None else expect(name, str, "the name"),
+                                           replicas=0 if replicas is None else to_int(replicas, "replicas", 1, 255),
+                                           shard_count=0 if shards is None else to_int(shards, "shards", 1, 4096),
+                                           splits=to_keys(splits, "splits"), ttl_ms=to_optional_ttl_ms(ttl))
+        if request.shard_count and request.splits:
+            raise InvalidArgument("a keyspace takes shards or splits, not both")
+        return await admin.create_keyspace(self._call(timeout, traceparent), request)
+
+    async def create_topic(self, name: str, *, deliveries_max: int | None = None, refusals_max: int | None = None, visibility: Duration | None = None,
+                           bytes_max: int | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
+        """Creates a topic, or returns False if it exists. Applies the given settings in both cases."""
+        limits = (("deliveries_max", deliveries_max, 0, 1000), ("refusals_max", refusals_max, 0, 1000), ("bytes_max", bytes_max, 1, 2**63))
+        settings = {field: to_int(value, field, low, high) for field, value, low, high in limits if value is not None}
+        if visibility is not None:
+            settings["visibility_ms"] = to_ms(visibility, "visibility", 100, 12 * 3600_000)
+        return await admin.create_topic(self._call(timeout, traceparent), expect(name, str, "the name"), settings)
+
+    async def delete_topic(self, name: str, *, force: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
+        """Deletes a topic, or returns False if there is none. Without `force`, it must have no messages or dead letters."""
+        return await admin.delete_topic(self._call(timeout, traceparent), expect(name, str, "the name"), expect(force, bool, "force"))

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The core's iterators. They are not async generators, which a running event loop would adopt even in the blocking client."""
+import abc
+from collections.abc import Sequence
+from typing import Any, Protocol, TypeVar
+
+from . import wire
+from .call import Call
+from .errors import LightconeError
+
+Item = TypeVar("Item", covariant=True)
+
+
+class Cursor(Protocol[Item]):
+    async def next(self) -> Sequence[Item] | None:
+        """Returns zero or more items, or None at the end."""
+
+    def close(self) -> None: ...
+
+
+class Resumable(abc.ABC):
+    """A server stream that continues on another node after a failure. Any thread may close it."""
+
+    def __init__(self, call: Call, method: str, heartbeat: float = 0) -> None:
+        self._call, self._method, self._heartbeat = call, method, heartbeat
+        self._stream: wire.Stream | None = None
+        self._is_closed = False
+
+    @abc.abstractmethod
+    def _resume(self) -> Any:
+        """Returns the request for a new stream."""
+
+    async def _receive(self) -> Any:
+        """Returns the next response, or None once closed."""
+        self._call.renew()
+        while not self._is_closed:
+            try:
+                if (stream := self._stream) is not None:
+                    return await stream.receive(self._call.patience() + self._heartbeat)
+                self._stream = self._call.open(self._method, self._resume())
+            except LightconeError as error:
+                self._disconnect()
+                if not self._is_closed:
+                    await self._call.recover(error)
+        self._disconnect()
+        return None
+
+    def _disconnect(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            stream.close()
+
+    def close(self) -> None:
+        self._is_closed = True
+        if (stream := self._stream) is not None:
+            stream.close()

@@ -1,0 +1,236 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The asyncio runtime, on grpc.aio.
+
+grpc.aio reports a locally closed call as CancelledError, and can swallow a real cancellation that races with a response.
+Each call is therefore awaited in a task of its own, so that CancelledError in the core always means that the caller was canceled.
+"""
+import asyncio
+import contextlib
+import inspect
+import math
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any
+
+import grpc.aio
+
+from . import fork
+from .errors import FailedPrecondition
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, ReadTimeout, T
+from .values import check_callable
+
+_EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
+_tasks: set[asyncio.Task[Any]] = set()  # The event loop keeps only weak references.
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def _on_loop(loop: asyncio.AbstractEventLoop, function: Callable[..., object], *arguments: object) -> None:
+    """Calls a function on the loop's thread. Acknowledgments and finalizers can come from any thread."""
+    if _running_loop() is loop:
+        function(*arguments)
+    else:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(function, *arguments)
+
+
+def _isolate(awaitable: Awaitable[T]) -> asyncio.Future[T]:
+    async def wait() -> T:
+        return await awaitable
+    task = asyncio.create_task(wait())
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())  # Its caller may be gone.
+    return task
+
+
+def _result(task: asyncio.Future[T]) -> T:
+    if task.cancelled():
+        raise ConnectionAbortedError
+    return task.result()
+
+
+class _Monitor(Monitor):
+    def __init__(self) -> None:
+        super().__init__()
+        self._waiters: set[asyncio.Future[None]] = set()
+
+    def notify(self) -> None:
+        while self._waiters:
+            waiter = self._waiters.pop()
+            _on_loop(waiter.get_loop(), waiter.set_result, None)
+
+    async def until(self, predicate: Callable[[], object], timeout: float = math.inf) -> bool:
+        deadline = time.monotonic() + timeout
+        while True:
+            with self:
+                if predicate():
+                    return True
+                if (left := deadline - time.monotonic()) <= 0:
+                    return False
+                waiter = asyncio.get_running_loop().create_future()
+                self._waiters.add(waiter)
+            try:
+                await asyncio.wait([waiter], timeout=None if left == math.inf else left)
+            finally:
+                with self._mutex:
+                    self._waiters.discard(waiter)
+
+
+class _Stream:
+    """A canceled `receive` loses nothing: the next one continues the same read."""
+
+    def __init__(self, call: Any, requests: asyncio.Queue[bytes | None]) -> None:
+        self._call, self._requests = call, requests
+        self._loop = asyncio.get_running_loop()
+        self._responses = aiter(call)
+        self._read: asyncio.Future[Any] | None = None
+        self._deadline = 0.0
+
+    def send(self, request: bytes | None) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self._requests.put_nowait, request)  # One path for all threads preserves the order.
+
+    async def receive(self, timeout: float) -> Any:
+        if self._read is None:
+            self._read, self._deadline = _isolate(anext(self._responses, None)), time.monotonic() + timeout
+        read = self._read
+        await asyncio.wait([read], timeout=self._deadline - time.monotonic())
+        self._read = None
+        if not read.done():
+            self.cancel()
+            raise ReadTimeout
+        return _result(read)
+
+    def cancel(self) -> None:
+        _on_loop(self._loop, self._call.cancel)
+        self.send(None)
+
+
+class _HealthCheck:
+    def __init__(self, call: Any) -> None:
+        self._call, self._task = call, _isolate(call)
+
+    async def wait(self, timeout: float) -> bool:
+        await asyncio.wait([self._task], timeout=timeout)
+        return self._task.done()
+
+    def has_passed(self) -> bool:
+        return self._task.done() and not self._task.cancelled() and self._task.exception() is None
+
+    def cancel(self) -> None:
+        self._call.cancel()
+
+
+class _Channel:
+    def __init__(self, runtime: "Asyncio", channel: Any) -> None:
+        self._runtime, self._channel = runtime, fork.protect(channel)
+        self._calls: set[Any] = set()  # Closing a grpc.aio channel does not cancel its streams.
+        self._is_closed = False
+
+    def _start(self, shape: Any, path: str, request: object, decode: Decoder, **options: object) -> Any:
+        if self._is_closed:
+            raise ConnectionAbortedError
+        call = fork.protect(shape(path, response_deserializer=decode)(request, **options))
+        self._calls.add(call)
+        call.add_done_callback(self._calls.discard)
+        return call
+
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata) -> Any:
+        call = self._start(self._channel.unary_unary, path, request, decode, timeout=timeout, metadata=metadata)
+        try:
+            await asyncio.wait([task := _isolate(call)])
+        except asyncio.CancelledError:
+            call.cancel()
+            raise
+        return _result(task)
+
+    def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> _Stream:
+        requests: asyncio.Queue[bytes | None] = asyncio.Queue()
+
+        async def queued() -> AsyncIterator[bytes]:
+            while (item := await requests.get()) is not None:
+                yield item
+        shape = self._channel.stream_stream if request is None else self._channel.unary_stream
+        return _Stream(self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata), requests)
+
+    def check_health(self) -> _HealthCheck:
+        return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, b"", bytes))
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._runtime.clean_up(self._close)
+
+    async def _close(self) -> None:
+        for call in list(self._calls):
+            call.cancel()
+        await self._channel.close()
+
+
+class Asyncio:
+    def __init__(self) -> None:
+        self._loop: asyncio.AbstractEventLoop | None = None  # that of the first call
+        self._background: set[asyncio.Task[Any]] = set()
+        self._cleanups: set[asyncio.Task[Any]] = set()
+
+    def check(self) -> None:
+        fork.check()
+        loop = asyncio.get_running_loop()
+        self._loop = self._loop or loop
+        if loop is not self._loop:
+            raise FailedPrecondition("the database belongs to another event loop: connect once per loop")
+
+    def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
+        fork.connected.add(grpc.aio)  # Its poller thread can outlive all channels.
+        return _Channel(self, grpc.aio.secure_channel(target, credentials, options) if credentials else grpc.aio.insecure_channel(target, options))
+
+    def monitor(self) -> Monitor:
+        return _Monitor()
+
+    def event(self) -> asyncio.Event:
+        return asyncio.Event()
+
+    def _start(self, job: Job, name: str, group: set[asyncio.Task[Any]]) -> asyncio.Task[Any]:
+        self.check()
+        task = asyncio.create_task(job(), name=f"lightcone-{name}")
+        for tasks in (_tasks, group):
+            tasks.add(task)
+            task.add_done_callback(tasks.discard)
+        return task
+
+    def spawn(self, job: Job, name: str) -> Callable[[], object]:
+        task = self._start(job, name, self._background)
+        return lambda: task.get_loop().call_soon(task.cancel)  # A task that is canceled before its first step skips its `finally`.
+
+    def clean_up(self, job: Job) -> None:
+        if self._loop is not None:
+            _on_loop(self._loop, self._start, job, "cleanup", self._cleanups)
+
+    async def drain(self) -> None:
+        if others := [task for task in self._background if task is not asyncio.current_task()]:
+            await asyncio.wait(others, timeout=_EXIT_WAIT)
+        while self._cleanups:
+            await asyncio.wait(self._cleanups)
+
+    def at_exit(self, job: Job) -> Callable[[], object]:
+        return lambda: None  # asyncio.run cancels the remaining tasks and waits for them.
+
+    def caller(self) -> Callable[[], bool]:
+        task = asyncio.current_task()
+        return lambda: task is not None and task is not asyncio.current_task() and not task.done()
+
+    async def yield_now(self) -> None:
+        await asyncio.sleep(0)
+
+    async def offload(self, function: Callable[[], T]) -> T:
+        return await asyncio.to_thread(function)
+
+    def check_callback(self, function: object, name: str) -> None:
+        check_callable(function, name)
+
+    async def invoke(self, function: Callable[..., Any], *arguments: object) -> Any:
+        result = function(*arguments)
+        return await result if inspect.isawaitable(result) else result

@@ -1,0 +1,206 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The blocking runtime. Its coroutines never suspend, and background jobs are daemon threads."""
+import atexit
+import contextlib
+import inspect
+import math
+import queue
+import sys
+import threading
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+import grpc
+
+from . import fork
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, ReadTimeout, T
+from .values import check_callable
+
+
+class _CallbackStopped(Exception):
+    """Carries a callback's StopIteration, which coroutines would turn into a RuntimeError."""
+
+
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine of the core on the calling thread."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+    except _CallbackStopped as carrier:
+        raise carrier.args[0] from None
+    raise AssertionError("a coroutine of the blocking client was suspended")
+
+
+class _Monitor(Monitor):
+    def __init__(self) -> None:
+        super().__init__()
+        self._condition = threading.Condition(self._mutex)
+
+    def notify(self) -> None:
+        self._condition.notify_all()
+
+    async def until(self, predicate: Callable[[], object], timeout: float = math.inf) -> bool:
+        with self:
+            return bool(self._condition.wait_for(predicate, None if timeout > threading.TIMEOUT_MAX else timeout))
+
+
+class _Watchdog:
+    """Times out stream reads, for which gRPC has no timeout. One thread serves a channel, and exits when it is idle."""
+
+    def __init__(self) -> None:
+        self._condition = threading.Condition()
+        self._deadlines: dict[_Stream, float] = {}
+        self._wake_at: float | None = None  # None: there is no thread
+
+    def arm(self, stream: "_Stream", timeout: float) -> None:
+        with self._condition:
+            deadline = self._deadlines[stream] = time.monotonic() + timeout
+            if self._wake_at is None:
+                if not sys.is_finalizing():
+                    threading.Thread(target=self._run, name="lightcone-watchdog", daemon=True).start()
+                self._wake_at = deadline
+            elif deadline < self._wake_at:
+                self._condition.notify()
+
+    def disarm(self, stream: "_Stream") -> None:
+        with self._condition:
+            self._deadlines.pop(stream, None)
+
+    def close(self) -> None:
+        with self._condition:
+            self._deadlines.clear()
+            self._condition.notify()
+
+    def _expire(self) -> None:
+        for stream, deadline in list(self._deadlines.items()):
+            if deadline <= time.monotonic():
+                del self._deadlines[stream]
+                stream.has_timed_out = True
+                stream.cancel()
+
+    def _run(self) -> None:
+        with self._condition:
+            while self._deadlines:
+                self._wake_at = min(self._deadlines.values())
+                self._condition.wait(self._wake_at - time.monotonic())
+                self._expire()
+            self._wake_at = None
+
+
+class _Stream:
+    def __init__(self, call: Any, requests: queue.SimpleQueue[bytes | None], watchdog: _Watchdog) -> None:
+        self.has_timed_out = False
+        self._call, self._requests, self._watchdog = fork.protect(call), requests, watchdog
+
+    def send(self, request: bytes | None) -> None:
+        self._requests.put(request)
+
+    async def receive(self, timeout: float) -> Any:
+        self._watchdog.arm(self, timeout)
+        try:
+            return next(self._call, None)
+        except grpc.RpcError:
+            if self.has_timed_out:
+                raise ReadTimeout from None
+            raise
+        finally:
+            self._watchdog.disarm(self)
+
+    def cancel(self) -> None:
+        self._call.cancel()
+        self.send(None)
+
+
+class _HealthCheck:
+    def __init__(self, future: Any) -> None:
+        self._future = fork.protect(future)
+
+    async def wait(self, timeout: float) -> bool:
+        with contextlib.suppress(grpc.FutureTimeoutError, grpc.FutureCancelledError):
+            self._future.exception(timeout)
+        return bool(self._future.done())
+
+    def has_passed(self) -> bool:
+        return bool(self._future.done() and self._future.code() == grpc.StatusCode.OK)
+
+    def cancel(self) -> None:
+        self._future.cancel()
+
+
+class _Channel:
+    def __init__(self, channel: Any) -> None:
+        self._channel, self._watchdog = fork.protect(channel), _Watchdog()
+        self._methods: dict[str, Any] = {}
+
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata) -> Any:
+        if path not in self._methods:
+            self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
+        return self._methods[path](request, timeout=timeout, metadata=metadata)
+
+    def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> _Stream:
+        requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        method = (self._channel.stream_stream if request is None else self._channel.unary_stream)(path, response_deserializer=decode)
+        return _Stream(method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata), requests, self._watchdog)
+
+    def check_health(self) -> _HealthCheck:
+        return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(b""))
+
+    def close(self) -> None:
+        self._channel.close()
+        self._watchdog.close()
+
+
+class Threads:
+    def check(self) -> None:
+        fork.check()
+
+    def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
+        return _Channel(grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options))
+
+    def monitor(self) -> Monitor:
+        return _Monitor()
+
+    def event(self) -> threading.Event:
+        return threading.Event()
+
+    def spawn(self, job: Job, name: str) -> Callable[[], object]:
+        threading.Thread(target=lambda: run(job()), name=f"lightcone-{name}", daemon=True).start()
+        return lambda: None
+
+    def clean_up(self, job: Job) -> None:
+        run(job())
+
+    async def drain(self) -> None:
+        """Cleanups have already run inline."""
+
+    def at_exit(self, job: Job) -> Callable[[], object]:
+        hook = atexit.register(lambda: run(job()))
+        return lambda: atexit.unregister(hook)
+
+    def caller(self) -> Callable[[], bool]:
+        thread = threading.current_thread()
+        return lambda: thread is not threading.current_thread() and thread.is_alive()
+
+    async def yield_now(self) -> None:
+        """Threads are preempted."""
+
+    async def offload(self, function: Callable[[], T]) -> T:
+        return function()
+
+    def check_callback(self, function: object, name: str) -> None:
+        check_callable(function, name)
+        if inspect.iscoroutinefunction(function):
+            raise TypeError(f"{name} must be synchronous, not a coroutine function; use lightcone.aio for asyncio")
+
+    async def invoke(self, function: Callable[..., Any], *arguments: object) -> Any:
+        try:
+            result = function(*arguments)
+        except StopIteration as stop:
+            raise _CallbackStopped(stop) from stop
+        if inspect.iscoroutine(result) or inspect.isgenerator(result):
+            result.close()
+            raise TypeError("the function must be synchronous, not a coroutine or generator")
+        return result

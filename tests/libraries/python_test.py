@@ -1,0 +1,331 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The blocking Python client: tuples, argument checks, ranges, counters, consumers, workers, mirrors and fork."""
+import asyncio
+import concurrent.futures
+import datetime
+import itertools
+import json
+import math
+import signal
+import sys
+import textwrap
+import threading
+import time
+import unittest
+import uuid
+
+import grpc
+
+import lightcone
+from cluster import wait
+from job_case import JobCase
+from library_case import HERE, run
+from lightcone import InvalidArgument, emit, pack, put, unpack
+from lightcone import lightcone_pb2 as pb
+from lightcone.leases import Leases
+
+
+def element(item):
+    if isinstance(item, dict):
+        (kind, text), = item.items()
+        return {"int": int, "double": float, "bytes": bytes.fromhex, "uuid": uuid.UUID}[kind](text)
+    return tuple(map(element, item)) if isinstance(item, list) else item
+
+
+def refusal(status):
+    def rule(forward, context):
+        context.set_trailing_metadata([("lightcone-error-bin", pb.ErrorDetail(status=status).SerializeToString())])
+        context.abort(grpc.StatusCode.FAILED_PRECONDITION, status)
+    return rule
+
+
+class LocalTest(unittest.TestCase):
+    def test_tuples_match_the_vectors(self):
+        vectors = json.loads((HERE / "tuples.json").read_text())
+        self.assertEqual([pack(element(items)).hex() for items, _ in vectors["ascending"]], sorted(text for _, text in vectors["ascending"]))
+        for items, text in vectors["ascending"] + vectors["unpack_only"]:
+            self.assertEqual(repr(unpack(bytes.fromhex(text))), repr(element(items)))
+        for text in (*vectors["invalid"], "05" * 4096):
+            self.assertRaisesRegex(InvalidArgument, "not a packed tuple", unpack, bytes.fromhex(text))
+
+    def test_implausible_arguments_are_errors(self):
+        async def coroutine(_=None):
+            pass
+        db = lightcone.connect("lightcone://127.0.0.1:1/none", timeout=datetime.timedelta(seconds=1))
+        db.close()  # A call that passes the checks raises Cancelled.
+        for kind, calls in {
+            TypeError: [(db.scan, [], {"limt": 1}), (db.scan, [], {"limit": True}), (db.scan, [], {"reverse": "no"}), (db.get_many, [b"ab"], {}),
+                        (db.get, ["k"], {"timeout": True}), (db.get, ["k"], {"at": 1.8e9}), (db.add, ["k", True], {}), (pack, ["ab"], {}),
+                        (db.transact, [coroutine], {}), (db.work, ["t", coroutine], {}), (db.lock, ["k"], {"on_lost": coroutine}),
+                        (db.work, ["t", print], {"stop": True}), (db.commit, [], {"when": [put("k", "")]}), (db.commit, [[put("k", "")]], {}),
+                        (db.create_keyspace, [], {"splits": "ab"}), (lightcone.version_equals, ["k", None], {})],
+            InvalidArgument: [(db.scan, [], {"limit": -1}), (db.scan, [], {"start": "b", "end": "a"}), (db.get, ["k"], {"timeout": math.nan}),
+                              (db.get, ["k"], {"at": 1800000000}), (db.watch, [], {"after": 18 * 10**17}), (db.count, [], {"consistency": "weak"}),
+                              (db.count, [], {"consistency": "bounded"}), (db.count, [], {"consistency": "strong", "max_staleness": 1}),
+                              (db.delete_prefix, [""], {}), (db.delete_prefix, [()], {}), (db.delete_range, ["a", ""], {}),
+                              (db.increment, ["k"], {"ttl": 0}), (db.add, ["k", 1], {"min": 1, "max": 0}), (emit, ["t", "k"], {"not_before": 60}),
+                              (db.work, ["t", print], {"concurrency": 0}), (db.create_topic, ["t"], {"visibility": math.nan})],
+        }.items():
+            for call, arguments, options in calls:
+                with self.subTest(call.__name__, **options):
+                    self.assertRaises(kind, call, *arguments, **options)
+
+
+class LeasesTest(unittest.TestCase):
+    def setUp(self):
+        self.leases = Leases(keepalive=100)
+        self.confirm(0)
+        self.deliver(b"a", b"b")
+        self.message = self.leases.take(0)
+
+    def confirm(self, count):
+        self.leases.on_response(pb.SubscribeResponse(visibility_ms=30000, confirms=True, confirmed=count), 0)
+
+    def deliver(self, *keys):
+        for key in keys:
+            self.leases.on_delivery(lightcone.Effect("t", pb.WaitingEffect(effect=pb.Effect(key=key), tries=1), None), 0)
+
+    def sent_at(self, now):
+        self.leases.renew(now)
+        return {it.effect.key: "unstarted" if it.unstarted else it.WhichOneof("outcome") for it in self.leases.outgoing(now, 100)}
+
+    def test_a_hung_job_releases_the_others_and_then_itself(self):
+        self.assertEqual([self.sent_at(now) for now in (10, 30, 100, 110)],
+                         [{b"a": "working", b"b": "working"}, {b"a": "working", b"b": "unstarted"}, {b"a": "later_ms"}, {}])
+
+    def test_an_abandoned_message_needs_working(self):
+        self.leases.abandon(self.message, 5)
+        self.leases.answer(self.message, pb.Answer(working=True), 20)
+        self.assertEqual([self.sent_at(now)[b"a"] for now in (40, 50)], ["working", "later_ms"])
+
+    def test_an_answer_is_resent_until_it_is_confirmed(self):
+        self.sent_at(1)
+        self.leases.answer(self.message, pb.Answer(done=True), 1)
+        self.sent_at(2)
+        self.confirm(2)
+        self.leases.on_end(is_clean=False, has_responded=True)
+        self.leases.on_connect(3)
+        self.assertEqual(self.sent_at(3), {b"a": "done", b"b": "unstarted"})
+        self.confirm(1)
+        self.assertEqual(self.leases.unconfirmed(), 0)
+
+    def test_a_duplicate_delivery_does_not_run(self):
+        self.deliver(b"a", b"b")
+        self.assertEqual(len(self.leases.prefetched), 1)
+        self.leases.answer(self.message, pb.Answer(done=True), 1)
+        self.sent_at(1)
+        self.deliver(b"a")
+        self.assertEqual(self.sent_at(2), {b"a": "done", b"b": "working"})
+
+
+class ApiTest(JobCase):
+    def test_ranges(self):
+        db = self.db
+        db.commit(*(put(key, "") for key in ("a", "b", "i1", "i2", "i3", "x")))
+        for options, keys in (({"limit": 3}, b"a b i1"), ({"limit": 2, "reverse": True}, b"x i3"), ({"start": "b", "end": "i2"}, b"b i1"),
+                              ({"prefix": "i", "after": "i1", "end": "z"}, b"i2 i3"), ({"prefix": "i", "after": "i3", "reverse": True}, b"i2 i1"),
+                              ({"prefix": "i", "start": "x"}, b""), ({"after": "i" * 4096}, b"x"), ({"end": "i2", "reverse": True}, b"i1 b a")):
+            for rows in (db.scan(**options), db.transact(lambda txn: list(txn.scan(**options)))):
+                self.assertEqual([row.key for row in rows], keys.split(), options)
+        self.assertEqual((db.count(), db.count("i", start="i2"), db.transact(lambda txn: txn.count("i"))), (6, 2, 3))
+        db.delete_range("b", "i2")
+        db.transact(lambda txn: txn.delete_prefix("i"))
+        self.assertEqual(dict(db.scan()), {b"a": b"", b"x": b""})
+        db.commit(*(put(key, "") for key in (("a", 10), ("a", 9), ("a\0b",))))
+        for prefix in (("a",), pack(("a",))):
+            self.assertEqual([unpack(row.key) for row in db.scan(prefix)], [("a", 9), ("a", 10)])
+        self.assertRaises(StopIteration, db.transact, lambda txn: next(txn.scan("none")))
+
+    # Regression: taking the oldest row conflicted with every append.
+    def test_a_limited_scan_does_not_conflict_with_appends(self):
+        numbers = itertools.count(2)
+
+        def take(txn):
+            oldest, = txn.scan("q", limit=1)
+            self.db.put(f"q{next(numbers)}", "")
+            txn.delete(oldest.key)
+        self.db.commit(put("q0", ""), put("q1", ""))
+        self.db.transact(take)
+        self.assertIsNone(self.db.get("q0"))
+
+    def test_versions_and_consistency_levels(self):
+        db = self.db
+        version = db.put("a", "1")
+        self.assertEqual((db.get_row("a").version, next(db.scan()).version), (version, version))
+        latest = db.commit(put("a", "2"), when=[lightcone.version_equals("a", version)])
+        self.assertRaises(lightcone.ConditionFailed, db.commit, put("a", "3"), when=[lightcone.version_equals("a", version)])
+        for options in ({"consistency": "session"}, {"consistency": "read-index"}, {"consistency": "any", "at_least": latest},
+                        {"max_staleness": datetime.timedelta(seconds=5), "at_least": latest}):
+            self.assertEqual((db.get("a", **options), db.count(**options), list(db.scan(**options))), (b"2", 1, [(b"a", b"2")]))
+        self.assertRaisesRegex(InvalidArgument, "consistency", list, db.scan(consistency="strict"))
+
+        async def inside_a_loop():
+            return db.transact(lambda txn: list(txn.scan()))
+        self.assertEqual(asyncio.run(inside_a_loop()), [(b"a", b"2")])
+
+    # Regression: acknowledgments were lost when the loop or the database had been closed.
+    def test_acknowledgments_survive_closing(self):
+        self.db.commit(emit("mails", "a"), emit("mails", "x"))
+        consumer = self.db.consume("mails")
+        first, second = next(consumer), next(consumer)
+        first.done()
+        self.db.close()
+        self.assertEqual(len(self.waiting()), 1)
+        second.done()
+        self.assertEqual(self.waiting(), [])
+
+    # Regression: closing from another thread raised ValueError.
+    def test_another_thread_closes_a_stream(self):
+        self.db.commit(emit("mails", "a"))
+        watch, consumer = self.db.watch(), self.db.consume("mails")
+        watch.start()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            loops = [pool.submit(list, watch), pool.submit(lambda: [message.done() for message in consumer])]
+            wait(lambda: not self.waiting(), 60, "the acknowledgment")
+            watch.close()
+            consumer.close()
+        self.assertEqual([loop.result() for loop in loops], [[], [None]])
+
+    def test_work_retries_and_finishes_its_handlers_after_a_signal(self):
+        together, failures, before = threading.Barrier(3, timeout=120), [], signal.getsignal(signal.SIGTERM)
+
+        def handle(message):
+            if message.key == b"a" and not failures:
+                raise KeyError("once")
+            if together.wait() == 0:
+                signal.raise_signal(signal.SIGTERM)
+            wait(lambda: signal.getsignal(signal.SIGTERM) == before, 60, "the shutdown")
+            time.sleep(0.2)
+        self.db.commit(*(emit("mails", key) for key in "aix"), emit("mails", "a", "unstarted"))
+        self.db.work("mails", handle, concurrency=3, on_error=lambda error, message: failures.append((type(error), message.key)))
+        self.assertEqual((failures, self.waiting()), ([(KeyError, b"a")], [b"unstarted"]))
+        self.assertRaises(lightcone.NotFound, self.db.work, "none", handle)
+
+
+class VersionElevenTest(JobCase):
+    def test_counters(self):
+        db = self.db
+        self.assertEqual([db.increment("a", ttl=datetime.timedelta(hours=1)), db.increment("a", 4, ttl=3600)], [1, 5])
+        created = db.add("i", 1, ttl=3600)
+        self.assertEqual(lightcone.time_of(db.get_row("i").expires_at) - lightcone.time_of(created), datetime.timedelta(hours=1))
+        db.set_counter("x", 100)
+        self.assertRaises(lightcone.FailedPrecondition, db.increment, "x", ttl=1)
+        self.assertRaisesRegex(lightcone.ConditionFailed, '"x"', db.transact, lambda txn: txn.add("x", 1, max=100))
+        relay = self.relay()
+        relay.rules["Commit"] = iter([relay.after_the_answer(relay.fails)])
+        with lightcone.connect(self.url(relay.address), timeout=120) as other:
+            self.assertEqual((other.increment("x"), relay.harms, db.get("x")), (101, 1, b"101"))
+
+    def test_expiry_events(self):
+        with self.db.watch(start="a", end="b", old_values=True, expirations=True) as watch:
+            watch.start()
+            self.db.commit(put("a", "1", ttl=0.1), put("b", "1"))
+            self.assertEqual([(it.value, it.old_value, it.expired) for it in itertools.islice(watch, 2)], [(b"1", None, False), (None, b"1", True)])
+
+    def test_keyspaces_and_topics(self):
+        db = self.enterContext(lightcone.connect(self.url() + "-new", timeout=120))
+        self.assertRaises(lightcone.NotFound, db.delete_topic, "t")
+        self.assertEqual([db.create_keyspace(ttl=3600) for _ in range(2)], [True, False])
+        self.assertRaisesRegex(lightcone.FailedPrecondition, "ttl", db.create_keyspace, ttl=60)
+        self.assertEqual([db.create_topic("t", deliveries_max=3) for _ in range(2)], [True, False])
+        db.commit(emit("t", "a"), emit("t", "b"))
+        for _ in range(2):
+            with db.consume("t") as consumer:
+                message = next(consumer)
+                message.later(datetime.timedelta(hours=1))
+            self.assertEqual(message.tries, 1)  # The second was handed back unstarted.
+        self.assertRaises(lightcone.FailedPrecondition, db.delete_topic, "t")
+        self.assertEqual([db.delete_topic("t", force=True) for _ in range(2)], [True, False])
+
+
+class SlowTest(JobCase):
+    # Regression: the visibility timeout ran out while messages waited in the client, so jobs ran twice.
+    def test_slow_jobs_run_once(self):
+        def loop(consumer):
+            for message in consumer:
+                runs.append(message.key)
+                time.sleep(6 if message.key == b"a" else 1)
+                message.done()
+        runs, consumers = [], [self.db.consume("mails") for _ in range(2)]
+        self.db.create_topic("mails", visibility=3)
+        self.db.commit(*(emit("mails", key) for key in "abcde"))
+        with concurrent.futures.ThreadPoolExecutor() as pool, self.db:
+            loops = pool.map(loop, consumers)
+            wait(lambda: not self.waiting(), 120, "the jobs")
+        self.assertEqual((list(loops), b"".join(sorted(runs))), ([None, None], b"abcde"))
+
+    def test_an_abandoned_message_comes_back(self):
+        self.db.create_topic("mails", visibility=0.3)
+        self.db.commit(emit("mails", "a"))
+        first, second = itertools.islice(self.db.consume("mails", room=1), 2)
+        self.assertEqual(first.id, second.id)
+
+    def test_an_acknowledgment_survives_a_failover_and_an_exit(self):
+        self.db.commit(emit("mails", "a"), emit("mails", "a"))
+        relay = self.relay()
+        with lightcone.connect(self.url(relay.address, self.cluster.nodes[1].rpc)) as db, db.consume("mails") as consumer:
+            message = next(consumer)
+            relay.close()
+            message.done()
+        run(sys.executable, "-c", f"import lightcone; consumer = lightcone.connect({self.url()!r}).consume('mails'); next(consumer).done()")
+        self.assertEqual(self.waiting(), [])
+
+    def test_a_mirror_resynchronizes_expires_keys_and_reports_failures(self):
+        def old_node(forward, context):
+            response = pb.WatchResponse.FromString(forward())
+            return pb.WatchResponse(changes=[it for it in response.changes if not it.expired], resolved=response.resolved).SerializeToString()
+        relay = self.relay()
+        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
+        self.db.commit(put("k1", "1"), put("other", ""))
+        mirror = db.mirror("k")
+        self.assertEqual(mirror, {b"k1": b"1"})
+        relay.rules["Watch"] = itertools.chain([refusal("SNAPSHOT_TOO_OLD")], itertools.repeat(old_node))
+        wait(lambda: relay.calls["Scan"] > 1, 60, "the second scan")
+        mirror.wait_for(self.db.commit(lightcone.delete("k1"), put("k2", "2"), put("k3", "3", ttl=0.5)) + (500_000 << 12) + 4096)
+        self.assertEqual(mirror, {b"k2": b"2"})
+        self.assertRaises(lightcone.NotSupported, db.watch(expirations=True).start)
+        relay.rules["Watch"] = itertools.repeat(refusal("PERMISSION_DENIED"))
+        self.assertRaises(lightcone.PermissionDenied, mirror.wait_for, 2**63)
+        self.assertRaises(lightcone.PermissionDenied, mirror.get, "k2")
+        db.close()
+        self.assertRaises(lightcone.Cancelled, len, mirror)
+
+
+class ForkTest(JobCase):
+    # Regression: children hung in their first call, and a parent with a watch crashed.
+    def test_a_child_works_or_raises_and_leaves_the_parent_alone(self):
+        program = """
+            import os, signal, sys, lightcone
+
+            def fork(*calls):
+                if child := os.fork():
+                    assert os.waitpid(child, 0)[1] == 0
+                    return
+                signal.alarm(40)
+                for call in calls:
+                    try:
+                        call()
+                        print("works", flush=True)
+                    except lightcone.FailedPrecondition as error:
+                        print("fork" in str(error) and "raises", flush=True)
+                sys.exit()  # runs the parent's `with` blocks and finalizers
+
+            def own():
+                with lightcone.connect(sys.argv[1]) as other:
+                    other.get("a")
+
+            with lightcone.connect(sys.argv[1]) as db:
+                fork(lambda: db.commit(lightcone.emit("mails", "a")))
+                with db.watch("w") as watch, db.mirror("w") as mirror, db.consume("mails") as consumer, db.lock("l", ttl=600) as lock:
+                    watch.start()
+                    message = next(consumer)
+                    fork(own, lambda: db.get("a"), lambda: len(mirror), lambda: list(watch), message.done)
+                    mirror.wait_for(db.commit(lightcone.put("w", "parent"), when=[lock.condition]))
+                    print(next(iter(watch)).value.decode(), flush=True)
+            fork(own)
+            """
+        self.assertEqual(run(sys.executable, "-c", textwrap.dedent(program), self.url()).split(), ["works", *["raises"] * 5, "parent", "works"])
+
+
+if __name__ == "__main__":
+    unittest.main()
