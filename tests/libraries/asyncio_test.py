@@ -16,7 +16,7 @@ def in_loop(test):
     @functools.wraps(test)
     def run(self):
         async def main():
-            asyncio.get_running_loop().set_exception_handler(lambda _, context: "exception" in context and unnoticed.append(context))
+            asyncio.get_running_loop().set_exception_handler(lambda _, context: "future" in context and unnoticed.append(context))
             async with aio.connect(self.url(relay.address), timeout=120) as db, asyncio.timeout(240):
                 await test(self, db, relay)
         relay, unnoticed = self.relay(), []
@@ -123,6 +123,12 @@ class FaultTest(JobCase):
         for call in (db.get("a", timeout=0.5), db.transact(lambda txn: txn.get("a"), timeout=0.5), db.mirror(timeout=0.5)):
             with self.assertRaises((lightcone.Unavailable, lightcone.DeadlineExceeded)):
                 await call
+
+    @in_loop
+    async def test_reads_that_are_too_large_to_merge_are_sent_separately(self, db, relay):
+        await db.put("a", bytes(1 << 20))
+        values = await db.transact(lambda txn: asyncio.gather(*(txn.get("a") for _ in range(18))))
+        self.assertEqual(list(map(len, values)), [1 << 20] * 18)
 
     def test_an_acknowledgment_survives_the_end_of_the_loop(self):
         async def main():

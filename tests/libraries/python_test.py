@@ -254,6 +254,23 @@ class SlowTest(JobCase):
             wait(lambda: not self.waiting(), 120, "the jobs")
         self.assertEqual((list(loops), b"".join(sorted(runs))), ([None, None], b"abcde"))
 
+    # Regression: a transaction that read more than 8 contended keys never committed.
+    def test_a_slow_transaction_is_not_starved(self):
+        def write():
+            for key in itertools.takewhile(lambda _: not stop.wait(0.02), itertools.cycle(keys)):
+                self.db.put(key, "")
+
+        def body(txn):
+            txn.get_many(keys)
+            time.sleep(0.2)
+            txn.put("b", "done")
+        keys, stop = [f"a{number}" for number in range(50)], threading.Event()
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        self.addCleanup(stop.set)
+        writer = pool.submit(write)
+        self.db.transact(body)
+        self.assertEqual((self.db.get("b"), writer.done()), (b"done", False))
+
     def test_an_abandoned_message_comes_back(self):
         self.db.create_topic("mails", visibility=0.3)
         self.db.commit(emit("mails", "a"))
@@ -323,8 +340,11 @@ class ForkTest(JobCase):
                     mirror.wait_for(db.commit(lightcone.put("w", "parent"), when=[lock.condition]))
                     print(next(iter(watch)).value.decode(), flush=True)
             fork(own)
+            own()
+            fork(own)
             """
-        self.assertEqual(run(sys.executable, "-c", textwrap.dedent(program), self.url()).split(), ["works", *["raises"] * 5, "parent", "works"])
+        output = run(sys.executable, "-c", textwrap.dedent(program), self.url())
+        self.assertEqual(output.split(), ["works", *["raises"] * 5, "parent", "works", "works"])
 
 
 if __name__ == "__main__":

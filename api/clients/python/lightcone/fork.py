@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fork safety. A child shares gRPC's sockets and poller with its parent, so using gRPC there can hang or crash either process."""
+import contextlib
 import ctypes
 import os
+import pathlib
+import time
 import weakref
 from typing import Any, TypeVar
 
@@ -9,13 +12,20 @@ from .errors import FailedPrecondition
 
 T = TypeVar("T")
 
+_GRPC_THREADS = ("grpc", "event_engine", "lifeguard", "default-execut", "resolver-execut")
+_SHUTDOWN_WAIT = 3.0
+
 connected: set[object] = set()  # one token per database that has been used and not closed
 is_unsafe = False  # this process was forked while gRPC was in use
 _objects: weakref.WeakSet[Any] = weakref.WeakSet()
+_may_be_running = False  # gRPC was used, and has not been seen to shut down
+_wait = 0.0  # seconds that the next fork waits for that
 
 
 def protect(grpc_object: T) -> T:
     """Keeps a child from finalizing the object, which would cancel the parent's calls."""
+    global _may_be_running, _wait
+    _may_be_running, _wait = True, _SHUTDOWN_WAIT
     _objects.add(grpc_object)
     return grpc_object
 
@@ -26,12 +36,32 @@ def check() -> None:
                                  "the fork, close() every blocking database before it, or use the 'spawn' start method")
 
 
+def _has_shut_down() -> bool:
+    """gRPC has no API for this, so look for its threads. Without /proc, the answer is no."""
+    with contextlib.suppress(OSError):
+        return not any((task / "comm").read_text(errors="replace").startswith(_GRPC_THREADS) for task in pathlib.Path("/proc/self/task").iterdir())
+    return False
+
+
+def _before_fork() -> None:
+    """gRPC shuts down in the background after its last channel closes. A child that is forked before then hangs."""
+    global _may_be_running, _wait
+    if connected or is_unsafe:
+        return
+    deadline, _wait = time.monotonic() + _wait, 0
+    while _may_be_running:
+        _may_be_running = not _has_shut_down()
+        if time.monotonic() >= deadline:
+            return
+        time.sleep(0.01)
+
+
 def _in_child() -> None:
     global is_unsafe
-    is_unsafe = is_unsafe or bool(connected)
+    is_unsafe = is_unsafe or _may_be_running or bool(connected)
     if is_unsafe:
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(list(_objects)))  # A global would be finalized at exit.
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_in_child)
+    os.register_at_fork(before=_before_fork, after_in_child=_in_child)

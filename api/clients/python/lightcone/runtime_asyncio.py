@@ -168,6 +168,7 @@ class _Channel:
         for call in list(self._calls):
             call.cancel()
         await self._channel.close()
+        await asyncio.sleep(0.01)  # gRPC logs an error if a canceled call completes after its loop has closed.
 
 
 class Asyncio:
