@@ -76,8 +76,10 @@ cluster_test(
     name = "javascript_test",
     data = [":fixtures"],
     slow = [
+        "JavaScriptTest.test_a_new_mirror_has_all_acknowledged_writes",
         "JavaScriptTest.test_a_reverse_scan_resumes_with_the_rest_of_its_limit",
         "JavaScriptTest.test_a_settled_increment_returns_its_value",
+        "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
     ],
 )
 

@@ -8,7 +8,8 @@ import unittest
 import grpc
 
 import lightcone
-from job_case import JobCase
+from cluster import wait
+from job_case import Job, JobCase
 from library_case import HERE, NODE, node_project, run
 from stubs import pb
 
@@ -41,6 +42,19 @@ class JavaScriptTest(JobCase):
         self.assertEqual(self.evaluate(relay, script), list(range(1200)))
         self.assertEqual([step.name for step in relay.steps].count("Transact.get"), 2)
 
+    def test_an_acknowledgment_is_sent_before_the_next_handler_blocks(self):
+        self.db.commit(*(lightcone.emit("mails", key) for key in "abc"))
+        script = """import { readFileSync } from 'node:fs';
+            let count = 0;
+            for await (const effect of db.consume('mails')) {
+              if ((count += 1) === 3) readFileSync(0);
+              effect.done();
+            }"""
+        program = node_project() / "blocking.mjs"
+        program.write_text(PRELUDE + script)
+        self.addCleanup(Job([NODE, program], {"LIGHTCONE_URL": self.url()}).close)
+        wait(lambda: len(self.waiting()) == 1, 120, "two acknowledgments")
+
     def test_a_reverse_scan_resumes_with_the_rest_of_its_limit(self):
         relay = self.relay()
         self.db.commit(*(lightcone.put(key, "") for key in "abijxy"))
@@ -53,6 +67,12 @@ class JavaScriptTest(JobCase):
         relay.rules["Commit"] = itertools.takewhile(lambda _: not relay.calls["TxnStatus"], itertools.repeat(relay.after_the_answer(relay.fails)))
         self.assertEqual(self.evaluate(relay, "say(Number(await db.increment('n', 7, { timeoutMs: 3000 })))"), 7)
         self.assertEqual(self.db.get("n"), b"7")
+
+    def test_a_new_mirror_has_all_acknowledged_writes(self):
+        # Regression: it loaded the snapshot at the start of its watch, which can be earlier.
+        relay, start = self.relay(), pb.WatchResponse(resolved=self.db.put("k", "v") - 1)
+        relay.rules["Watch"] = itertools.repeat(lambda forward, context: start.SerializeToString())
+        self.assertEqual(self.evaluate(relay, "say((await db.mirror()).size); db.close();"), 1)
 
     def test_a_mirror_reloads_after_losing_history_and_reports_a_fatal_error(self):
         relay = self.relay()

@@ -18,6 +18,7 @@ const toBuffer = (text) => Buffer.from(text, 'latin1');
 // Holds bytes as Latin-1 strings, which sort like bytes, cannot be modified and do not retain a whole response.
 class Table {
   values = new Map();
+  timestamp = 0n;
   #expiries = new Map();
   #nextExpiry = Infinity;
 
@@ -151,21 +152,25 @@ class Mirror {
     let advanced = performance.now();
     for await (const { changes, resolved, expirations } of follow(this.#call, request)) {
       table ??= await this.#load(resolved);
-      changes.forEach((change) => table.apply(change));
+      changes.filter((change) => change.timestamp > table.timestamp).forEach((change) => table.apply(change));
+      if (resolved > table.timestamp) table.timestamp = resolved;
       if (!expirations) table.expire(resolved);
-      if (resolved !== this.#timestamp) {
+      if (table.timestamp !== this.#timestamp) {
         [this.#outage, advanced] = [undefined, performance.now()];
       } else if (performance.now() - advanced > this.#call.timeoutMs + RESOLVED_INTERVAL_MS) { // A node without a quorum still sends heartbeats.
         this.#outage ??= new DeadlineExceeded(`the mirror has not advanced for ${this.#call.timeoutMs} ms`);
       }
-      [this.#table, this.#timestamp] = [table, resolved];
+      [this.#table, this.#timestamp] = [table, table.timestamp];
       this.#changed.notify();
     }
   }
 
-  async #load(at) {
+  // The watch may start before an acknowledged write, so the scan takes its own, later snapshot.
+  async #load(start) {
     const table = new Table();
-    for await (const row of rows(this.#call.sequel(), new Cursor('', this.#range), { keyspace: this.#call.keyspace, at: String(at) })) table.apply(row);
+    const request = { keyspace: this.#call.keyspace, at: '0', atLeast: String(start), hlc: String(this.#call.nodes.newest) };
+    for await (const row of rows(this.#call.sequel(), new Cursor('', this.#range), request)) table.apply(row);
+    table.timestamp = BigInt(request.at);
     return table;
   }
 }

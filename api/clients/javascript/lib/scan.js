@@ -3,6 +3,7 @@
 'use strict';
 const { pairOf } = require('./row.js');
 
+// Sets `request.at` to the snapshot's timestamp.
 async function* rows(call, cursor, request) {
   call.signal?.throwIfAborted();
   call.renew();

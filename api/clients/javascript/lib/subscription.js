@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a consumer's stream in the background: it receives, renews and fails over while the application works.
 'use strict';
-const { Notifier, sleep } = require('./abort.js');
+const { setImmediate: nextTurn } = require('node:timers/promises');
+const { Notifier } = require('./abort.js');
 const { HEARTBEAT_MS, mayRepeat } = require('./call.js');
 const { Unavailable } = require('./errors.js');
 const { Leases } = require('./leases.js');
@@ -12,7 +13,7 @@ const KEEPALIVE_MS = 3600000;
 const ANSWERS_MAX = 1000; // per request
 const FLUSH_MAX_MS = 30000; // to close with unconfirmed answers
 const LEAVE_MAX_MS = 2000; // to close without any
-const BUSY_MAX_MS = 20;
+const FLUSH_TURNS = 3; // of the event loop: gRPC writes one request per turn, and timers run in between
 const TICK_MAX_MS = 250;
 
 class Subscription {
@@ -28,7 +29,6 @@ class Subscription {
   #failure;
   #ticker;
   #deadline;
-  #yielded = 0; // when the event loop last had a turn
   #hasConnected = false;
   #isStopped = false; // the application gets no more messages
   #isLeaving = false;
@@ -50,12 +50,8 @@ class Subscription {
 
   // Returns the lease of the next message, or undefined once stopped.
   async take() {
-    if (performance.now() - this.#yielded > BUSY_MAX_MS) { // Handlers that never wait for I/O would starve the stream.
-      this.#tick();
-      await sleep(1);
-      await new Promise(setImmediate);
-      this.#yielded = performance.now();
-    }
+    // Writes the last answer and any due renewals, before the next handler can block the event loop or crash.
+    for (let turn = 0; turn < FLUSH_TURNS; turn += 1) await nextTurn();
     while (!this.#isStopped) {
       this.#dropLapsed();
       const lease = this.#leases.take(performance.now());
