@@ -117,6 +117,24 @@ test('a worker retries a failing message up to the delivery limit', async () => 
   assert.deepEqual([await db.deleteTopic('poison', { force: true }), await db.deleteTopic('poison')], [true, false]);
 });
 
+test('a worker reports outages and outlasts them', async (t) => {
+  const proxy = await startProxy(t);
+  await fill('outage', 'a');
+  const events = [];
+  const stop = new AbortController();
+  const handler = ({ key }) => {
+    if (events.push(String(key)) > 1) stop.abort();
+    else proxy.drops = 'responses';
+  };
+  const onError = (error, effect) => {
+    events.push(effect ?? error.name);
+    proxy.reset();
+    return db.commit([emit('outage', 'b')]);
+  };
+  await proxy.db.work('outage', handler, { timeoutMs: 3000, signal: stop.signal, onError });
+  assert.deepEqual(events, ['a', 'DeadlineExceeded', 'b']);
+});
+
 test('closing an idle stream ends its loop', async () => {
   for (const stream of [db.consume('mails'), db.watch('none')]) {
     const loop = take(stream);

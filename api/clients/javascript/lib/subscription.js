@@ -183,7 +183,7 @@ class Subscription {
     } catch (error) {
       if (this.#isFinished) return;
       if (!this.#onOutage || !this.#hasConnected || this.#isLeaving || !mayRepeat(error)) throw error;
-      await this.#onOutage(error);
+      Promise.resolve(error).then(this.#onOutage).catch((thrown) => this.#fail(thrown)); // Not awaited: it may wait for `close`.
       this.#call.renew();
     }
   }
