@@ -22,6 +22,7 @@ enum cert_state {
     CERT_NOT_YET_VALID,
     CERT_UNKNOWN_CA,  // no CA in the ca.crt beside it has signed it
     CERT_WRONG_KEY,   // the key beside it is missing or another's
+    CERT_UNUSABLE,    // a node or client rejects it for another reason
 };
 
 struct cert_info {
@@ -37,6 +38,7 @@ struct cert_info {
     int64_t begins_s;  // Unix time
     int64_t ends_s;
     enum cert_state state;
+    struct err problem;  // why a node or client rejects it, if it does
 };
 
 struct cert_list {

@@ -19,6 +19,7 @@ static const char *const state_names[] = {
     [CERT_VALID] = "valid",           [CERT_OLD_CA] = "old-ca",
     [CERT_EXPIRED] = "expired",       [CERT_NOT_YET_VALID] = "not-yet-valid",
     [CERT_UNKNOWN_CA] = "unknown-ca", [CERT_WRONG_KEY] = "wrong-key",
+    [CERT_UNUSABLE] = "unusable",
 };
 
 // One run of a command.
@@ -67,6 +68,9 @@ static json_t *info_json(const struct job *job, const struct cert_info *info) {
     cli_json_string(object, "expires", tls_time_format(info->ends_s, text));
     (void)json_object_set_new(object, "days_left", json_integer(days_left(job, info)));
     cli_json_string(object, "state", state_names[info->state]);
+    if (info->problem.status != STATUS_OK) {
+        cli_json_bytes(object, "problem", slice_from_string(info->problem.message));
+    }
     return object;
 }
 
@@ -113,6 +117,10 @@ static void print_table(struct job *job) {
     }
     cli_print_table(job->cli, &table);
     buf_deinit(&hosts);
+    for (size_t i = 0; i < job->list.count; i++) {
+        const struct err *problem = &job->list.items[i].problem;
+        if (problem->status != STATUS_OK) { cli_warn(job->cli, "%s", problem->message); }
+    }
     if (job->next.size > 0 && !job->cli->quiet) {
         (void)fprintf(job->cli->out, "\nnext: %s\n", text_string(&job->next));
     }
@@ -409,8 +417,9 @@ const struct cli_command commands_cert_show = {
     .details =
         "Shows the certificates in a directory and its subdirectories, in a file, or presented by "
         "a node. The state is valid, expired or not-yet-valid. For a directory, it can also be "
-        "old-ca (a newer CA exists), unknown-ca (not signed by the accompanying ca.crt) or "
-        "wrong-key (the private key is missing or does not match).",
+        "old-ca (a newer CA exists), unknown-ca (not signed by the accompanying ca.crt), "
+        "wrong-key (the private key is missing or does not match) or unusable. Directories "
+        "get the same checks as in a node or client, and each failure is explained.",
     .examples = "  lightcone cert show\n"
                 "  lightcone cert show /etc/lightcone/tls\n"
                 "  lightcone cert show 127.0.0.1:7401  # the certificate a node is using\n",

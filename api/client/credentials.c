@@ -20,8 +20,8 @@ static const char *lc_given_or(const char *given, const char *variable) {
 }
 
 static void lc_stamp_files(const char *dir, struct lc_stamp out[LC_FILE_COUNT]) {
-    static const char *const names[LC_FILE_COUNT] = {"ca.crt", "client.crt", "client.key",
-                                                     "node.crt", "node.key"};
+    static const char *const names[LC_FILE_COUNT] = {
+        "ca.crt", "client.crt", "client.key", "node.crt", "node.key", "tls.crt", "tls.key"};
     for (uint32_t i = 0; i < LC_FILE_COUNT; i++) {
         char path[PATH_MAX + 16];
         struct stat file;
@@ -30,6 +30,11 @@ static void lc_stamp_files(const char *dir, struct lc_stamp out[LC_FILE_COUNT]) 
         out[i] = (struct lc_stamp){file.st_ino, file.st_size,
                                    file.st_ctim.tv_sec * 1000000000 + file.st_ctim.tv_nsec};
     }
+}
+
+// A token takes precedence over tls.crt, whose secret may be mounted only for its ca.crt.
+static enum tls_kind lc_kind(const struct lc_credentials *self) {
+    return self->token[0] != '\0' ? TLS_NONE : TLS_USER;
 }
 
 // Keeps the folder by a path that holds when the program changes its directory. Links stay as they
@@ -49,7 +54,7 @@ static enum status lc_take_dir(struct lc_credentials *self, const char *dir, str
         return err_set(err, STATUS_INVALID_ARGUMENT, "certificates: the path is too long");
     }
     lc_stamp_files(self->dir, self->stamps);
-    return tls_set_load(dir, TLS_USER, time(NULL), &self->set, err);
+    return tls_set_load(dir, lc_kind(self), time(NULL), &self->set, err);
 }
 
 // The error never quotes the token.
@@ -79,8 +84,9 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
     }
     if (dir[0] == '\0') { return STATUS_OK; }
     self->prefer = strncmp(dir, LC_PREFER, strlen(LC_PREFER)) == 0;
-    const enum status st = lc_take_dir(self, self->prefer ? dir + strlen(LC_PREFER) : dir, err);
-    return st == STATUS_OK ? lc_take_token(self, lc_given_or(token, "LIGHTCONE_TOKEN"), err) : st;
+    const enum status st = lc_take_token(self, lc_given_or(token, "LIGHTCONE_TOKEN"), err);
+    if (st != STATUS_OK) { return st; }
+    return lc_take_dir(self, self->prefer ? dir + strlen(LC_PREFER) : dir, err);
 }
 
 void lc__credentials_deinit(struct lc_credentials *self) {
@@ -92,7 +98,7 @@ void lc__credentials_deinit(struct lc_credentials *self) {
 // A folder that has lost its certificate is taken to be in the middle of an exchange.
 static void lc_reload(struct lc_credentials *self) {
     struct tls_set *set = NULL;
-    if (tls_set_load(self->dir, TLS_USER, time(NULL), &set, NULL) != STATUS_OK) { return; }
+    if (tls_set_load(self->dir, lc_kind(self), time(NULL), &set, NULL) != STATUS_OK) { return; }
     if (set->certificate_pem == NULL && self->set->certificate_pem != NULL) {
         tls_set_unref(set);
         return;

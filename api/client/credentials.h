@@ -11,7 +11,7 @@
 #include <limits.h>
 #include <pthread.h>
 
-enum { LC_TOKEN_SIZE = 256, LC_FILE_COUNT = 5 };
+enum { LC_TOKEN_SIZE = 256, LC_FILE_COUNT = 7 };
 
 // Changes whenever a file does.
 struct lc_stamp {

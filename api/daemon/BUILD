@@ -4,6 +4,8 @@ lightcone_cc_library(
     name = "daemon",
     srcs = [
         "daemon.c",
+        "listeners.c",
+        "listeners.h",
         "monitor.c",
         "monitor.h",
     ],
@@ -42,17 +44,27 @@ lightcone_cc_library(
     deps = ["//dataplane/obs"],
 )
 
+lightcone_cc_library(
+    name = "cgroup",
+    srcs = ["cgroup.c"],
+    hdrs = ["cgroup.h"],
+    deps = ["//dataplane/base"],
+)
+
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
         "certificates.c",
         "certificates.h",
         "main.c",
+        "settings.c",
+        "settings.h",
         "watch.c",
         "watch.h",
     ],
     visibility = ["//visibility:public"],
     deps = [
+        ":cgroup",
         ":daemon",
         ":notify",
         ":process",

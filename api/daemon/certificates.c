@@ -8,20 +8,20 @@
 
 #include <string.h>
 
-enum { DAY_S = 86400, WARN_DAYS = 30, ERROR_DAYS = 7, LOOK_S = 60 };
+enum { DAY_S = 86400, LOOK_S = 60 };
 #define SECOND_NS INT64_C(1000000000)
 
 static int64_t now_s(void) {
     return (int64_t)(loop_wall_us() / 1000000);
 }
 
-static void warn_of_end(const char *which, int64_t end_s) {
+static void warn_of_end(const char *which, int64_t end_s, enum tls_urgency urgency) {
     char text[TLS_TIME_SIZE];
     const int64_t left_s = end_s - now_s();
-    if (left_s < (int64_t)ERROR_DAYS * DAY_S) {
+    if (urgency == TLS_URGENCY_ERROR) {
         LOG_ERROR("tls.expires", LOG_STR("certificate", which),
                   LOG_STR("at", tls_time_format(end_s, text)), LOG_I64("days", left_s / DAY_S));
-    } else if (left_s < (int64_t)WARN_DAYS * DAY_S) {
+    } else if (urgency != TLS_URGENCY_NONE) {
         LOG_WARN("tls.expires", LOG_STR("certificate", which),
                  LOG_STR("at", tls_time_format(end_s, text)), LOG_I64("days", left_s / DAY_S));
     }
@@ -34,28 +34,37 @@ static void log_if_expired(const char *which, int64_t end_s) {
               LOG_STR("at", tls_time_format(end_s, text)));
 }
 
-static void set_expiry(const char *which, int64_t end_s) {
+static void set_expiry(const char *which, int64_t end_s, int64_t lifetime_s) {
     const int64_t most_s = INT64_MAX / SECOND_NS;  // certificates without an end name the year 9999
     metrics_set(METRIC_certificate_expiry_timestamp_seconds, which,
                 (end_s < most_s ? end_s : most_s) * SECOND_NS);
+    metrics_set(METRIC_certificate_lifetime_seconds, which,
+                (lifetime_s < most_s ? lifetime_s : most_s) * SECOND_NS);
 }
 
-static void report(struct certificates *self, bool is_new) {
+static void report(struct certificates *self) {
     uint64_t number = 0;
     struct tls_set *set = tls_keeper_get(self->keeper, &number);
+    const bool is_new = number != self->reported_number;
+    self->reported_number = number;
     if (is_new) {
         char uri[TLS_URI_SIZE];
         char text[TLS_TIME_SIZE];
-        set_expiry("node", set->expires_s);
-        set_expiry("ca", set->ca_expires_s);
+        set_expiry("node", set->expires_s, set->lifetime_s);
+        set_expiry("ca", set->ca_expires_s, set->ca_lifetime_s);
         LOG_INFO("tls.loaded", LOG_U64("set", number),
                  LOG_STR("name", tls_name_format(&set->name, uri)),
                  LOG_STR("expires", tls_time_format(set->expires_s, text)));
     }
-    if (is_new || loop_monotonic_ns() >= self->warning_due_ns) {
+    const enum tls_urgency node = tls_urgency_of(set->expires_s - now_s(), set->lifetime_s);
+    const enum tls_urgency ca = tls_urgency_of(set->ca_expires_s - now_s(), set->ca_lifetime_s);
+    const bool is_worse = node > self->node_urgency || ca > self->ca_urgency;
+    self->node_urgency = node;
+    self->ca_urgency = ca;
+    if (is_new || is_worse || loop_monotonic_ns() >= self->warning_due_ns) {
         self->warning_due_ns = loop_monotonic_ns() + (uint64_t)(DAY_S * SECOND_NS);
-        warn_of_end("node", set->expires_s);
-        warn_of_end("ca", set->ca_expires_s);
+        warn_of_end("node", set->expires_s, node);
+        warn_of_end("ca", set->ca_expires_s, ca);
     }
     log_if_expired("node", set->expires_s);
     log_if_expired("ca", set->ca_expires_s);
@@ -71,7 +80,7 @@ enum status certificates_open(struct certificates *self, const char *dir, bool p
         err_wrap(err, "tls.dir");
         return st;
     }
-    report(self, true);
+    report(self);
     return STATUS_OK;
 }
 
@@ -80,17 +89,25 @@ void certificates_close(struct certificates *self) {
     self->keeper = NULL;
 }
 
+void certificates_set_dir(struct certificates *self, const char *dir) {
+    if (self->keeper == NULL || dir[0] == '\0') { return; }
+    struct err err = {0};
+    if (tls_keeper_set_dir(self->keeper, dir, now_s(), &err) != STATUS_OK) {
+        LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message),
+                 LOG_STR("setting", "tls.dir"));
+    }
+}
+
 void certificates_look(struct certificates *self, bool asked) {
     if (self->keeper == NULL || (!asked && loop_monotonic_ns() < self->look_due_ns)) { return; }
     self->look_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
-    const uint64_t number = tls_keeper_number(self->keeper);
     struct err err = {0};
     if (tls_keeper_reload(self->keeper, now_s(), &err) != STATUS_OK &&
         (asked || strcmp(err.message, self->refusal.message) != 0)) {
         LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message));
     }
     self->refusal = err;
-    report(self, tls_keeper_number(self->keeper) != number);
+    report(self);
     if (self->plain_peers) {
         LOG_WARN("tls.plain_peers",
                  LOG_STR("why", "any process can join the cluster or impersonate a node"),

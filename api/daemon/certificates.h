@@ -13,6 +13,9 @@ struct certificates {
     bool plain_peers;
     uint64_t look_due_ns;
     uint64_t warning_due_ns;
+    uint64_t reported_number;       // of the set
+    enum tls_urgency node_urgency;  // at the latest look
+    enum tls_urgency ca_urgency;
     uint64_t handshakes_failed;  // when last logged
     struct err refusal;          // of the latest look
 };
@@ -21,5 +24,7 @@ struct certificates {
 NODISCARD enum status certificates_open(struct certificates *self, const char *dir,
                                         bool plain_peers, struct err *err);
 void certificates_close(struct certificates *self);
+// Switches to another directory if its files are valid. Does not turn TLS on or off.
+void certificates_set_dir(struct certificates *self, const char *dir);
 // Looks at the files once a minute, and at once when the operator has asked.
 void certificates_look(struct certificates *self, bool asked);

@@ -8,6 +8,7 @@
 
 #include "api/access/access.h"
 #include "api/admin/admin.h"
+#include "api/daemon/listeners.h"
 #include "api/daemon/monitor.h"
 #include "api/data/data.h"
 #include "api/proto/services.descriptor.h"
@@ -44,6 +45,7 @@ struct daemon {
     struct data *data;
     struct admin *admin;
     struct streams streams;
+    struct listeners listeners;
     // Whether the node stands in the catalogue, for daemon_wait_usable.
     pthread_mutex_t mu;
     pthread_cond_t changed;
@@ -188,6 +190,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
         .address = options->rpc_listen,
         .poller_count = options->poller_count,
         .calls_max = options->node.calls_max,
+        .bytes_max = options->requests_size_max,
         .tls = options->node.tls,
         .stream_age_ms = options->node.tls != NULL ? DAEMON_STREAM_AGE_MS : 0,
         .gate = access_gate(self->access),
@@ -201,6 +204,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
         .env = node_env(self->node),
         .jobs = node_jobs(self->node),
         .commit_size_max = options->commit_size_max,
+        .transact_bytes_max = options->requests_size_max,
     };
     self->data = data_create(&data);
     self->admin = admin_create(self->node, options->dev);
@@ -239,18 +243,22 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     enum status st = check_listen(options, err);
     if (st == STATUS_OK) { st = access_create(options->audit_file, &self->access, err); }
     if (st == STATUS_OK) { st = monitor_create(options->http_listen, &self->monitor, err); }
+    listeners_collect(&self->listeners, LISTENER_OTHER);
     if (st == STATUS_OK) { st = node_create(&node, &self->node, err); }
+    listeners_collect(&self->listeners, LISTENER_PEER);
     if (st == STATUS_OK) { st = start_server(self, options, err); }
     if (st == STATUS_OK) {
         tell_rpc_address(self, options);
         monitor_attach(self->monitor, self->node, self->server, self->data);
         rpc_start(self->server);
+        listeners_collect(&self->listeners, LISTENER_RPC);
         st = node_start(self->node, err);
     }
     if (st != STATUS_OK) {
         daemon_stop(self);
         return st;
     }
+    listeners_log(&self->listeners);
     monitor_log_address(self->monitor);
     rpc_health_set(self->server, "lightcone.v1.Admin", true);
     *out_daemon = self;
@@ -293,6 +301,10 @@ void daemon_reopen_audit(const struct daemon *self) {
 }
 uint16_t daemon_rpc_port(const struct daemon *self) {
     return rpc_port(self->server);
+}
+const char *daemon_rpc_address(const struct daemon *self) {
+    const char *bound = listeners_address(&self->listeners, LISTENER_RPC);
+    return bound != NULL ? bound : node_self(self->node)->rpc_address;
 }
 uint64_t daemon_connections_refused(const struct daemon *self) {
     struct rpc_stats stats;

@@ -13,11 +13,12 @@ struct daemon;
 
 struct daemon_options {
     struct node_options node;
-    const char *rpc_listen;     // "host:port"
-    const char *rpc_advertise;  // NULL: rpc_listen with the bound port
-    const char *http_listen;    // NULL: the default address, if it is free
-    const char *audit_file;     // NULL: audit lines go into the log
-    uint64_t commit_size_max;   // 0 = the largest
+    const char *rpc_listen;      // "host:port"
+    const char *rpc_advertise;   // NULL: rpc_listen with the bound port
+    const char *http_listen;     // NULL: the default address, if it is free
+    const char *audit_file;      // NULL: audit lines go into the log
+    uint64_t commit_size_max;    // 0 = the largest
+    uint64_t requests_size_max;  // in flight, and separately in transactions; 0 = the default
     uint32_t poller_count;
     bool dev;
 };
@@ -30,6 +31,8 @@ bool daemon_wait_usable(struct daemon *self, uint32_t timeout_ms);
 // Ends calls within a second, stops threads, closes stores.
 void daemon_stop(struct daemon *self);
 uint16_t daemon_rpc_port(const struct daemon *self);
+// Returns an address to which the client port is bound.
+const char *daemon_rpc_address(const struct daemon *self);
 // Connections of clients that were closed at once, for want of file descriptors. Any thread.
 uint64_t daemon_connections_refused(const struct daemon *self);
 // Any thread: the setting log.slow_ms.

@@ -7,6 +7,7 @@
 #include "api/daemon/daemon.h"
 #include "api/daemon/notify.h"
 #include "api/daemon/process.h"
+#include "api/daemon/settings.h"
 #include "api/daemon/watch.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
@@ -181,9 +182,10 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
 
 static void announce(const struct node_config *config, const struct daemon *daemon,
                      bool temporary) {
-    (void)printf("lightconed: running one insecure node on loopback; clients dial 127.0.0.1:%u; "
+    (void)printf("lightconed: running one insecure node on loopback; clients dial %s; "
                  "data in %s%s\n",
-                 daemon_rpc_port(daemon), config->data_dir, temporary ? " (removed on exit)" : "");
+                 daemon_rpc_address(daemon), config->data_dir,
+                 temporary ? " (removed on exit)" : "");
     (void)fflush(stdout);
 }
 
@@ -191,12 +193,32 @@ static struct node_config_source source_of(const struct arguments *arguments) {
     return (struct node_config_source){arguments->config, (const char *const *)arguments->sets};
 }
 
-static int run(const struct arguments *arguments, const struct node_config *config,
-               bool temporary) {
+static int fail(const struct err *err) {
+    (void)fprintf(stderr, "%slightconed: %s\n", log_journal_prefix(LOG_LEVEL_ERROR), err->message);
+    return EXIT_FAILED;
+}
+
+static void warn_if_given(const char *value, const char *option, const char *setting) {
+    if (value == NULL) { return; }
+    LOG_WARN("config.ignored", LOG_STR("option", option),
+             LOG_STR("why", "it applies only to `lightconed dev`"), LOG_STR("set", setting));
+}
+
+static int run(const struct arguments *arguments, struct node_config *config, bool temporary) {
     watch_block_signals();
-    log_set_level(config->log_level);
+    if (!arguments->dev) {
+        warn_if_given(arguments->data, "--data", "data_dir");
+        warn_if_given(arguments->rpc, "--rpc", "listen.rpc");
+        warn_if_given(arguments->peer, "--peer", "listen.peer");
+        warn_if_given(arguments->http, "--http", "listen.http");
+    }
+    struct settings settings;
+    settings_init(&settings, source_of(arguments), config);
+    log_set_level(config->log_level);  // only now, so that it cannot hide the warnings above
     struct daemon_options options;
     options_from(config, &options);
+    options.requests_size_max = settings.memory.requests_size;
+    options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.alone = arguments->dev;
     options.poller_count = arguments->pollers > 0 ? (uint32_t)arguments->pollers : 0;
     struct daemon *daemon = NULL;
@@ -208,16 +230,16 @@ static int run(const struct arguments *arguments, const struct node_config *conf
     if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
     if (st != STATUS_OK) {
         certificates_close(&certificates);
-        (void)fprintf(stderr, "lightconed: %s\n", err.message);
-        return EXIT_FAILED;
+        return fail(&err);
     }
+    settings_log_memory(&settings);
     daemon_set_slow_ms(daemon, config->log_slow_ms);
     if (arguments->dev && daemon_wait_usable(daemon, DEV_START_MS)) {
         announce(config, daemon, temporary);
     }
     // Ready means open stores and ports: waiting for a majority would hang the first node.
     (void)notify_manager("READY=1");
-    watch_until_stopped(daemon, source_of(arguments), &certificates);
+    watch_until_stopped(daemon, &settings, &certificates);
     (void)notify_manager("STOPPING=1");
     daemon_stop(daemon);
     certificates_close(&certificates);
@@ -232,26 +254,21 @@ static int remove_entry(const char *path, const struct stat *info, int kind, str
 }
 
 static int serve(const struct arguments *arguments) {
+    struct err err = {0};
     const uint64_t files = process_raise_files();
     if (files < FILES_MIN) {
-        (void)fprintf(stderr,
-                      "lightconed: at most %llu files may be open (ulimit -Hn); a node needs %d, "
-                      "plus one per client and one per 64 MiB of data\n",
+        (void)err_set(&err, STATUS_RESOURCE_EXHAUSTED,
+                      "at most %llu files may be open (ulimit -Hn); a node needs %d, "
+                      "plus one per client and one per 64 MiB of data",
                       (unsigned long long)files, FILES_MIN);
-        return EXIT_FAILED;
+        return fail(&err);
     }
-    int code = EXIT_FAILED;
     struct node_config *config = mem_alloc(sizeof(*config));
-    struct err err = {0};
     bool temporary = false;
     const struct node_config_source source = source_of(arguments);
     enum status st = arguments->dev ? dev_config(arguments, config, &temporary, &err)
                                     : node_config_gather(&source, config, &err);
-    if (st != STATUS_OK) {
-        (void)fprintf(stderr, "lightconed: %s\n", err.message);
-    } else {
-        code = run(arguments, config, temporary);
-    }
+    const int code = st == STATUS_OK ? run(arguments, config, temporary) : fail(&err);
     if (temporary) { (void)nftw(config->data_dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
     mem_free(config);
     return code;

@@ -5,8 +5,6 @@
 #include "api/daemon/watch.h"
 
 #include "api/daemon/process.h"
-#include "api/node/config.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 
 #include <signal.h>
@@ -16,7 +14,6 @@ enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20 };
 
 struct watch {
     const struct daemon *daemon;
-    struct node_config_source source;
     uint64_t files_max;
     bool files_low;
     uint64_t refused;  // connections, when last told
@@ -52,34 +49,9 @@ static void look_at_files(struct watch *self) {
     self->refused = refused;
 }
 
-// What is wrong with the file is told, and the node goes on with what it has.
-static void reload(const struct watch *self) {
-    daemon_reopen_audit(self->daemon);
-    if (self->source.path == NULL) {
-        LOG_INFO("daemon.reloaded");
-        return;
-    }
-    struct node_config *config = mem_alloc(sizeof(*config));
-    struct err err = {0};
-    if (node_config_gather(&self->source, config, &err) == STATUS_OK) {
-        daemon_set_slow_ms(self->daemon, config->log_slow_ms);
-        // Told at the level that says more, before or after.
-        if (log_is_enabled(config->log_level)) {
-            LOG_WARN("daemon.reloaded", LOG_STR("log_level", log_level_name(config->log_level)));
-            log_set_level(config->log_level);
-        } else {
-            log_set_level(config->log_level);
-            LOG_WARN("daemon.reloaded", LOG_STR("log_level", log_level_name(config->log_level)));
-        }
-    } else {
-        LOG_WARN("daemon.reload_failed", LOG_STR("reason", err.message));
-    }
-    mem_free(config);
-}
-
-void watch_until_stopped(const struct daemon *daemon, struct node_config_source source,
+void watch_until_stopped(const struct daemon *daemon, const struct settings *settings,
                          struct certificates *certificates) {
-    struct watch self = {.daemon = daemon, .source = source, .files_max = process_raise_files()};
+    struct watch self = {.daemon = daemon, .files_max = process_raise_files()};
     const struct timespec interval = {.tv_nsec = WATCH_INTERVAL_NS};
     sigset_t signals;
     signals_taken(&signals);
@@ -89,8 +61,8 @@ void watch_until_stopped(const struct daemon *daemon, struct node_config_source 
             LOG_INFO("daemon.stopping", LOG_I64("signal", number));
             return;
         }
-        certificates_look(certificates, number == SIGHUP);
-        if (number == SIGHUP) { reload(&self); }
+        if (number == SIGHUP) { settings_reload(settings, daemon, certificates); }
+        certificates_look(certificates, false);
         if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) { look_at_files(&self); }
         log_flush(false);
     }

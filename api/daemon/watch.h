@@ -8,11 +8,11 @@
 
 #include "api/daemon/certificates.h"
 #include "api/daemon/daemon.h"
-#include "api/node/config.h"
+#include "api/daemon/settings.h"
 
 void watch_block_signals(void);
 
-// Returns at SIGTERM and SIGINT. SIGHUP reads the certificates, and the log's level from the
-// configuration, again. Says when file descriptors run short, and what holds them.
-void watch_until_stopped(const struct daemon *daemon, struct node_config_source source,
+// Returns at SIGTERM and SIGINT. SIGHUP reloads the configuration and the certificates.
+// Says when file descriptors run short, and what holds them.
+void watch_until_stopped(const struct daemon *daemon, const struct settings *settings,
                          struct certificates *certificates);

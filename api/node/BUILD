@@ -140,6 +140,9 @@ lightcone_cc_library(
     srcs = [
         "config.c",
         "config_internal.h",
+        "config_lint.c",
+        "config_memory.c",
+        "config_reload.c",
         "config_schema.c",
     ],
     hdrs = ["config.h"],

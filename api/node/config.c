@@ -33,6 +33,7 @@ struct config_walk {
     const char *name;  // of the file
     struct node_config *config;
     struct err *err;
+    const yaml_node_t **keys;  // by setting: the key that has set it, dotted or nested
 };
 
 // --- Errors with a line -------------------------------------------------------------------------
@@ -72,6 +73,25 @@ static bool is_section(const char *name) {
     return false;
 }
 
+static bool is_null(const yaml_node_t *node) {
+    static const char *const spellings[] = {"", "~", "null", "Null", "NULL"};
+    if (node->type != YAML_SCALAR_NODE) { return false; }
+    if (strcmp((const char *)node->tag, YAML_STR_TAG) != 0) { return false; }
+    if (node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) { return false; }
+    for (size_t i = 0; i < sizeof(spellings) / sizeof(spellings[0]); i++) {
+        if (strcmp((const char *)node->data.scalar.value, spellings[i]) == 0) { return true; }
+    }
+    return false;
+}
+
+// Releases 0.1 and 0.2 read null as text, so a node may keep its data or certificates in a
+// directory named `null` or `~`. An upgrade must neither lose the data nor turn TLS off.
+static bool is_legacy_directory(const struct config__setting *setting, const yaml_node_t *node) {
+    struct stat info;
+    return (strcmp(setting->name, "data_dir") == 0 || strcmp(setting->name, "tls.dir") == 0) &&
+           stat((const char *)node->data.scalar.value, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
 static enum status take_scalar(const struct config_walk *walk,
                                const struct config__setting *setting, const yaml_node_t *node) {
     if (node->type != YAML_SCALAR_NODE) {
@@ -93,6 +113,7 @@ static enum status take_scalar(const struct config_walk *walk,
 
 static enum status take_setting(const struct config_walk *walk,
                                 const struct config__setting *setting, const yaml_node_t *node) {
+    if (is_null(node) && !is_legacy_directory(setting, node)) { return STATUS_OK; }
     if (setting->type != CONFIG__JOIN) { return take_scalar(walk, setting, node); }
     if (node->type != YAML_SEQUENCE_NODE) {
         return complain(walk, node, setting->name, "expected a list of host:port");
@@ -129,8 +150,7 @@ static const yaml_node_t *find_earlier(const struct config_walk *walk, const yam
 static bool full_name(const char *section, const yaml_node_t *key, char out[KEY_SIZE_MAX]) {
     if (key->type != YAML_SCALAR_NODE) { return false; }
     const char *text = (const char *)key->data.scalar.value;
-    // A dot inside a key would let `a.b:` stand for a section, and pass the check for repeats.
-    if (strlen(text) != key->data.scalar.length || strchr(text, '.') != NULL) { return false; }
+    if (strlen(text) != key->data.scalar.length) { return false; }
     int size = snprintf(out, KEY_SIZE_MAX, "%s%s%s", section, section[0] != '\0' ? "." : "", text);
     return size > 0 && size < KEY_SIZE_MAX;
 }
@@ -144,9 +164,8 @@ static enum status unknown_key(const struct config_walk *walk, const char *secti
     for (char *c = shown; *c != '\0'; c++) {
         if (*c < 0x20 || *c > 0x7e) { *c = '?'; }
     }
-    (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "unknown key \"%s\"%s%s%s", shown,
-                  section[0] != '\0' ? " in " : "", section,
-                  strchr(shown, '.') != NULL ? "; use nested YAML keys instead of dots" : "");
+    (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "unknown key \"%s\"%s%s", shown,
+                  section[0] != '\0' ? " in " : "", section);
     return wrap_line(walk, STATUS_INVALID_ARGUMENT, key);
 }
 
@@ -165,7 +184,8 @@ static enum status walk_mapping(const struct config_walk *walk, const char *sect
         if (!full_name(section, key, name)) { return unknown_key(walk, section, key); }
         const struct config__setting *setting = find_setting(name);
         if (setting == NULL && !is_section(name)) { return unknown_key(walk, section, key); }
-        const yaml_node_t *earlier = find_earlier(walk, mapping, pair);
+        const yaml_node_t *earlier = setting != NULL ? walk->keys[setting - CONFIG__SETTINGS]
+                                                     : find_earlier(walk, mapping, pair);
         if (earlier != NULL) {
             (void)err_set(walk->err, STATUS_INVALID_ARGUMENT, "%s: already set on line %lu", name,
                           line_of(&earlier->start_mark));
@@ -173,10 +193,11 @@ static enum status walk_mapping(const struct config_walk *walk, const char *sect
         }
         enum status st = STATUS_OK;
         if (setting != NULL) {
+            walk->keys[setting - CONFIG__SETTINGS] = key;
             st = take_setting(walk, setting, value);
         } else if (value->type == YAML_MAPPING_NODE) {
             st = walk_mapping(walk, name, value, depth + 1);
-        } else {
+        } else if (!is_null(value)) {
             st = complain(walk, value, name, "expected a section with nested keys");
         }
         if (st != STATUS_OK) { return st; }
@@ -209,7 +230,7 @@ static enum status parser_problem(const yaml_parser_t *parser, struct slice text
 
 static enum status walk_document(const struct config_walk *walk) {
     const yaml_node_t *root = yaml_document_get_root_node(walk->document);
-    if (root == NULL) { return STATUS_OK; }
+    if (root == NULL || is_null(root)) { return STATUS_OK; }
     if (root->type != YAML_MAPPING_NODE) {
         (void)err_set(walk->err, STATUS_INVALID_ARGUMENT,
                       "expected lines of the form `key: value`");
@@ -276,7 +297,6 @@ static enum status with_parser(struct slice text, const struct config_walk *walk
         return err_set(walk->err, STATUS_RESOURCE_EXHAUSTED, "%.*s: out of memory",
                        NAME_SHOWN_SIZE_MAX, walk->name);
     }
-    yaml_parser_set_encoding(&parser, YAML_UTF8_ENCODING);
     yaml_parser_set_input_string(&parser, text.size > 0 ? text.data : &nothing, text.size);
     enum status st = run(&parser, text, walk);
     yaml_parser_delete(&parser);
@@ -330,9 +350,11 @@ static enum status parse(struct slice text, const struct node_config_source *sou
     }
     struct node_config config;
     node_config_defaults(&config);
-    struct config_walk walk = {NULL, name, &config, err};
+    const yaml_node_t *keys[NODE_CONFIG_SETTINGS_MAX] = {0};
+    struct config_walk walk = {NULL, name, &config, err, keys};
     enum status st = with_parser(text, &walk, look_ahead);
     if (st == STATUS_OK) { st = with_parser(text, &walk, load_document); }
+    if (st != STATUS_OK) { config__explain_characters(text, err); }
     for (size_t i = 0; st == STATUS_OK && source->sets != NULL && source->sets[i] != NULL; i++) {
         st = set_one(source->sets[i], &config, err);
     }

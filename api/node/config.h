@@ -19,6 +19,8 @@ enum {
     NODE_CONFIG_ADDRESS_SIZE_MAX = 256,  // as in the catalogue
     NODE_CONFIG_NAME_SIZE_MAX = 128,     // likewise
     NODE_CONFIG_JOIN_MAX = 16,
+    NODE_CONFIG_SETTINGS_MAX = 64,
+    NODE_CONFIG_MEMORY_MB_MIN = 512,
     NODE_CONFIG_FILE_SIZE_MAX = 64 << 10,
 };
 
@@ -45,6 +47,7 @@ struct node_config {
     uint64_t max_commit_bytes;
     uint64_t max_inflight_calls;
     uint64_t max_inflight_bytes;
+    uint64_t memory_mb;
     uint64_t cache_mb;
     uint64_t write_buffer_mb;
     uint64_t read_threads;
@@ -62,6 +65,9 @@ struct node_config {
     uint64_t admission_stop_percent;
     enum log_level log_level;
     uint64_t log_slow_ms;
+    // Indexed like the table of settings.
+    bool is_explicit[NODE_CONFIG_SETTINGS_MAX];
+    bool is_quoted[NODE_CONFIG_SETTINGS_MAX];
 };
 
 void node_config_defaults(struct node_config *self);
@@ -82,3 +88,21 @@ struct node_config_source {
 };
 NODISCARD enum status node_config_gather(const struct node_config_source *source,
                                          struct node_config *out, struct err *err);
+
+// The memory budgets that have no setting of their own.
+struct node_config_memory {
+    uint64_t limit_mb;  // 0 = unlimited
+    uint64_t log_write_buffer_size;
+    uint64_t requests_size;  // for requests in flight, and separately for interactive transactions
+};
+// Scales the defaults down to limits.memory_mb, or else to the cgroup's limit in bytes (UINT64_MAX
+// if there is none). Explicit settings keep their values.
+struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit);
+
+// Reports each value that is used literally but was probably meant otherwise, such as `$HOME/data`.
+void node_config_each_suspicious(const struct node_config *self,
+                                 void (*report)(const char *setting, const char *value,
+                                                const char *why));
+// Reports each setting that differs in `wanted` and that a running node cannot change.
+void node_config_each_pending(const struct node_config *running, const struct node_config *wanted,
+                              void (*report)(const char *setting));

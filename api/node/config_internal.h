@@ -49,3 +49,10 @@ NODISCARD enum status config__set(const struct config__setting *setting,
                                   struct err *err);
 // What the type wants, for "expected a number".
 const char *config__type_text(enum config__type type);
+// Returns how many strings make up the setting's value: 0 unless it is text or a list.
+uint32_t config__text_count(const struct config__setting *setting,
+                            const struct node_config *config);
+const char *config__text(const struct config__setting *setting, const struct node_config *config,
+                         uint32_t index);
+// Appends the first indenting tab, invisible or look-alike character outside comments to the error.
+void config__explain_characters(struct slice text, struct err *err);

@@ -8,6 +8,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/units.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -61,9 +62,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "The node's longitude, with at most six decimals."},
     {SETTING(CONFIG__FLAG, "insecure", insecure, 0, 1),
      .help = "Allows plaintext connections on non-loopback addresses."},
-    {TEXT(CONFIG__PATH, "tls.dir", tls_dir), .optional = true,
+    {TEXT(CONFIG__PATH, "tls.dir", tls_dir), .optional = true, .reloadable = true,
      .help = "Directory with `ca.crt`, `node.crt` and `node.key`. Enables TLS and access "
-             "control."},
+             "control. Turning TLS on or off requires a restart."},
     {SETTING(CONFIG__FLAG, "tls.plain_peers", tls_plain_peers, 0, 1),
      .help = "Also allows plaintext between nodes, while a running cluster migrates to TLS. "
              "Requires `tls.dir`."},
@@ -81,6 +82,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "`OVERLOADED`."},
     {NUMBER("limits.max_inflight_bytes", max_inflight_bytes, 16 * MIB, UINT64_C(16) << 30),
      .help = "Maximum size of in-flight Raft proposals per shard."},
+    {NUMBER("limits.memory_mb", memory_mb, 0, 1 << 30),
+     .help = "Memory available to the node; 0 means the cgroup's limit. Below 2GiB, the [memory "
+             "defaults](../how-to/hardware.md#memory-limits) shrink. This is not a hard cap."},
     {NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
      .help = "Block cache size of the data store."},
     {NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),
@@ -126,6 +130,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Requests slower than this are logged as `rpc.slow`; 0 disables this."},
 };
 const uint32_t CONFIG__SETTING_COUNT = sizeof(CONFIG__SETTINGS) / sizeof(CONFIG__SETTINGS[0]);
+static_assert(sizeof(CONFIG__SETTINGS) <= NODE_CONFIG_SETTINGS_MAX * sizeof(CONFIG__SETTINGS[0]),
+              "raise NODE_CONFIG_SETTINGS_MAX");
 
 void node_config_defaults(struct node_config *self) {
     *self = (struct node_config){.listen_peer = "127.0.0.1:7400",
@@ -175,6 +181,19 @@ const char *config__type_text(enum config__type type) {
         break;
     }
     return "?";
+}
+
+uint32_t config__text_count(const struct config__setting *setting,
+                            const struct node_config *config) {
+    const enum config__type type = setting->type;
+    if (type == CONFIG__JOIN) { return config->join_count; }
+    return type == CONFIG__PATH || type == CONFIG__LISTEN || type == CONFIG__ADDRESS ||
+           type == CONFIG__NAME;
+}
+
+const char *config__text(const struct config__setting *setting, const struct node_config *config,
+                         uint32_t index) {
+    return (const char *)config + setting->offset + index * setting->max;
 }
 
 // --- Values by type -----------------------------------------------------------------------------
@@ -228,9 +247,7 @@ static enum status config_set_number(const struct config__setting *setting,
     uint64_t number = 0;
     bool leading_zero = value->size > 1 && value->text[0] == '0';
     bool digits = strspn(value->text, "0123456789") == value->size && value->size > 0;
-    if (!value->plain || !digits || leading_zero) {
-        return config_wrong_type(setting, value->text, err);
-    }
+    if (!digits || leading_zero) { return config_wrong_type(setting, value->text, err); }
     if (!config_read_digits(value->text, value->size, &number)) {
         return config_out_of_range(setting, value->text, err);
     }
@@ -277,7 +294,7 @@ static enum status config_set_degrees(const struct config__setting *setting,
                                       const struct config__scalar *value, int32_t *out,
                                       struct err *err) {
     int64_t micro = 0;
-    if (!value->plain || !config_read_degrees(value->text, value->size, &micro)) {
+    if (!config_read_degrees(value->text, value->size, &micro)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "\"%.*s\" is not a number of degrees with at most %d decimals",
                        SHOWN_SIZE_MAX, value->text, DECIMALS_MAX);
@@ -358,8 +375,8 @@ static enum status config_set_text(const struct config__setting *setting,
 
 static enum status config_set_flag(const struct config__setting *setting,
                                    const struct config__scalar *value, bool *out, struct err *err) {
-    bool yes = strcmp(value->text, "true") == 0;
-    if (!value->plain || (!yes && strcmp(value->text, "false") != 0)) {
+    bool yes = strcasecmp(value->text, "true") == 0;
+    if (strlen(value->text) != value->size || (!yes && strcasecmp(value->text, "false") != 0)) {
         return config_wrong_type(setting, value->text, err);
     }
     *out = yes;
@@ -369,7 +386,9 @@ static enum status config_set_flag(const struct config__setting *setting,
 static enum status config_set_level(const struct config__setting *setting,
                                     const struct config__scalar *value, enum log_level *out,
                                     struct err *err) {
-    if (log_level_parse(slice_from_string(value->text), out) == STATUS_OK) { return STATUS_OK; }
+    if (log_level_parse(slice_make(value->text, value->size), out) == STATUS_OK) {
+        return STATUS_OK;
+    }
     return config_wrong_type(setting, value->text, err);
 }
 
@@ -388,6 +407,8 @@ static enum status config_add_join(const struct config__setting *setting,
 enum status config__set(const struct config__setting *setting, const struct config__scalar *value,
                         struct node_config *out, struct err *err) {
     void *place = (uint8_t *)out + setting->offset;
+    out->is_explicit[setting - CONFIG__SETTINGS] = true;
+    out->is_quoted[setting - CONFIG__SETTINGS] = !value->plain;
     switch (setting->type) {
     case CONFIG__PATH:
     case CONFIG__LISTEN:

@@ -27,7 +27,6 @@
 enum {
     NODE_DEFAULT_CACHE = 256 << 20,
     NODE_DEFAULT_WRITE_BUFFER = 64 << 20,
-    NODE_LOG_WRITE_BUFFER = 64 << 20,
     NODE_CROWDED_SIZE = 1 << 20,  // of the queue to a peer: entries and chunks wait
     NODE_TRACE_EVENTS = 1 << 16,  // 2.6 MB
 };
@@ -386,8 +385,8 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
     (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir,
                    use == ROCKSDB_ENGINE_LOG ? "log" : "data");
     uint64_t cache = self->options.cache_size != 0 ? self->options.cache_size : NODE_DEFAULT_CACHE;
-    uint64_t buffer = self->options.write_buffer_size != 0 ? self->options.write_buffer_size
-                                                           : NODE_DEFAULT_WRITE_BUFFER;
+    uint64_t buffer = use == ROCKSDB_ENGINE_LOG ? self->options.log_write_buffer_size
+                                                : self->options.write_buffer_size;
     struct rocksdb_engine_options options = {
         .use = use,
         .path = path,
@@ -395,7 +394,7 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         // acknowledged writes.
         .create_if_missing = !is_founded(self),
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
-        .write_buffer_size = use == ROCKSDB_ENGINE_LOG ? NODE_LOG_WRITE_BUFFER : buffer,
+        .write_buffer_size = buffer != 0 ? buffer : NODE_DEFAULT_WRITE_BUFFER,
     };
     return rocksdb_engine_open(&options, out, err);
 }

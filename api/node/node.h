@@ -33,6 +33,7 @@ struct node_options {
     bool alone;              // a new data directory becomes a cluster of one without being asked
     uint64_t cache_size;
     uint64_t write_buffer_size;
+    uint64_t log_write_buffer_size;
     uint64_t support_duration_ms;
     uint64_t election_ms_min;
     uint64_t clock_lead_ms_max;

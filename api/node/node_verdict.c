@@ -22,10 +22,9 @@ enum {
     TEXT_SIZE = 320,
     SECOND_US = 1000000,
     TIME_AHEAD_US_MAX = 10 * SECOND_US,
-    // The thresholds of the alerts StuckLock, ReplicaBehind and CertificateExpires.
+    // The thresholds of the alerts StuckLock and ReplicaBehind.
     LOCK_US_MAX = 10 * SECOND_US,
     LAG_MAX = 10000,
-    CERTIFICATE_S_MIN = 14 * 86400,
 };
 
 static const struct {
@@ -285,9 +284,21 @@ static void check_time(struct node_verdict *self, struct node *node) {
            time_of_day);
 }
 
+static bool certificate_expires_soon(const struct node *node) {
+    if (node->options.tls == NULL) { return false; }
+    uint64_t number = 0;
+    struct tls_set *set = tls_keeper_get(node->options.tls, &number);
+    const int64_t now_s = (int64_t)(loop_wall_us() / SECOND_US);
+    const bool soon =
+        tls_urgency_of(set->expires_s - now_s, set->lifetime_s) >= TLS_URGENCY_ALERT ||
+        tls_urgency_of(set->ca_expires_s - now_s, set->ca_lifetime_s) >= TLS_URGENCY_ALERT;
+    tls_set_unref(set);
+    return soon;
+}
+
 static void check_certificate(struct node_verdict *self, const struct node *node) {
     const int64_t left_s = node_verdict_certificate_s(node);
-    if (left_s >= CERTIFICATE_S_MIN) { return; }
+    if (!certificate_expires_soon(node)) { return; }
     report(self, NODE_CHECK_CERTIFICATE, left_s < 0 ? NODE_WARNING : NODE_NOTICE,
            "the certificate of node %" PRIu32 " or of its CA %s", node->self.id.v,
            left_s < 0 ? "has expired" : "expires within 14 days");

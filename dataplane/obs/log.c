@@ -21,7 +21,9 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,6 +84,17 @@ enum status log_level_parse(struct slice text, enum log_level *out_level) {
 void log_set_fd(int fd) {
     ASSERT(fd >= 0);
     log_output = (struct log_output){.fd = fd};
+}
+
+// Child processes inherit the variable even if their output is redirected; see systemd.exec(5).
+const char *log_journal_prefix(enum log_level level) {
+    static const char *const prefixes[LOG_LEVEL_COUNT] = {"<7>", "<6>", "<4>", "<3>"};
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat info;
+    if (stream == NULL || fstat(log_output.fd, &info) != 0) { return ""; }
+    char own[48];
+    (void)snprintf(own, sizeof(own), "%ju:%ju", (uintmax_t)info.st_dev, (uintmax_t)info.st_ino);
+    return strcmp(stream, own) == 0 ? prefixes[level] : "";
 }
 
 void log_set_sink(log_sink_fn sink, void *ctx) {
@@ -292,6 +305,7 @@ static void build_line(struct line *out, enum log_level level, const char *event
                        const struct log_field *fields) {
     out->size = 0;
     out->full = false;
+    if (log_sink == NULL) { put_text(out, log_journal_prefix(level)); }
     put_head(out, level, event);
     for (const struct log_field *at = fields; at->type != LOG_FIELD_END; at++) {
         put_field(out, at);

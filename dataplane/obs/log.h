@@ -84,6 +84,9 @@ const char *log_level_name(enum log_level level);
 
 // Where lines go: a file descriptor, which stays the caller's (standard error at first).
 void log_set_fd(int fd);
+// Returns the level's syslog priority, such as "<3>", if that descriptor leads to the systemd
+// journal, and otherwise "". Log lines start with it.
+const char *log_journal_prefix(enum log_level level);
 // Takes each line instead of the descriptor, newline included, valid for the call (tests, the
 // simulator), however many there are. It may be called by several threads at once. NULL gives the
 // lines back to the descriptor.

@@ -75,6 +75,7 @@ X(GAUGE, process_resident_memory_bytes, "Resident memory.", NULL)               
 X(GAUGE, process_open_fds, "Open file descriptors.", NULL)                                         \
 X(GAUGE, process_max_fds, "Limit on open file descriptors.", NULL)                                 \
 X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certificate")             \
+X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
 X(GAUGE, backup_lag_seconds, "Continuous backup lag on shards this node leads.", NULL)             \
 X(GAUGE, outbox_pending_messages, "Pending messages on shards this node leads.", NULL)             \

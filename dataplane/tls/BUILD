@@ -12,6 +12,9 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "tls",
     srcs = [
+        "tls_anchors.c",
+        "tls_handshake.c",
+        "tls_internal.h",
         "tls_keeper.c",
         "tls_set.c",
     ],

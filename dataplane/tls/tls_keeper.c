@@ -33,9 +33,9 @@ void tls_keeper_destroy(struct tls_keeper *self) {
     mem_free(self);
 }
 
-enum status tls_keeper_reload(struct tls_keeper *self, int64_t now_s, struct err *err) {
+static enum status load(struct tls_keeper *self, const char *dir, int64_t now_s, struct err *err) {
     struct tls_set *set = NULL;
-    enum status st = tls_set_load(self->dir, TLS_NODE, now_s, &set, err);
+    enum status st = tls_set_load(dir, TLS_NODE, now_s, &set, err);
     if (st != STATUS_OK) { return st; }
     struct tls_set *former = self->set;
     if (!tls_name_equal(&set->name, &self->name)) {
@@ -53,6 +53,20 @@ enum status tls_keeper_reload(struct tls_keeper *self, int64_t now_s, struct err
     }
     tls_set_unref(set);
     return st;
+}
+
+enum status tls_keeper_reload(struct tls_keeper *self, int64_t now_s, struct err *err) {
+    return load(self, self->dir, now_s, err);
+}
+
+enum status tls_keeper_set_dir(struct tls_keeper *self, const char *dir, int64_t now_s,
+                               struct err *err) {
+    if (strcmp(dir, self->dir) == 0) { return STATUS_OK; }
+    const enum status st = load(self, dir, now_s, err);
+    if (st != STATUS_OK) { return st; }
+    mem_free(self->dir);
+    self->dir = mem_strdup(dir);
+    return STATUS_OK;
 }
 
 struct tls_set *tls_keeper_get(struct tls_keeper *self, uint64_t *out_number) {

@@ -16,6 +16,9 @@ NODISCARD enum status tls_keeper_create(const char *dir, int64_t now_s, struct t
 void tls_keeper_destroy(struct tls_keeper *self);
 // Reads the folder again. The set stays when the files are the same, or on an error.
 NODISCARD enum status tls_keeper_reload(struct tls_keeper *self, int64_t now_s, struct err *err);
+// Loads another directory, which later reloads then read. An error changes nothing.
+NODISCARD enum status tls_keeper_set_dir(struct tls_keeper *self, const char *dir, int64_t now_s,
+                                         struct err *err);
 // Returns a new reference of the set, and its number.
 struct tls_set *tls_keeper_get(struct tls_keeper *self, uint64_t *out_number);
 // From 1.

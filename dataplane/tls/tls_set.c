@@ -5,6 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_internal.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -19,7 +20,17 @@
 
 enum { FILE_SIZE_MAX = 1 << 20 };
 
+// One attempt to load a set.
+struct loading {
+    enum tls_kind kind;
+    int64_t now_s;
+    bool inspects;
+    const struct tls_files *files;  // NULL = ca.crt alone
+    enum tls_fault fault;           // if it fails
+};
+
 const struct tls_files tls_files[TLS_USER + 1] = {
+    [TLS_NONE] = {"tls.crt", "tls.key"},
     [TLS_NODE] = {"node.crt", "node.key"},
     [TLS_USER] = {"client.crt", "client.key"},
 };
@@ -41,6 +52,19 @@ const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]) {
 int64_t tls_time_seconds(const ASN1_TIME *time) {
     struct tm parts;
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
+}
+
+// Issuers of short-lived certificates usually renew when a third of the lifetime is left.
+enum tls_urgency tls_urgency_of(int64_t left_s, int64_t lifetime_s) {
+    const int64_t days = left_s / 86400;
+    if (days < 7 && left_s < lifetime_s / 10) { return TLS_URGENCY_ERROR; }
+    if (days < 14 && left_s < lifetime_s / 5) { return TLS_URGENCY_ALERT; }
+    return days < 30 && left_s < lifetime_s / 4 ? TLS_URGENCY_WARNING : TLS_URGENCY_NONE;
+}
+
+static int64_t lifetime_of(const X509 *certificate) {
+    return tls_time_seconds(X509_get0_notAfter(certificate)) -
+           tls_time_seconds(X509_get0_notBefore(certificate));
 }
 
 bool tls_name_of(const X509 *certificate, struct tls_name *out) {
@@ -128,13 +152,10 @@ static enum status parse_certificates(const char *pem, const char *name, STACK_O
     return err_set(err, STATUS_INVALID_ARGUMENT, "%s holds no certificate in PEM format", name);
 }
 
-static enum status parse_cas(struct tls_set *self, struct err *err) {
+static enum status parse_cas(struct tls_set *self, int64_t now_s, struct err *err) {
     STACK_OF(X509) *cas = NULL;
     const enum status st = parse_certificates(self->ca_pem, "ca.crt", &cas, err);
-    self->cas = X509_STORE_new();
-    for (int i = 0; i < sk_X509_num(cas); i++) {
-        (void)X509_STORE_add_cert(self->cas, sk_X509_value(cas, i));
-    }
+    if (st == STATUS_OK) { tls__trust(self, cas, now_s); }
     sk_X509_pop_free(cas, X509_free);
     return st;
 }
@@ -153,8 +174,9 @@ static enum status parse_key(struct tls_set *self, const struct tls_files *files
                    files->certificate);
 }
 
-static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_s,
-                           struct err *err) {
+static enum status explain(X509_STORE_CTX *check, struct loading *loading, struct err *err) {
+    const char *name = loading->files->certificate;
+    const int64_t now_s = loading->now_s;
     const int code = X509_STORE_CTX_get_error(check);
     const X509 *at = X509_STORE_CTX_get_current_cert(check);
     const char *of = X509_STORE_CTX_get_error_depth(check) > 0 ? "the CA of " : "";
@@ -162,10 +184,12 @@ static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_
     char now[TLS_TIME_SIZE];
     switch (code) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
+        loading->fault = TLS_FAULT_EXPIRED;
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s%s expired at %s; this clock shows %s", of,
                        name, tls_time_format(tls_time_seconds(X509_get0_notAfter(at)), bound),
                        tls_time_format(now_s, now));
     case X509_V_ERR_CERT_NOT_YET_VALID:
+        loading->fault = TLS_FAULT_NOT_YET_VALID;
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%s%s is not valid before %s; this clock shows %s", of, name,
                        tls_time_format(tls_time_seconds(X509_get0_notBefore(at)), bound),
@@ -173,7 +197,21 @@ static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+        loading->fault = TLS_FAULT_UNKNOWN_CA;
         return err_set(err, STATUS_INVALID_ARGUMENT, "no CA in ca.crt has signed %s", name);
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+        loading->fault = TLS_FAULT_UNKNOWN_CA;
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ca.crt has the wrong root for the CA of %s",
+                       name);
+    case X509_V_ERR_EE_KEY_TOO_SMALL:
+    case X509_V_ERR_CA_KEY_TOO_SMALL:
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the key of %s%s is too weak (%d bits)", of,
+                       name, EVP_PKEY_get_bits(X509_get0_pubkey(at)));
+    case X509_V_ERR_CA_MD_TOO_WEAK:
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the signature on %s%s is too weak (%s); use SHA-256 or better", of, name,
+                       OBJ_nid2sn(X509_get_signature_nid(at)));
     case X509_V_ERR_INVALID_PURPOSE:
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
@@ -184,33 +222,42 @@ static enum status explain(X509_STORE_CTX *check, const char *name, int64_t now_
     }
 }
 
-static enum status verify(struct tls_set *self, const char *name, int purpose, int64_t now_s,
+static enum status verify(struct tls_set *self, struct loading *loading, int purpose,
                           struct err *err) {
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     (void)X509_STORE_CTX_init(check, self->cas, sk_X509_value(self->chain, 0), self->chain);
     (void)X509_STORE_CTX_set_purpose(check, purpose);
-    X509_STORE_CTX_set_time(check, 0, (time_t)now_s);
-    const enum status st =
-        X509_verify_cert(check) == 1 ? STATUS_OK : explain(check, name, now_s, err);
+    X509_STORE_CTX_set_time(check, 0, (time_t)loading->now_s);
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), tls__security_level());
+    const enum status st = X509_verify_cert(check) == 1 ? STATUS_OK : explain(check, loading, err);
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     self->ca_expires_s = INT64_MAX;
     for (int i = 1; st == STATUS_OK && i < sk_X509_num(chain); i++) {
         const int64_t end_s = tls_time_seconds(X509_get0_notAfter(sk_X509_value(chain, i)));
-        if (end_s < self->ca_expires_s) { self->ca_expires_s = end_s; }
+        if (end_s < self->ca_expires_s) {
+            self->ca_expires_s = end_s;
+            self->ca_lifetime_s = lifetime_of(sk_X509_value(chain, i));
+        }
     }
     X509_STORE_CTX_free(check);
     return st;
 }
 
-static enum status check_name(struct tls_set *self, const struct tls_files *files,
+static bool must_be_node(const struct tls_set *self, const struct loading *loading) {
+    if (loading->files != &tls_files[TLS_NONE]) { return loading->files == &tls_files[TLS_NODE]; }
+    return loading->kind == TLS_NODE || self->name.kind == TLS_NODE;
+}
+
+static enum status check_name(struct tls_set *self, const struct loading *loading,
                               struct err *err) {
+    const struct tls_files *files = loading->files;
     X509 *certificate = sk_X509_value(self->chain, 0);
     if (!tls_name_of(certificate, &self->name)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%s needs exactly one URI, lightcone://CLUSTER/node/NAME or .../user/NAME",
                        files->certificate);
     }
-    if (files != &tls_files[TLS_NODE]) { return STATUS_OK; }
+    if (!must_be_node(self, loading)) { return STATUS_OK; }
     if (self->name.kind != TLS_NODE) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s is the certificate of the user %s",
                        files->certificate, self->name.name);
@@ -220,39 +267,57 @@ static enum status check_name(struct tls_set *self, const struct tls_files *file
                    files->certificate);
 }
 
-static enum status load_own(struct tls_set *self, int dir, const struct tls_files *files,
-                            int64_t now_s, struct err *err) {
-    const char *name = files->certificate;
+static enum status load_key(struct tls_set *self, int dir, struct loading *loading,
+                            struct err *err) {
+    enum status st = read_file(dir, loading->files->key, true, &self->key_pem, err);
+    if (st == STATUS_IO && loading->inspects) { return STATUS_OK; }
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return st; }
+    if (st == STATUS_OK) { st = parse_key(self, loading->files, err); }
+    if (st != STATUS_OK) { loading->fault = TLS_FAULT_KEY; }
+    return st;
+}
+
+static enum status load_own(struct tls_set *self, int dir, struct loading *loading,
+                            struct err *err) {
+    const char *name = loading->files->certificate;
     enum status st = read_file(dir, name, false, &self->certificate_pem, err);
-    if (st == STATUS_OK) { st = read_file(dir, files->key, true, &self->key_pem, err); }
     if (st == STATUS_OK) {
         st = parse_certificates(self->certificate_pem, name, &self->chain, err);
     }
-    if (st == STATUS_OK) { st = parse_key(self, files, err); }
-    if (st == STATUS_OK) { st = check_name(self, files, err); }
-    if (st == STATUS_OK) { st = verify(self, name, X509_PURPOSE_SSL_CLIENT, now_s, err); }
-    if (st == STATUS_OK && files == &tls_files[TLS_NODE]) {
-        st = verify(self, name, X509_PURPOSE_SSL_SERVER, now_s, err);
+    if (st == STATUS_OK) { st = load_key(self, dir, loading, err); }
+    if (st == STATUS_OK) { st = check_name(self, loading, err); }
+    if (st == STATUS_OK) { st = verify(self, loading, X509_PURPOSE_SSL_CLIENT, err); }
+    if (st == STATUS_OK && must_be_node(self, loading)) {
+        st = verify(self, loading, X509_PURPOSE_SSL_SERVER, err);
     }
+    if (st == STATUS_OK && self->key != NULL) { st = tls__try_handshake(self, name, err); }
     if (st != STATUS_OK) { return st; }
     self->expires_s = tls_time_seconds(X509_get0_notAfter(sk_X509_value(self->chain, 0)));
+    self->lifetime_s = lifetime_of(sk_X509_value(self->chain, 0));
     return STATUS_OK;
 }
 
-static enum status load(struct tls_set *self, int dir, enum tls_kind kind, int64_t now_s,
-                        struct err *err) {
-    enum status st = read_file(dir, "ca.crt", false, &self->ca_pem, err);
-    if (st == STATUS_OK) { st = parse_cas(self, err); }
-    if (st != STATUS_OK) { return st; }
-    if (kind == TLS_USER && has(dir, &tls_files[TLS_USER])) {
-        return load_own(self, dir, &tls_files[TLS_USER], now_s, err);
-    }
-    if (kind == TLS_USER && !has(dir, &tls_files[TLS_NODE])) { return STATUS_OK; }
-    return load_own(self, dir, &tls_files[TLS_NODE], now_s, err);
+static const struct tls_files *choose_files(int dir, enum tls_kind kind) {
+    if (kind != TLS_NODE && has(dir, &tls_files[TLS_USER])) { return &tls_files[TLS_USER]; }
+    if (has(dir, &tls_files[TLS_NODE])) { return &tls_files[TLS_NODE]; }
+    if (kind != TLS_NONE && has(dir, &tls_files[TLS_NONE])) { return &tls_files[TLS_NONE]; }
+    return kind == TLS_NODE ? &tls_files[TLS_NODE] : NULL;
 }
 
-enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, struct tls_set **out,
-                         struct err *err) {
+static enum status load(struct tls_set *self, int dir, struct loading *loading, struct err *err) {
+    enum status st = read_file(dir, "ca.crt", false, &self->ca_pem, err);
+    if (st == STATUS_OK) { st = parse_cas(self, loading->now_s, err); }
+    if (st != STATUS_OK) {
+        loading->fault = TLS_FAULT_UNKNOWN_CA;
+        return st;
+    }
+    loading->files =
+        loading->inspects ? &tls_files[loading->kind] : choose_files(dir, loading->kind);
+    return loading->files != NULL ? load_own(self, dir, loading, err) : STATUS_OK;
+}
+
+static enum status load_folder(const char *dir, struct loading *loading, struct tls_set **out,
+                               struct err *err) {
     const int fd = open_folder(dir);
     if (fd < 0) {
         return err_set(err, errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO,
@@ -261,7 +326,7 @@ enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, str
     struct tls_set *self = mem_alloc(sizeof(*self));
     struct err why = {0};
     atomic_init(&self->refs, 1);
-    const enum status st = load(self, fd, kind, now_s, &why);
+    const enum status st = load(self, fd, loading, &why);
     (void)close(fd);
     ERR_clear_error();
     if (st != STATUS_OK) {
@@ -270,6 +335,20 @@ enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, str
     }
     *out = self;
     return STATUS_OK;
+}
+
+enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, struct tls_set **out,
+                         struct err *err) {
+    return load_folder(dir, &(struct loading){.kind = kind, .now_s = now_s}, out, err);
+}
+
+enum tls_fault tls_set_inspect(const char *dir, enum tls_kind kind, int64_t now_s,
+                               struct err *err) {
+    struct loading loading = {kind, now_s, .inspects = true, .fault = TLS_FAULT_OTHER};
+    struct tls_set *set = NULL;
+    const enum status st = load_folder(dir, &loading, &set, err);
+    tls_set_unref(set);
+    return st == STATUS_OK ? TLS_FAULT_NONE : loading.fault;
 }
 
 struct tls_set *tls_set_ref(struct tls_set *self) {

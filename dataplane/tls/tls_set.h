@@ -16,7 +16,8 @@ struct asn1_string_st;
 struct bio_st;
 struct x509_st;
 
-// The file names in a folder, by kind.
+// The file names in a folder, by kind. TLS_NONE has the names of a Kubernetes TLS secret, which can
+// hold either kind.
 struct tls_files {
     const char *certificate;
     const char *key;
@@ -25,11 +26,13 @@ extern const struct tls_files tls_files[TLS_USER + 1];
 
 struct tls_set {
     struct tls_name name;   // TLS_NONE: a client's folder with ca.crt alone
-    char *ca_pem;           // one CA or several
+    char *ca_pem;           // one CA or several, in the form that gRPC needs
     char *certificate_pem;  // NULL with TLS_NONE, like the key
     char *key_pem;
     int64_t expires_s;     // Unix time at which the certificate ends
     int64_t ca_expires_s;  // and the CA that signed it
+    int64_t lifetime_s;    // the lengths of their validity periods
+    int64_t ca_lifetime_s;
     // The same as OpenSSL's objects.
     struct x509_store_st *cas;
     struct stack_st_X509 *chain;  // the certificate, then the CAs between it and ca.crt
@@ -39,12 +42,30 @@ struct tls_set {
 
 // Reads ca.crt, and node.crt and node.key (TLS_NODE) or client.crt and client.key (TLS_USER). A
 // client's folder may lack the last two, or be a node's. The error names the file and the cause.
+// The fallback is tls.crt and tls.key, except for TLS_NONE, a client that has a token instead.
 // now_s is the Unix time at which the certificate has to be valid.
 NODISCARD enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s,
                                    struct tls_set **out, struct err *err);
 struct tls_set *tls_set_ref(struct tls_set *self);
 // NULL is allowed.
 void tls_set_unref(struct tls_set *self);
+
+enum tls_fault {
+    TLS_FAULT_NONE,
+    TLS_FAULT_KEY,  // missing, malformed or mismatched
+    TLS_FAULT_UNKNOWN_CA,
+    TLS_FAULT_EXPIRED,  // the certificate or a CA above it
+    TLS_FAULT_NOT_YET_VALID,
+    TLS_FAULT_OTHER,
+};
+
+// Runs the checks of tls_set_load on the pair tls_files[kind]. If the key is unreadable, the
+// checks that need it are skipped.
+enum tls_fault tls_set_inspect(const char *dir, enum tls_kind kind, int64_t now_s, struct err *err);
+
+// How overdue a renewal is. ALERT matches the rule CertificateExpires.
+enum tls_urgency { TLS_URGENCY_NONE, TLS_URGENCY_WARNING, TLS_URGENCY_ALERT, TLS_URGENCY_ERROR };
+enum tls_urgency tls_urgency_of(int64_t left_s, int64_t lifetime_s);
 
 // Finds the identity of a certificate; false unless it has exactly one URI, and that is ours.
 bool tls_name_of(const struct x509_st *certificate, struct tls_name *out);

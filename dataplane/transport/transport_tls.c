@@ -234,7 +234,7 @@ static SSL_CTX *make_context(const struct tls_set *set) {
     SSL_CTX_set1_cert_store(context, set->cas);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(context, verify, NULL);
-    // A key that OpenSSL finds too weak fails each handshake, with its reason.
+    // tls_set_load has already used this certificate in a handshake.
     (void)SSL_CTX_use_certificate(context, sk_X509_value(set->chain, 0));
     (void)SSL_CTX_use_PrivateKey(context, set->key);
     for (int i = 1; i < sk_X509_num(set->chain); i++) {

@@ -88,7 +88,9 @@ groups:
           summary: "The {{ $labels.store }} disk of {{ $labels.instance }} is nearly full"
           runbook: docs/OPERATIONS.md#diskfills
       - alert: CertificateExpires
-        expr: lightcone_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: >-
+          lightcone_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless lightcone_certificate_expiry_timestamp_seconds - time() >= lightcone_certificate_lifetime_seconds / 5
         for: 1h
         labels: {severity: warning}
         annotations:

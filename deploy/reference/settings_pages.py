@@ -5,7 +5,7 @@ from page_kit import Pages, c_table, page, sentence, table
 NODE_INTRO = """
 This page lists the settings of a single node. [Cluster settings](cluster-settings.md) apply to all nodes.
 
-`lightconed --config FILE` reads one YAML file, in which a dotted name is written as a nested key:
+`lightconed --config FILE` reads one YAML file. Write a name with its dot, or as a nested key:
 
 ```yaml
 data_dir: /var/lib/lightcone
@@ -16,6 +16,10 @@ log:
 ```
 
 An unknown or duplicate key, a wrong type or an out-of-range value is an error, reported with its line number.
+
+- `null`, `~` and an empty value leave a setting or section at its default. Numbers and booleans may be quoted.
+- Variables and `~/` are not expanded. A value such as `$HOME/data`, `off` or `stdout` is used literally, and the node
+  logs `config.suspicious`. Quote a word to confirm it, as in `region: "no"`.
 
 `lightconed --set KEY=VALUE` overrides the file and can be repeated. With `--set`, the file is optional. Separate the
 addresses of `join` with commas.
@@ -40,7 +44,14 @@ For background, see [TLS](../how-to/tls.md), [access control](../how-to/access-c
 ## Reloading
 
 SIGHUP (`systemctl reload lightcone`) applies the reloadable settings. It also rereads the certificates in `tls.dir` and
-reopens `audit.file`. Any other change requires a restart.
+reopens `audit.file`. Any other change requires a restart, and every reload logs `config.restart_required` for that
+setting until then. If the file is invalid, the node keeps its settings and logs `daemon.reload_failed`.
+
+## Listen addresses
+
+At startup the node logs each socket's bound address as `daemon.peer.listening`, `daemon.rpc.listening` or
+`daemon.http.listening`. Where IPv6 is available, a `listen.rpc` of `0.0.0.0` binds `[::]`, which accepts both IPv4 and
+IPv6. `lightcone node list` shows the advertised addresses instead.
 
 ## Running without a configuration
 

@@ -180,7 +180,7 @@ class IncidentTest(unittest.TestCase):
         node, pki = self.nodes[2], self.cluster.pki
         self.variables["NODE"] = node.rpc
         for days in (1, 365):
-            install(pki.node("n3", days=(-1, days)), tls_dir(node))
+            install(pki.node("n3", days=(-300, days)), tls_dir(node))
             reload(node)
             self.shows("CertificateExpires", rf"^node +n3 .* ({days - 1}|{days}) +valid")
             if days == 1:

@@ -113,6 +113,10 @@ tests:
       - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="a",certificate="node"}', values: '1209599x130'}
       - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="b",certificate="node"}', values: '1209660x130'}
       - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="c",certificate="ca"}', values: '1209599x130'}
+      # a is in the last fifth of its lifetime, c is an older node without that metric, and d has a fresh 24-hour certificate.
+      - {series: 'lightcone_certificate_lifetime_seconds{instance="a",certificate="node"}', values: '6048000x130'}
+      - {series: 'lightcone_certificate_expiry_timestamp_seconds{instance="d",certificate="node"}', values: '86400x130'}
+      - {series: 'lightcone_certificate_lifetime_seconds{instance="d",certificate="node"}', values: '86400x130'}
     promql_expr_test:
       - {expr: &CertificateExpires 'count by (instance) (ALERTS{alertname="CertificateExpires",alertstate="firing"})', eval_time: 59m, exp_samples: []}
       - {expr: *CertificateExpires, eval_time: 1h, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}

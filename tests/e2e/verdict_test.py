@@ -300,7 +300,7 @@ class VerdictTest(unittest.TestCase):
         self.expect("degraded", certificate="node 3 .*has expired")
         self.assertEqual(page(node, "/readyz"), (503, "the node's certificate or its CA has expired\n"))
         reload(node, "tls.expired")
-        install(self.cluster.pki.node("n3", days=(-1, 2)), tls_dir(node))
+        install(self.cluster.pki.node("n3", days=(-300, 2)), tls_dir(node))
         reload(node)
         wait(lambda: "expires within 14 days" in " ".join(self.expect("healthy")), 60, "a notice")
         self.assertTrue(is_ready(node))

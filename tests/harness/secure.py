@@ -28,17 +28,21 @@ basicConstraints = critical,CA:FALSE
 keyUsage = critical,digitalSignature
 """
 NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+# Arguments of Pki.issue for certificates that TLS rejects, and a part of the expected error.
+WEAK = [({"digest": "sha1"}, "too weak"), ({"key": ["-newkey", "rsa:1024", "-nodes"]}, "too weak"),
+        ({"key": ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:secp256k1", "-nodes"]}, "cannot be used with TLS 1.3")]
 
 
 class Pki:
-    """One CA in a folder of its own."""
+    """One CA in a folder of its own; an intermediate one if it has a parent."""
 
-    def __init__(self, folder: pathlib.Path, cluster: str = "test") -> None:
+    def __init__(self, folder: pathlib.Path, cluster: str = "test", parent: Optional["Pki"] = None) -> None:
         self.folder, self.cluster = folder, cluster
         self.count = 0
         folder.mkdir(parents=True)
         (folder / "index").touch()
-        self._openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.crt", "-days", "3650", "-subj", f"/CN=CA {folder.name}")
+        issuer = ["-CA", f"{parent.folder}/ca.crt", "-CAkey", f"{parent.folder}/ca.key"] if parent else []
+        self._openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.crt", "-days", "3650", "-subj", f"/CN=CA {folder.name}", *issuer)
         self.ca = (folder / "ca.crt").read_text()
 
     def _openssl(self, *words: str) -> None:
@@ -51,14 +55,15 @@ class Pki:
         (made / "ca.crt").write_text(self.ca)
         return made
 
-    def issue(self, stem: str, names: str, usage: str, days: tuple[int, int] = (-1, 365)) -> pathlib.Path:
+    def issue(self, stem: str, names: str, usage: str, days: tuple[int, int] = (-1, 365), key: Optional[list[str]] = None,
+              digest: str = "sha256") -> pathlib.Path:
         """Returns a new folder with ca.crt, STEM.crt and STEM.key. days: the first and the last of its life, from today."""
         made = self._folder()
         (self.folder / "signing").write_text(f"{SIGNING}extendedKeyUsage = {usage}\nsubjectAltName = {names}\n")
         begin, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * DAY)) for day in days)
-        self._openssl("req", "-new", *NEW_KEY, "-keyout", f"{made}/{stem}.key", "-out", "request", "-subj", "/CN=leaf")
+        self._openssl("req", "-new", *(key or NEW_KEY), "-keyout", f"{made}/{stem}.key", "-out", "request", "-subj", "/CN=leaf")
         self._openssl("ca", "-batch", "-notext", "-config", "signing", "-extensions", "leaf", "-cert", "ca.crt", "-keyfile", "ca.key",
-                      "-in", "request", "-out", f"{made}/{stem}.crt", "-startdate", begin, "-enddate", end)
+                      "-in", "request", "-out", f"{made}/{stem}.crt", "-startdate", begin, "-enddate", end, "-md", digest)
         (made / f"{stem}.key").chmod(0o600)
         return made
 
@@ -86,6 +91,14 @@ def install(source: pathlib.Path, target: pathlib.Path, cas: Optional[str] = Non
         (target / path.name).chmod(0o600)
     if cas is not None:
         (target / "ca.crt").write_text(cas)
+
+
+def as_secret(folder: pathlib.Path) -> pathlib.Path:
+    """Renames the certificate and key as in a Kubernetes TLS secret."""
+    key, = folder.glob("*.key")
+    key.with_suffix(".crt").rename(folder / "tls.crt")
+    key.rename(folder / "tls.key")
+    return folder
 
 
 def tls_dir(node: Node) -> pathlib.Path:

@@ -2,14 +2,16 @@
 """TLS, tokens and refusals. Each test runs both packages at once, against nodes of its own."""
 import contextlib
 import json
+import os
 import shutil
 import time
+from unittest import mock
 
 from cluster import cli, free_ports, get, put, wait
 from grpc_relay import Relay
 from job_case import JobCase
 from library_jobs import ACCOUNTS
-from secure import Pki, SecureCluster, install, reload, tls_dir
+from secure import WEAK, Pki, SecureCluster, as_secret, install, reload, tls_dir
 
 LANGUAGES = ("python", "javascript")
 
@@ -109,6 +111,23 @@ class CertificatesTest(SecureCase):
             self.fails(self.both(f"prefer:{folder}"), "Unauthenticated", text, ["add"])
         self.fails(self.both(""), "Unauthenticated", "requires TLS")
         self.assertIsNone(self.cluster_get("x"))
+
+    # Regression: ca.crt had to contain the root, and tls.crt was ignored.
+    def test_an_issuing_ca_and_a_kubernetes_secret(self):
+        self.found()
+        self.as_root("grant", "add", "alice", "writer", "shop")
+        token = self.as_root("token", "create", "alice").strip()
+        team, sibling = (Pki(self.cluster.path / name, parent=self.pki) for name in ("team", "sibling"))
+        install(team.node("n1"), tls_dir(self.node))
+        reload(self.node)
+        self.works(self.both(as_secret(team.client("root"))), "add")
+        unrelated = as_secret(team.client("nobody"))
+        self.works(self.both(unrelated, LIGHTCONE_TOKEN=token), "add")
+        with mock.patch.dict(os.environ, LIGHTCONE_TOKEN=token):
+            self.assertIn("alice", self.command("--certs", unrelated, "whoami"))
+        self.fails(self.both(sibling.client("root")), "Unauthenticated", "the node's certificate failed verification", ["add"])
+        for options, text in WEAK:
+            self.check_errors([job.finish()[0] for job in self.both(team.client("root", **options))], "InvalidArgument", text)
 
     def test_a_wrong_node_is_passed_over(self):
         self.found()

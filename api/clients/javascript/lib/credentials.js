@@ -10,10 +10,13 @@ const { InvalidArgument } = require('./errors.js');
 
 const HOST = 'node.lightcone'; // Every node's certificate has this name, whatever its address.
 const LOOK_EVERY_MS = 1000;
+const TRUSTED_FOR_SERVERS = Buffer.from('300c300a06082b06010505070301', 'hex'); // OpenSSL's trust settings in DER: serverAuth
+const TLS13_KEYS = ['rsa', 'rsa-pss', 'ed25519', 'ed448', 'prime256v1', 'secp384r1', 'secp521r1'];
 
 // Returns ca.crt, and after it the certificate and its key if the folder has them.
-function read(folder) {
-  const pairs = ['client', 'node'].map((stem) => [`${stem}.crt`, `${stem}.key`]);
+// A token takes precedence over tls.crt, whose secret may be mounted only for its ca.crt.
+function read(folder, hasToken) {
+  const pairs = ['client', 'node', ...hasToken ? [] : ['tls']].map((stem) => [`${stem}.crt`, `${stem}.key`]);
   const names = ['ca.crt', ...pairs.find((pair) => pair.some((name) => fs.existsSync(path.join(folder, name)))) ?? []];
   return names.map((name) => path.join(folder, name)).map((file) => {
     try {
@@ -24,25 +27,48 @@ function read(folder) {
   });
 }
 
+// Returns the CAs to trust. Those whose issuers are missing come first, marked as trust anchors, whose expiry OpenSSL does not check.
+function trusted({ file, text }) {
+  let cas;
+  try {
+    cas = text.match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g).map((pem) => new X509Certificate(pem));
+  } catch {
+    throw new InvalidArgument(`${file} does not contain a valid PEM certificate`);
+  }
+  const subjects = new Set(cas.map(({ subject }) => subject));
+  const anchors = cas.filter(({ ca, issuer, validTo }) => ca && !subjects.has(issuer) && Date.now() < Date.parse(validTo));
+  return anchors.map(({ raw }) => {
+    const lines = Buffer.concat([raw, TRUSTED_FOR_SERVERS]).toString('base64').replace(/.{1,64}/g, '$&\n');
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
+  }).join('') + text;
+}
+
+// Throws unless a node would accept the pair's algorithms. Nodes have a higher security level than Node.js.
+function checkPair(certificate, key) {
+  let privateKey;
+  try {
+    privateKey = createPrivateKey(key.text);
+    if (!new X509Certificate(certificate.text).checkPrivateKey(privateKey)) throw new Error('the key does not match');
+    tls.createSecureContext({ cert: certificate.text, key: key.text, ciphers: 'DEFAULT:@SECLEVEL=2' });
+  } catch (cause) {
+    const weakness = /(ee|ca) (key too small|md too weak)/.exec(cause.message);
+    if (weakness) throw new InvalidArgument(`the key or signature of ${certificate.file} is too weak (${weakness[0]})`, { cause });
+    throw new InvalidArgument(`${certificate.file} and ${path.basename(key.file)} are not a certificate and its unencrypted key in PEM format`, { cause });
+  }
+  const type = privateKey.asymmetricKeyDetails?.namedCurve ?? privateKey.asymmetricKeyType;
+  if (!TLS13_KEYS.includes(type)) {
+    throw new InvalidArgument(`${certificate.file} cannot be used with TLS 1.3 (${type}); use P-256, P-384, Ed25519 or RSA 2048`);
+  }
+}
+
 // Returns the files of the folder at one moment, checked.
 function check(folder, contents) {
-  const [ca, certificate, key] = contents;
-  try {
-    ca.text.match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g).forEach((text) => new X509Certificate(text));
-  } catch {
-    throw new InvalidArgument(`${ca.file} does not contain a valid PEM certificate`);
-  }
-  const anonymous = tls.createSecureContext({ ca: ca.text });
+  const [bundle, certificate, key] = contents;
+  const ca = trusted(bundle);
+  const anonymous = tls.createSecureContext({ ca });
   if (!key) return { folder, contents, anonymous, context: anonymous, hasPair: false };
-  let cause;
-  try {
-    if (new X509Certificate(certificate.text).checkPrivateKey(createPrivateKey(key.text))) {
-      return { folder, contents, anonymous, context: tls.createSecureContext({ ca: ca.text, cert: certificate.text, key: key.text }), hasPair: true };
-    }
-  } catch (error) {
-    cause = error;
-  }
-  throw new InvalidArgument(`${certificate.file} and ${path.basename(key.file)} are not a certificate and its unencrypted key in PEM format`, { cause });
+  checkPair(certificate, key);
+  return { folder, contents, anonymous, context: tls.createSecureContext({ ca, cert: certificate.text, key: key.text }), hasPair: true };
 }
 
 class Credentials {
@@ -56,7 +82,7 @@ class Credentials {
     if (!/^[!-~]*$/.test(token)) throw new InvalidArgument('the token contains a space, newline or other invalid character');
     this.#token = token;
     const folder = path.resolve(certs.replace(/^prefer:/, '')); // Links stay: swapping one exchanges all files at once.
-    this.#files = check(folder, read(folder));
+    this.#files = check(folder, read(folder, Boolean(token)));
   }
 
   get token() {
@@ -69,7 +95,7 @@ class Credentials {
       const old = this.#files;
       this.#looked = performance.now();
       try {
-        const contents = read(old.folder);
+        const contents = read(old.folder, Boolean(this.#token));
         const differs = contents.some(({ text }, i) => text !== old.contents[i]?.text);
         if (differs && contents.length >= old.contents.length) this.#files = check(old.folder, contents);
       } catch (error) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the client trusts and shows: a folder of certificates, whose files may change, and a token."""
+import base64
 import contextlib
 import os
 import pathlib
@@ -11,19 +12,46 @@ from .errors import InvalidArgument
 
 HOST = "node.lightcone"  # Every node's certificate has this name, whatever its address.
 _LOOK_EVERY = 1.0  # seconds
+_TRUSTED_FOR_SERVERS = bytes.fromhex("300c300a06082b06010505070301")  # OpenSSL's trust settings in DER: serverAuth
+_HANDSHAKE_ROUNDS = 3
 
 
-def _read(folder: pathlib.Path) -> dict[str, bytes]:
+def _read(folder: pathlib.Path, has_token: bool) -> dict[str, bytes]:
     """Returns ca.crt, and after it the certificate and its key if the folder has them."""
     names = ["ca.crt"]
     try:
-        for stem in "client", "node":
+        # A token takes precedence over tls.crt, whose secret may be mounted only for its ca.crt.
+        for stem in ["client", "node"] if has_token else ["client", "node", "tls"]:
             if (folder / f"{stem}.crt").exists() or (folder / f"{stem}.key").exists():
                 names += [f"{stem}.crt", f"{stem}.key"]
                 break
         return {name: (folder / name).read_bytes() for name in names}
     except OSError as error:
         raise InvalidArgument(f"{error.filename}: {error.strerror}") from None
+
+
+def _anchors(context: ssl.SSLContext) -> bytes:
+    """Returns the CAs whose issuers are missing, in the only form in which gRPC trusts them. It does not check their expiry."""
+    cas = context.get_ca_certs()
+    subjects = [ca["subject"] for ca in cas]
+    return b"".join(b"-----BEGIN TRUSTED CERTIFICATE-----\n%b-----END TRUSTED CERTIFICATE-----\n" % base64.encodebytes(der + _TRUSTED_FOR_SERVERS)
+                    for ca, der in zip(cas, context.get_ca_certs(binary_form=True))
+                    if ca["issuer"] not in subjects and time.time() < ssl.cert_time_to_seconds(str(ca["notAfter"])))
+
+
+def _try_handshake(certificate: pathlib.Path, key: pathlib.Path) -> None:
+    """Raises unless TLS 1.3 can sign with the key. It takes the server's role, because a client would just omit its certificate."""
+    client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
+    server.load_cert_chain(certificate, key, password="")
+    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    for side in [client.wrap_bio(down, up), server.wrap_bio(up, down, server_side=True)] * _HANDSHAKE_ROUNDS:
+        try:
+            side.do_handshake()
+        except ssl.SSLWantReadError:
+            continue
+        except ssl.SSLError as error:
+            raise InvalidArgument(f"{certificate} cannot be used with TLS 1.3 ({error.reason}); use P-256, P-384, Ed25519 or RSA 2048") from None
 
 
 class Files:
@@ -33,17 +61,22 @@ class Files:
         self.folder, self.contents = folder, contents
         self.ca, *self.pair = contents.values()
         self.anonymous, self.context = self._trusting(), self._trusting()
+        self.ca = _anchors(self.context) + self.ca  # Of two duplicates, gRPC keeps the first.
         if self.pair:
             _, certificate, key = contents
             try:
                 self.context.load_cert_chain(folder / certificate, folder / key, password="")
-            except OSError:
+                _try_handshake(folder / certificate, folder / key)
+            except OSError as error:
+                if weakness := re.search("(ee|ca) (key too small|md too weak)", str(error)):
+                    raise InvalidArgument(f"the key or signature of {folder / certificate} is too weak ({weakness[0]})") from None
                 raise InvalidArgument(f"{folder / certificate} and {key} are not a certificate and its unencrypted key in PEM format") from None
-            if _read(folder) != contents:  # The check above has read the files by itself.
+            if _read(folder, has_token=False) != contents:  # The check above has read the files by itself.
                 raise InvalidArgument(f"{folder} changed while it was being read")
 
     def _trusting(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         context.set_alpn_protocols(["h2"])
         try:
             context.load_verify_locations(cadata=self.ca.decode("ascii", "ignore"))
@@ -61,7 +94,7 @@ class Credentials:
             raise InvalidArgument("the token contains a space, newline or other invalid character")
         self.token = token
         folder = pathlib.Path(certs.removeprefix("prefer:")).absolute()  # Links stay: swapping one exchanges all files at once.
-        self._files = Files(folder, _read(folder))
+        self._files = Files(folder, _read(folder, bool(token)))
         self._looked = time.monotonic()
 
     def files(self, at_once: bool) -> Files:
@@ -69,7 +102,7 @@ class Credentials:
         if at_once or time.monotonic() - self._looked >= _LOOK_EVERY:
             self._looked, old = time.monotonic(), self._files
             with contextlib.suppress(InvalidArgument):
-                contents = _read(old.folder)
+                contents = _read(old.folder, bool(self.token))
                 if contents != old.contents and len(contents) >= len(old.contents):
                     self._files = Files(old.folder, contents)
         return self._files

@@ -6,3 +6,12 @@ lightcone_cc_test(
     srcs = ["notify_test.c"],
     deps = ["//api/daemon:notify"],
 )
+
+lightcone_cc_test(
+    name = "cgroup_test",
+    srcs = ["cgroup_test.c"],
+    deps = [
+        "//api/daemon:cgroup",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)

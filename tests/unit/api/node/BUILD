@@ -14,6 +14,15 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "config_meaning_test",
+    srcs = ["config_meaning_test.c"],
+    deps = [
+        "//api/node:config",
+        "//dataplane/base",
+    ],
+)
+
+lightcone_cc_test(
     name = "identity_test",
     srcs = ["identity_test.c"],
     deps = [

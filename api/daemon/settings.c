@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/daemon/settings.h"
+
+#include "api/daemon/cgroup.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/obs/log.h"
+
+enum { DATA_MEMTABLES = 5, LOG_MEMTABLES = 4 };  // in memory under heavy writes
+
+static void log_suspicious(const char *setting, const char *value, const char *why) {
+    LOG_WARN("config.suspicious", LOG_STR("setting", setting), LOG_STR("literal_value", value),
+             LOG_STR("contains", why));
+}
+
+static void log_pending(const char *setting) {
+    LOG_WARN("config.restart_required", LOG_STR("setting", setting));
+}
+
+void settings_init(struct settings *self, struct node_config_source source,
+                   struct node_config *config) {
+    *self = (struct settings){
+        .source = source, .initial = config, .cgroup_limit = cgroup_memory_limit("/proc/self")};
+    self->memory = node_config_fit_memory(config, self->cgroup_limit);
+    node_config_each_suspicious(config, log_suspicious);
+}
+
+void settings_log_memory(const struct settings *self) {
+    const struct node_config *config = self->initial;
+    const uint64_t limit_mb = self->memory.limit_mb;
+    LOG_INFO("daemon.memory", LOG_U64("limit_mb", limit_mb), LOG_U64("cache_mb", config->cache_mb),
+             LOG_U64("write_buffer_mb", config->write_buffer_mb));
+    const uint64_t stores_mb = config->cache_mb + DATA_MEMTABLES * config->write_buffer_mb +
+                               LOG_MEMTABLES * (self->memory.log_write_buffer_size >> 20);
+    if (limit_mb != 0 && (limit_mb < NODE_CONFIG_MEMORY_MB_MIN || stores_mb > limit_mb / 4 * 3)) {
+        LOG_WARN("daemon.memory_low", LOG_U64("limit_mb", limit_mb),
+                 LOG_U64("minimum_mb", NODE_CONFIG_MEMORY_MB_MIN), LOG_U64("stores_mb", stores_mb));
+    }
+}
+
+void settings_reload(const struct settings *self, const struct daemon *daemon,
+                     struct certificates *certificates) {
+    daemon_reopen_audit(daemon);
+    if (self->source.path == NULL) {
+        certificates_look(certificates, true);
+        LOG_INFO("daemon.reloaded");
+        return;
+    }
+    // The operator has asked for this, so even `log.level: error` must not hide the result.
+    const bool was_quiet = !log_is_enabled(LOG_LEVEL_WARN);
+    if (was_quiet) { log_set_level(LOG_LEVEL_WARN); }
+    struct node_config *config = mem_alloc(sizeof(*config));
+    struct err err = {0};
+    const bool is_valid = node_config_gather(&self->source, config, &err) == STATUS_OK;
+    if (is_valid) { certificates_set_dir(certificates, config->tls_dir); }
+    certificates_look(certificates, true);
+    if (is_valid) {
+        (void)node_config_fit_memory(config, self->cgroup_limit);
+        node_config_each_suspicious(config, log_suspicious);
+        node_config_each_pending(self->initial, config, log_pending);
+        daemon_set_slow_ms(daemon, config->log_slow_ms);
+        if (config->log_level <= LOG_LEVEL_WARN) { log_set_level(config->log_level); }
+        LOG_WARN("daemon.reloaded", LOG_STR("log_level", log_level_name(config->log_level)));
+    } else {
+        LOG_WARN("daemon.reload_failed", LOG_STR("reason", err.message));
+    }
+    if (is_valid ? config->log_level == LOG_LEVEL_ERROR : was_quiet) {
+        log_set_level(LOG_LEVEL_ERROR);
+    }
+    mem_free(config);
+}

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// settings.h - the configuration of a running node: reports on it, and reloads it.
+// Invariants: a reload applies each changed setting or logs why not; a bad file changes nothing.
+// Ownership:  the source and the configuration are borrowed.
+// Thread:     the main thread.
+// See:        docs/reference/configuration.md; tests/e2e/config_test.py
+#pragma once
+
+#include "api/daemon/certificates.h"
+#include "api/daemon/daemon.h"
+#include "api/node/config.h"
+
+struct settings {
+    struct node_config_source source;
+    const struct node_config *initial;
+    uint64_t cgroup_limit;
+    struct node_config_memory memory;
+};
+
+// Fits `config` to the memory limit, and warns about suspicious values.
+void settings_init(struct settings *self, struct node_config_source source,
+                   struct node_config *config);
+void settings_log_memory(const struct settings *self);
+// Rereads the file and the certificates, and reopens the audit log.
+void settings_reload(const struct settings *self, const struct daemon *daemon,
+                     struct certificates *certificates);
