@@ -21,7 +21,7 @@ static const struct args_option options[] = {
      .node_checks_range = true,
      .help = "how long overwritten and deleted values remain readable, such as 10s, 4h, 30d "
              "or forever"},
-    LIFETIME_TTL_OPTION("default TTL for future writes that do not set one"),
+    LIFETIME_TTL_OPTION("default TTL for future puts; not for counters, sets or registers"),
     {.name = "name",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",

@@ -262,7 +262,8 @@ static const struct args_option create_options[] = {
      .number_min = 1,
      .number_max = 7},
     POLICY_OPTIONS,
-    LIFETIME_TTL_OPTION("default TTL for writes that do not set one (default never)"),
+    LIFETIME_TTL_OPTION(
+        "default TTL for puts; not for counters, sets or registers (default never)"),
     {.name = "split-at",
      .kind = ARGS_LIST,
      .placeholder = "KEY",

@@ -47,7 +47,7 @@ static bool note_key(struct import *self, const struct rows_row *row) {
 static struct lifetime note_end(struct import *self, const struct rows_row *row) {
     self->ending_count += row->expires_at != 0;
     self->unnamed_count += row->type == 0 && !row->names_end;
-    self->typed_count += row->type != 0;
+    self->typed_count += row->type != 0 && !row->names_end;
     return row->names_end ? (struct lifetime){LIFETIME_UNTIL, row->expires_at} : self->ttl;
 }
 
@@ -151,20 +151,6 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_print_json(cli, object);
 }
 
-// Returns 0 also when no node tells.
-static uint64_t keyspace_ttl_ms(const struct session *session) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    struct err err = {0};
-    uint64_t ttl_ms = 0;
-    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) { return 0; }
-    for (size_t i = 0; i < map->n_keyspaces; i++) {
-        if (map->keyspaces[i]->id == session->keyspace) { ttl_ms = map->keyspaces[i]->ttl_ms; }
-    }
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
-    return ttl_ms;
-}
-
 // Names the rows that live longer or shorter than the file or the line suggests.
 static void warn_of_ends(struct cli *cli, const struct session *session,
                          const struct import *self) {
@@ -174,11 +160,16 @@ static void warn_of_ends(struct cli *cli, const struct session *session,
                  self->file.rows.ends_left_out);
     }
     if (self->ttl.kind == LIFETIME_FOR && self->typed_count > 0) {
-        cli_warn(cli, "counters, sets and registers cannot have a TTL; rows affected: %" PRIu64,
+        cli_warn(cli,
+                 "counters without \"expires_at\", sets and registers cannot have a TTL; rows "
+                 "affected: %" PRIu64,
                  self->typed_count);
     }
+    if (self->ttl.kind == LIFETIME_DEFAULT && self->typed_count > 0) {
+        lifetime_warn_unused_default(cli, session);
+    }
     if (self->ttl.kind != LIFETIME_DEFAULT || self->unnamed_count == 0) { return; }
-    const uint64_t ttl_ms = keyspace_ttl_ms(session);
+    const uint64_t ttl_ms = lifetime_default_ms(session);
     if (ttl_ms != 0) {
         cli_warn(cli,
                  "rows that will expire after the keyspace's TTL of %s: %" PRIu64

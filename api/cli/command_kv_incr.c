@@ -41,9 +41,19 @@ static void describe_refusal(const char *key, const struct lc_merge *merge, char
 
 static enum cli_exit run(struct cli *cli) {
     char refusal[2 * ERR_MESSAGE_SIZE] = "";
-    struct write write = {.mutation = {.kind = LC_MERGE}, .refusal = refusal, .shows_value = true};
+    const struct lifetime ttl = lifetime_ttl(cli);
+    struct write write = {.mutation = lc_mutation_increment(SLICE_EMPTY, 1, ttl.amount),
+                          .ttl = ttl,
+                          .refusal = refusal,
+                          .shows_value = true};
     const enum cli_exit exit = take_merge(cli, &write.mutation.merge);
     if (exit != CLI_OK) { return exit; }
+    if (write.mutation.merge.type == LC_GROW_COUNTER) {
+        if (ttl.kind == LIFETIME_FOR) {
+            return cli_usage(cli, "--ttl cannot be used with --grow-only");
+        }
+        write.mutation.kind = LC_MERGE;
+    }
     describe_refusal(args_operand(&cli->args, 1), &write.mutation.merge, refusal, sizeof(refusal));
     return write_run(cli, write);
 }
@@ -57,6 +67,7 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "N",
      .help = "fail with exit code 1 if the result would be greater than N"},
+    LIFETIME_TTL_OPTION("if this creates the counter, expire it this long after the commit"),
     {.name = "grow-only",
      .kind = ARGS_FLAG,
      .help = "use a grow-only counter, which cannot be decremented"},
@@ -70,12 +81,14 @@ const struct cli_command commands_kv_incr = {
     .operands = "KEYSPACE KEY [N]",
     .summary = "increment a counter and print its value",
     .details =
-        "N defaults to 1 and may be negative. A missing key starts at 0. The command fails if the "
-        "key holds a value that is not a counter. Concurrent increments never conflict. Prints the "
-        "value as of the commit. Exit code 3 means that the increment may or may not have "
-        "been applied.",
+        "N defaults to 1 and may be negative. A missing key starts at 0. The command fails if "
+        "the key holds a value that is not a counter. Concurrent increments never conflict. "
+        "Prints the value as of the commit. An existing counter keeps its expiry time; if it "
+        "has none, --ttl fails. The keyspace's default TTL does not apply. Exit code 3 means "
+        "that the increment may or may not have been applied.",
     .examples = "  lightcone kv incr stats visits\n"
                 "  lightcone kv incr stock widgets -3 --min 0   # never below 0\n"
+                "  lightcone kv incr limits ada --ttl 1m        # restarts after a minute\n"
                 "  lightcone kv incr seats flight-7 2 --max 180 --format json\n",
     .takes_data = true,
     .operand_min = 2,

@@ -172,6 +172,11 @@ static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
     } else {
         print_text(self, &reply.result);
     }
+    for (size_t i = 0; st == STATUS_OK && i < self->count; i++) {
+        if (!statement_skips_default_ttl(&self->steps[i].statement)) { continue; }
+        lifetime_warn_unused_default(cli, &session);
+        break;
+    }
     lc_reply_free(&reply);
     session_close(&session);
     return exit;
@@ -266,15 +271,15 @@ const struct cli_command commands_txn_run = {
     .operands = "KEYSPACE FILE|-",
     .summary = "run a file as one transaction",
     .details =
-        "FILE contains one shell statement per line: get KEY..., scan [START [END]] [limit N], put "
-        "KEY VALUE [ttl DURATION|expires-at TIME], incr KEY [N], delete KEY..., delete-range START "
-        "END, assert KEY VALUE, assert-absent KEY, add KEY ELEMENT, remove KEY ELEMENT, members "
-        "KEY..., register KEY VALUE, emit TOPIC KEY PAYLOAD [HEADER=VALUE...], or consume TOPIC "
-        "KEY POSITION. Quote words that contain spaces. Escapes are the same as for `kv get`, and "
-        "# starts a comment. All statements see one snapshot plus the transaction's earlier "
-        "writes. On a conflict, the transaction is retried until --timeout. Read results are "
-        "printed after the commit. Exit code 1 means that nothing was changed. Exit code 3 means "
-        "that the transaction may have committed.",
+        "FILE contains one shell statement per line: get KEY..., scan [START [END]] [limit N], "
+        "put KEY VALUE [ttl DURATION|expires-at TIME], incr KEY [N] [ttl DURATION], delete "
+        "KEY..., delete-range START END, assert KEY VALUE, assert-absent KEY, add KEY ELEMENT, "
+        "remove KEY ELEMENT, members KEY..., register KEY VALUE, emit TOPIC KEY PAYLOAD "
+        "[HEADER=VALUE...], or consume TOPIC KEY POSITION. Quote words that contain spaces. "
+        "Escapes are the same as for `kv get`, and # starts a comment. All statements see one "
+        "snapshot plus the transaction's earlier writes. On a conflict, the transaction is "
+        "retried until --timeout. Read results are printed after the commit. Exit code 1 means "
+        "that nothing was changed. Exit code 3 means that the transaction may have committed.",
     .examples = "  lightcone txn run bank transfer.txn\n"
                 "  printf 'assert a 5\\nput a 4\\nincr b\\n' | lightcone txn run bank -\n"
                 "  lightcone --format json txn run bank sums.txn | jq '.results[0].rows'\n",

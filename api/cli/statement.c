@@ -18,7 +18,7 @@ const struct statement_help statement_helps[] = {
     {"put", "KEY VALUE [ttl 30m|expires-at TIME]", "write a value, optionally with an expiry time"},
     {"delete", "KEY...", "delete keys"},
     {"delete-range", "START END", "delete the keys from START (inclusive) to END (exclusive)"},
-    {"incr", "KEY [N]", "add N to a counter (default 1; may be negative)"},
+    {"incr", "KEY [N] [ttl 30m]", "add N to a counter (default 1; may be negative)"},
     {"add", "KEY ELEMENT", "add to a set"},
     {"remove", "KEY ELEMENT", "remove from a set"},
     {"members", "KEY...", "print the elements of sets"},
@@ -115,13 +115,16 @@ static enum status take_limit(struct statement *self, struct err *err) {
 
 // Takes "ttl DURATION" or "expires-at TIME" off the end; the dashes of `kv put` are allowed.
 static enum status take_lifetime(struct statement *self, struct err *err) {
-    const bool ttl = is_word(self, 3, "ttl") || is_word(self, 3, "--ttl");
-    const bool end = is_word(self, 3, "expires-at") || is_word(self, 3, "--expires-at");
-    if (self->word_count != 5 || !(ttl || end)) { return STATUS_OK; }
-    self->word_count = 3;
+    const bool is_put = self->kind == STATEMENT_PUT;
+    if (self->word_count != 5 && (is_put || self->word_count != 4)) { return STATUS_OK; }
+    const uint32_t at = self->word_count - 2;
+    const bool ttl = is_word(self, at, "ttl") || is_word(self, at, "--ttl");
+    const bool end = is_word(self, at, "expires-at") || is_word(self, at, "--expires-at");
+    if (!ttl && !(end && is_put)) { return STATUS_OK; }
+    self->word_count = at;
     const enum status st =
-        (ttl ? lifetime_parse_ttl : lifetime_parse_end)(word(self, 4), &self->lifetime, err);
-    if (st != STATUS_OK) { err_wrap(err, "%s", word(self, 3)); }
+        (ttl ? lifetime_parse_ttl : lifetime_parse_end)(word(self, at + 1), &self->lifetime, err);
+    if (st != STATUS_OK) { err_wrap(err, "%s", word(self, at)); }
     return st;
 }
 
@@ -138,7 +141,8 @@ static enum status check_headers(const struct statement *self, struct err *err) 
 }
 
 static enum status check(struct statement *self, const struct form *form, struct err *err) {
-    const enum status st = form->kind == STATEMENT_PUT ? take_lifetime(self, err) : STATUS_OK;
+    const bool may_expire = form->kind == STATEMENT_PUT || form->kind == STATEMENT_INCR;
+    const enum status st = may_expire ? take_lifetime(self, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     const uint32_t operands = self->word_count - 1;
     if (operands < form->operand_min || operands > form->operand_max) {
@@ -185,6 +189,11 @@ bool statement_is_data(enum statement_kind kind) {
 
 bool statement_writes(enum statement_kind kind) {
     return kind >= STATEMENT_PUT && kind <= STATEMENT_CONSUME;
+}
+
+bool statement_skips_default_ttl(const struct statement *self) {
+    return self->kind == STATEMENT_MERGE ||
+           (self->kind == STATEMENT_INCR && self->lifetime.kind == LIFETIME_DEFAULT);
 }
 
 // --- Running
@@ -321,7 +330,9 @@ static enum status run_write(const struct statement *self, struct lc_txn *txn, s
             txn, &(struct lc_mutation){LC_MERGE, self->words[1], self->words[2], .merge = merge},
             1);
     } else {
-        st = lc_txn_add(txn, self->words[1], self->amount);
+        const struct lc_mutation add =
+            lc_mutation_add_for(self->words[1], self->amount, self->lifetime.amount);
+        st = lc_txn_write(txn, &add, 1);
     }
     return st == STATUS_OK ? st : err_set(err, st, "%s", status_text(st));
 }

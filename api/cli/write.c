@@ -4,6 +4,7 @@
 #include "api/cli/write.h"
 
 #include "api/cli/base/text.h"
+#include "txn/command/command_merge.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -24,29 +25,38 @@ static enum cli_exit unknown(struct cli *cli, const struct write *write,
     return session_fail(cli, result, hint);
 }
 
-// The value as of the commit. It has been written whatever comes of this read, so that is no
-// failure: the value is left out.
-static bool read_value(struct cli *cli, const struct session *session, const struct write *write,
-                       uint64_t timestamp, struct lc_reply *out) {
+// Gets the counter as of the commit. A merge does not return it, so it is read; if that fails, the
+// commit has still succeeded.
+static bool get_counter(struct cli *cli, const struct session *session, const struct write *write,
+                        const struct lc_result *result, struct lc_counter *out) {
+    if (lc_result_counter(result, write->mutation.key, out) == STATUS_OK) { return true; }
     struct lc_read read = {.keyspace = session->keyspace,
                            .keys = &write->mutation.key,
                            .key_count = 1,
                            .consistency = LC_AT,
-                           .at = timestamp};
-    return lc_read_wait(session->client, &read, cli->timeout_ms, out) == STATUS_OK &&
-           out->result.rows[0].found;
+                           .at = result->timestamp};
+    struct lc_reply reply = {0};
+    const bool found =
+        lc_read_wait(session->client, &read, cli->timeout_ms, &reply) == STATUS_OK &&
+        command_merge_number(reply.result.rows[0].value, true, &out->value) == STATUS_OK;
+    if (found) { out->expires_at = lc_row_expires_at(&reply.result.rows[0]); }
+    lc_reply_free(&reply);
+    return found;
 }
 
-// `value` is NULL when there is none to show.
+// `counter` is NULL when there is none to show.
 static void report_json(struct cli *cli, const struct session *session, const struct write *write,
-                        const struct lc_result *result, const struct slice *value) {
+                        const struct lc_result *result, const struct lc_counter *counter) {
     char txn[2 * LC_TXN_ID_SIZE + 1];
     json_t *object = json_object();
     session_txn_text(result->txn, txn);
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
     cli_json_bytes(object, "key", write->mutation.key);
-    if (write->shows_value && value == NULL) { cli_json_string(object, "value", NULL); }
-    if (value != NULL) { cli_json_bytes(object, "value", *value); }
+    if (write->shows_value && counter == NULL) { cli_json_string(object, "value", NULL); }
+    if (counter != NULL) {
+        (void)json_object_set_new(object, "value", json_sprintf("%" PRId64, counter->value));
+        lifetime_json(object, counter->expires_at);
+    }
     cli_json_string(object, "txn_id", txn);
     cli_json_timestamp(object, "timestamp", result->timestamp);
     session_json_token(object, session);
@@ -55,18 +65,17 @@ static void report_json(struct cli *cli, const struct session *session, const st
 }
 
 static void report_text(struct cli *cli, const struct lc_result *result,
-                        const struct slice *value) {
+                        const struct lc_counter *counter) {
     char timestamp[TEXT_SIZE];
     char txn[2 * LC_TXN_ID_SIZE + 1];
     session_txn_text(result->txn, txn);
     (void)text_format_timestamp(result->timestamp, timestamp);
-    if (value != NULL) {
-        struct buf text;
-        buf_init(&text, TEXT_BUF_MAX);
-        text_escape(&text, *value, TEXT_LINE);
-        (void)fprintf(cli->out, "%.*s\n", (int)text.size, (const char *)text.data);
-        buf_deinit(&text);
+    if (counter != NULL) {
+        (void)fprintf(cli->out, "%" PRId64 "\n", counter->value);
         cli_note(cli, "committed at %s", timestamp);
+        if (counter->expires_at != 0) {
+            cli_note(cli, "expires at %s", text_format_timestamp(counter->expires_at, timestamp));
+        }
     } else {
         (void)fprintf(cli->out, "committed at %s\n", timestamp);
     }
@@ -76,9 +85,9 @@ static void report_text(struct cli *cli, const struct lc_result *result,
 
 static void report(struct cli *cli, const struct session *session, const struct write *write,
                    const struct lc_result *result) {
-    struct lc_reply reply = {0};
-    bool known = write->shows_value && read_value(cli, session, write, result->timestamp, &reply);
-    const struct slice *value = known ? &reply.result.rows[0].value : NULL;
+    struct lc_counter counter = {0};
+    const bool known = write->shows_value && get_counter(cli, session, write, result, &counter);
+    const struct lc_counter *value = known ? &counter : NULL;
     if (cli->format == CLI_JSON) {
         report_json(cli, session, write, result, value);
     } else {
@@ -87,7 +96,13 @@ static void report(struct cli *cli, const struct session *session, const struct 
     if (write->ends_at != 0 && write->ends_at <= result->timestamp) {
         cli_warn(cli, "the expiry time is in the past: the key has already expired");
     }
-    lc_reply_free(&reply);
+    if (write->ttl.kind == LIFETIME_UNTIL && counter.expires_at != 0) {
+        cli_warn(cli, "--ttl never has no effect: an existing counter keeps its expiry time");
+    }
+    if (write->mutation.merge.type != 0 && write->ttl.kind == LIFETIME_DEFAULT &&
+        counter.expires_at == 0) {
+        lifetime_warn_unused_default(cli, session);
+    }
 }
 
 static const char *refusal(const struct write *write) {
@@ -133,16 +148,24 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
     if (exit != CLI_OK) { return exit; }
     session_txn_text(txn, txn_text);
+    struct lc_mutation mutation = write->mutation;
     struct lc_commit body = {
         .keyspace = session.keyspace,
         .txn = txn,
-        .mutations = &write->mutation,
+        .mutations = &mutation,
         .mutation_count = 1,
         .conditions = &write->condition,
         .condition_count = write->conditional ? 1 : 0,
     };
     struct lc_reply reply = {0};
     enum status st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
+    // An older cluster takes only a merge, and an id that was first used there stands for one.
+    if (st == STATUS_INVALID_ARGUMENT && reply.result.outcome == LC_ABORTED &&
+        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR) {
+        mutation.kind = LC_MERGE;
+        lc_reply_free(&reply);
+        st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
+    }
     if (st == STATUS_OK) {
         report(cli, &session, write, &reply.result);
     } else if (reply.result.outcome == LC_UNKNOWN) {

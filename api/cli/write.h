@@ -7,6 +7,7 @@
 // See:        api/cli/command_kv_put.c, api/cli/command_kv_delete.c, api/cli/command_kv_incr.c
 #pragma once
 
+#include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 
 // write_run fills in the keys and the value.
@@ -18,6 +19,7 @@ struct write {
     const char *refusal;  // what CONDITION_FAILED means; NULL = the condition's
     bool shows_value;     // the value right after the commit goes to out
     uint64_t ends_at;     // the end that the mutation names; 0 = none
+    struct lifetime ttl;  // a counter's
 };
 
 // Connects, commits, reports. Reads KEYSPACE and KEY, --literal and --txn-id from the line.

@@ -98,17 +98,53 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
     return r.status;
 }
 
-enum status lc__add_row(struct lc_rows *rows, struct slice message, bool scan,
-                        struct lc_result *out) {
+// Returns NULL without memory.
+static struct lc_row *lc_new_row(struct lc_rows *rows, struct lc_result *out) {
     if (out->row_count == rows->capacity) {
         uint32_t wanted = rows->capacity == 0 ? LC_ROWS_MIN : 2 * rows->capacity;
         struct lc_row *items = mem_try_realloc(rows->items, wanted * sizeof(*items));
-        if (items == NULL) { return STATUS_RESOURCE_EXHAUSTED; }
+        if (items == NULL) { return NULL; }
         rows->items = items;
         rows->capacity = wanted;
     }
     out->rows = rows->items;
-    return lc__decode_row(message, scan, &rows->items[out->row_count++]);
+    return &rows->items[out->row_count++];
+}
+
+enum status lc__add_row(struct lc_rows *rows, struct slice message, bool scan,
+                        struct lc_result *out) {
+    struct lc_row *row = lc_new_row(rows, out);
+    return row != NULL ? lc__decode_row(message, scan, row) : STATUS_RESOURCE_EXHAUSTED;
+}
+
+// struct lc_result cannot grow, so a CounterValue becomes a row with the number as its version.
+// Unlike any row that was read, it has a type but is not `found`.
+static enum status lc_add_counter(struct lc_rows *rows, struct slice message,
+                                  struct lc_result *out) {
+    struct lc_row *row = lc_new_row(rows, out);
+    if (row == NULL) { return STATUS_RESOURCE_EXHAUSTED; }
+    struct proto_reader r;
+    *row = (struct lc_row){.type = LC_COUNTER};
+    proto_reader_init(&r, message);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == 1) { row->key = proto_get_bytes(&r, &field); }
+        if (field.number == 2) { row->version = proto_get_uint(&r, &field); }
+        if (field.number == 3) { lc__row_set_end(row, proto_get_fixed64(&r, &field)); }
+    }
+    return r.status;
+}
+
+enum status lc_result_counter(const struct lc_result *result, struct slice key,
+                              struct lc_counter *out) {
+    for (uint32_t i = 0; i < result->row_count; i++) {
+        const struct lc_row *row = &result->rows[i];
+        if (row->found || row->type != LC_COUNTER || !slice_equal(row->key, key)) { continue; }
+        const uint64_t zigzag = row->version;
+        *out = (struct lc_counter){(int64_t)(zigzag >> 1 ^ (0 - (zigzag & 1))),
+                                   lc_row_expires_at(row)};
+        return STATUS_OK;
+    }
+    return STATUS_NOT_FOUND;
 }
 
 static void lc_take_result(uint64_t kept, struct lc_result *out) {
@@ -148,6 +184,9 @@ static enum status lc_decode_field(struct lc_rows *rows, enum lc_kind kind, stru
     if (field->number == 6 && kind == LC_KIND_TXN_STATUS) {
         out->pending = proto_get_bool(r, field);
     }
+    if (kind != LC_KIND_COMMIT) { return STATUS_OK; }
+    if (field->number == 6) { return lc_add_counter(rows, proto_get_bytes(r, field), out); }
+    if (field->number == 7) { out->conflict_key = proto_get_bytes(r, field); }
     return STATUS_OK;
 }
 
@@ -231,7 +270,9 @@ struct lc_result lc__result_of(const struct lc_error *error) {
                                .field = error->field,
                                .limit = error->limit,
                                .known = error->settled};
-    if (error->status == STATUS_ABORTED_RETRY) { result.conflict_key = error->key; }
+    if (error->status == STATUS_ABORTED_RETRY || error->status == STATUS_FAILED_PRECONDITION) {
+        result.conflict_key = error->key;
+    }
     if (error->holder.size == LC_TXN_ID_SIZE) {
         memcpy(result.holder, error->holder.data, LC_TXN_ID_SIZE);
     }

@@ -8,7 +8,7 @@
 
 // What the fields around keys and values take at most; the writer needs a hint only.
 enum { LC_VARINT_MAX = 10, LC_WRITE_OVERHEAD = 6, LC_MERGE_OVERHEAD = 48, LC_OPEN_OVERHEAD = 4 };
-enum { LC_FIELD_PUT_EXPIRING = 8 };  // of Mutation; the other kinds are their fields' numbers
+enum { LC_FIELD_PUT_EXPIRING = 8, LC_FIELD_INCREMENT, LC_FIELD_ASSIGN_EXPIRING };  // of Mutation
 
 static enum status lc_full_key(struct buf *out, uint32_t keyspace, struct slice key) {
     uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -141,6 +141,15 @@ static void lc_put_merge(struct proto_writer *w, const struct lc_mutation *mutat
     proto_put_uint(w, 7, merge->remove ? 1 : 0);
 }
 
+static void lc_put_increment(struct proto_writer *w, const struct lc_mutation *mutation) {
+    const struct lc_merge *merge = &mutation->merge;
+    proto_put_uint(w, 2, lc_zigzag(merge->amount));
+    if (merge->has_min) { lc_put_bound(w, 3, merge->min); }
+    if (merge->has_max) { lc_put_bound(w, 4, merge->max); }
+    proto_put_uint(w, 5, mutation->effect.not_before);
+    proto_put_uint(w, 6, mutation->kind == LC_INCREMENT);
+}
+
 static void lc_put_effect(struct proto_writer *w, const struct lc_mutation *mutation) {
     const struct lc_effect *effect = &mutation->effect;
     proto_put_bytes(w, 1, effect->topic);
@@ -165,6 +174,29 @@ struct lc_mutation lc_mutation_put_until(struct slice key, struct slice value,
     return (struct lc_mutation){LC_PUT_UNTIL, key, value, .effect.not_before = expires_at};
 }
 
+struct lc_mutation lc_mutation_increment(struct slice key, int64_t amount, uint64_t ttl_ms) {
+    return (struct lc_mutation){LC_INCREMENT, key, .merge = {LC_COUNTER, .amount = amount},
+                                .effect.not_before = ttl_ms};
+}
+
+struct lc_mutation lc_mutation_add_for(struct slice key, int64_t amount, uint64_t ttl_ms) {
+    struct lc_mutation add = lc_mutation_increment(key, amount, ttl_ms);
+    add.kind = ttl_ms != 0 ? LC_ADD_FOR : LC_MERGE;
+    return add;
+}
+
+struct lc_mutation lc_mutation_assign_until(struct slice key, enum lc_merge_type type,
+                                            struct slice value, uint64_t expires_at) {
+    return (struct lc_mutation){expires_at != 0 ? LC_ASSIGN_UNTIL : LC_ASSIGN, key, value,
+                                .merge.type = type, .effect.not_before = expires_at};
+}
+
+static uint32_t lc_mutation_field(enum lc_mutation_kind kind) {
+    if (kind == LC_PUT_FOR || kind == LC_PUT_UNTIL) { return LC_FIELD_PUT_EXPIRING; }
+    if (kind == LC_INCREMENT || kind == LC_ADD_FOR) { return LC_FIELD_INCREMENT; }
+    return kind == LC_ASSIGN_UNTIL ? LC_FIELD_ASSIGN_EXPIRING : (uint32_t)kind;
+}
+
 void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mutation *mutation) {
     const bool ends = mutation->kind == LC_PUT_FOR || mutation->kind == LC_PUT_UNTIL;
     const size_t more = mutation->kind == LC_MERGE
@@ -172,7 +204,7 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
                             : LC_WRITE_OVERHEAD + (ends ? LC_VARINT_MAX + 1 : 0);
     const size_t size = mutation->key.size + mutation->value.size + more;
     size_t outer = proto_open(w, field, size + LC_OPEN_OVERHEAD);
-    size_t inner = proto_open(w, ends ? LC_FIELD_PUT_EXPIRING : (uint32_t)mutation->kind, size);
+    size_t inner = proto_open(w, lc_mutation_field(mutation->kind), size);
     proto_put_bytes(w, lc__is_of_effect(mutation) ? 2 : 1, mutation->key);
     switch (mutation->kind) {
     case LC_PUT:
@@ -196,6 +228,15 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
     case LC_MERGE:
     case LC_ASSIGN:
         lc_put_merge(w, mutation);
+        break;
+    case LC_INCREMENT:
+    case LC_ADD_FOR:
+        lc_put_increment(w, mutation);
+        break;
+    case LC_ASSIGN_UNTIL:
+        proto_put_uint(w, 2, (uint64_t)mutation->merge.type);
+        proto_put_fixed64_always(w, 4, mutation->effect.not_before);
+        proto_put_bytes(w, 6, mutation->value);
         break;
     }
     proto_close(w, inner);

@@ -122,7 +122,7 @@ struct lc_result {
     struct slice field;    // INVALID_ARGUMENT: which one
     uint64_t limit;        // INVALID_ARGUMENT, RESOURCE_EXHAUSTED: the bound
     // ABORTED_RETRY: the key in conflict and the transaction in the way, as far as they are known
-    // (empty, all zero).
+    // (empty, all zero). CONDITION_FAILED, FAILED_PRECONDITION: the key that failed, if known.
     struct slice conflict_key;
     uint8_t holder[LC_TXN_ID_SIZE];
     struct lc_certificate certificate;
@@ -136,13 +136,22 @@ struct lc_result {
     // lc_txn_status: whether an outcome is kept; CANCELLED: the id is settled as aborted, for good
     bool known;
     bool pending;  // lc_txn_status: prepared, and not resolved yet
-    // Reads: in the order of the keys.
+    // Reads: in the order of the keys. Commits: private, see lc_result_counter.
     const struct lc_row *rows;
     uint32_t row_count;
     bool more;            // lc_txn_scan: rows may follow,
     struct slice resume;  // from here
     struct slice home;    // lc_txn_commit, lc_txn_run: the key to ask lc_txn_status about
 };
+
+struct lc_counter {
+    int64_t value;
+    uint64_t expires_at;  // 0 = never
+};
+// Gets a counter as the commit's lc_mutation_increment left it. NOT_FOUND if the result has no such
+// value, as when lc_txn_commit lost the response and looked the outcome up.
+NODISCARD enum status lc_result_counter(const struct lc_result *result, struct slice key,
+                                        struct lc_counter *out);
 
 typedef void (*lc_done_fn)(void *ctx, const struct lc_result *result);
 
@@ -231,8 +240,11 @@ enum lc_mutation_kind {
     LC_EMIT,
     LC_CONSUME,
     LC_ASSIGN,
-    LC_PUT_FOR,   // made by lc_mutation_put_for
-    LC_PUT_UNTIL  // made by lc_mutation_put_until
+    LC_PUT_FOR,      // made by lc_mutation_put_for
+    LC_PUT_UNTIL,    // made by lc_mutation_put_until
+    LC_INCREMENT,    // made by lc_mutation_increment
+    LC_ADD_FOR,      // made by lc_mutation_add_for
+    LC_ASSIGN_UNTIL  // made by lc_mutation_assign_until
 };
 struct lc_mutation {
     enum lc_mutation_kind kind;
@@ -247,6 +259,15 @@ struct lc_mutation {
 // The mutation points to key and value. From cluster version 10 on.
 struct lc_mutation lc_mutation_put_for(struct slice key, struct slice value, uint64_t ttl_ms);
 struct lc_mutation lc_mutation_put_until(struct slice key, struct slice value, uint64_t expires_at);
+// Adds to an LC_COUNTER, and has the commit return its new value; set bounds in `merge`. If this
+// creates the counter, it expires ttl_ms after the commit (0 = never, whatever the keyspace's
+// default). A TTL for an existing permanent counter is FAILED_PRECONDITION. Cluster version 11.
+struct lc_mutation lc_mutation_increment(struct slice key, int64_t amount, uint64_t ttl_ms);
+// The same, without returning the value.
+struct lc_mutation lc_mutation_add_for(struct slice key, int64_t amount, uint64_t ttl_ms);
+// Makes an LC_ASSIGN that expires (0 = never). Only counters can, from cluster version 11 on.
+struct lc_mutation lc_mutation_assign_until(struct slice key, enum lc_merge_type type,
+                                            struct slice value, uint64_t expires_at);
 
 enum lc_condition_kind {
     LC_EXISTS = 2,

@@ -83,6 +83,7 @@ struct data_item {
     uint64_t tag;
     struct txn_id txn;
     struct hlc_ts hlc;
+    struct slice positions;  // see data_prepared
     uint32_t timeout_ms;
     bool running;
     struct data_refusal *refusal;  // NULL = to be started
@@ -235,7 +236,7 @@ static void data_item_done(struct router_call *call, const struct router_result 
     struct data_item *item =
         (struct data_item *)(void *)((uint8_t *)call - offsetof(struct data_item, call));
     struct data_stream *stream = item->batch->stream;
-    struct data_answer answer = {call->kind, item->txn, result};
+    struct data_answer answer = {call->kind, item->txn, result, call->payload, item->positions};
     if (data__is_slow(stream->data, &item->timer)) {
         struct data_slow slow = data__slow_of(call, result->status);
         slow.stream = "Batch";
@@ -490,6 +491,8 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
 static void data_item_prepare(struct data_item *item, const struct data_prepared *prepared) {
     item->txn = prepared->txn;
     item->hlc = prepared->hlc;
+    item->positions =
+        (struct slice){(const uint8_t *)prepared->positions.at, prepared->positions.size};
     item->call = (struct router_call){
         .kind = prepared->kind,
         .key = {(const uint8_t *)prepared->key.at, prepared->key.size},
@@ -500,7 +503,8 @@ static void data_item_prepare(struct data_item *item, const struct data_prepared
 }
 
 static void data_item_place(struct data_item *item, const uint8_t *base) {
-    struct slice *views[] = {&item->call.key, &item->call.key_high, &item->call.payload};
+    struct slice *views[] = {&item->call.key, &item->call.key_high, &item->call.payload,
+                             &item->positions};
     for (size_t i = 0; i < sizeof(views) / sizeof(views[0]); i++) {
         views[i]->data = base + (uintptr_t)views[i]->data;
     }

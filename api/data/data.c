@@ -56,6 +56,7 @@ static void data_scratch_destroy(struct data_scratch *scratch) {
     buf_deinit(&scratch->full_keys);
     buf_deinit(&scratch->encoded);
     buf_deinit(&scratch->merges);
+    buf_deinit(&scratch->joined);
     mem_free(scratch);
 }
 
@@ -104,6 +105,7 @@ struct data_scratch *data__scratch_take(struct data *self) {
         buf_init(&scratch->full_keys, DATA_KEYS_SIZE_MAX);
         buf_init(&scratch->encoded, DATA_ENCODED_SIZE_MAX);
         buf_init(&scratch->merges, DATA_ENCODED_SIZE_MAX);
+        buf_init(&scratch->joined, DATA_ENCODED_SIZE_MAX);
     }
     buf_reset(&scratch->full_keys);
     buf_reset(&scratch->encoded);

@@ -10,6 +10,7 @@
 #include "api/access/access_view.h"
 #include "api/data/data.h"
 #include "api/data/slow.h"
+#include "txn/command/command_merge.h"
 #include "txn/command/command_trace.h"
 
 #include <stdatomic.h>
@@ -22,6 +23,10 @@ enum {
     DATA_MESSAGE_SIZE = COMMAND_SCAN_BYTES_MAX,  // of Batch, where one reply is not larger
     DATA_RETRY_AFTER_MS = 50,
 };
+
+#define DATA_COUNTER_TEXT \
+    COMMAND_TYPE_TEXT     \
+        "; to replace a plain value with a counter, use set_counter (Assign) or delete the key"
 
 // Why a request is refused before it reaches the loop.
 struct data_refusal {
@@ -55,6 +60,7 @@ struct data_scratch {
     struct buf full_keys;      // user keys behind their prefix
     struct buf encoded;        // the commands of the message
     struct buf merges;         // operations of the commit at hand
+    struct buf joined;         // sums of its additions to one counter
     uint32_t operation_count;  // of data__decode_operations
     struct directory *directory;
     struct access_view access;   // of the call, opened after the directory was taken
@@ -73,6 +79,8 @@ struct data_prepared {
     struct data_span payload;
     struct data_span key;
     struct data_span key_high;
+    // Each mutation's position in the request (u32); empty unless additions were joined.
+    struct data_span positions;
     struct txn_id txn;
     struct hlc_ts hlc;
     bool settle;  // TXN_STATUS
@@ -117,10 +125,17 @@ NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_
 
 // decode_expiry.c. Takes the end of a PutExpiring. "Never" is COMMAND_EXPIRES_AT zero until
 // data__settle_ends has told it from a plain put.
-NODISCARD enum status data__decode_end(struct slice message, uint32_t position,
+NODISCARD enum status data__decode_end(struct slice message, const char *name, uint32_t position,
                                        struct command_expiry *out, struct data_refusal *refusal);
 // Gives the plain puts among `count` mutations the default of their keyspace.
 void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count);
+
+// decode_join.c. Joins the additions to each counter in scratch->mutations, which are those of a
+// commit that has passed command_commit_check_unjoined. The result passes command_commit_check.
+NODISCARD enum status data__join_additions(struct data_scratch *scratch,
+                                           struct command_commit *commit,
+                                           struct data_span *out_positions,
+                                           struct data_refusal *refusal);
 
 // --- Transact ---
 
@@ -202,7 +217,13 @@ struct data_answer {
     enum command_kind kind;
     struct txn_id txn;
     const struct router_result *result;
+    struct slice commit;     // COMMIT: the encoded request
+    struct slice positions;  // see data_prepared
 };
+// Writes the fields that CommitResponse and TxnStatusResponse share.
+void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
+// encode_commit.c. Adds the key and the remedy to the error of a rejected merge.
+void data__explain_merge(const struct data_answer *answer, struct rpc_error *error);
 // Whether the result is a message rather than an error.
 bool data__is_success(const struct data_answer *answer);
 // Appends the fields of the response of its method in DATA_METHODS. CORRUPT when the rows do

@@ -10,7 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DATA_OPS_GROWTH_MIN = 16, DATA_FIELD_ASSIGN = 7, DATA_FIELD_PUT_EXPIRING = 8 };
+enum {
+    DATA_OPS_GROWTH_MIN = 16,
+    DATA_FIELD_ASSIGN = 7,
+    DATA_FIELD_PUT_EXPIRING = 8,
+    DATA_FIELD_INCREMENT = 9,
+    DATA_FIELD_ASSIGN_EXPIRING = 10
+};
 
 // --- Room ---
 
@@ -84,57 +90,108 @@ static bool data_bound(struct slice message, int64_t *out) {
     return r.status == STATUS_OK;
 }
 
-static bool data_merge_fields(struct slice message, struct slice *out_key,
-                              struct command_merge *out) {
+enum data_merge_field {
+    MERGE_UNKNOWN,
+    MERGE_KEY,
+    MERGE_TYPE,
+    MERGE_AMOUNT,
+    MERGE_MIN,
+    MERGE_MAX,
+    MERGE_ELEMENT,
+    MERGE_REMOVE,
+    MERGE_TTL,
+    MERGE_RETURNS
+};
+enum { DATA_MERGE_FIELDS_MAX = 7 };
+
+// The messages that become a merge, by their field number in Mutation.
+static const struct data_merge_message {
+    const char *name;
+    struct command_merge defaults;
+    enum data_merge_field fields[DATA_MERGE_FIELDS_MAX];  // by field number, from 1
+} data_merge_messages[] = {
+    [COMMAND_MERGE] = {"merge",
+                       {0},
+                       {MERGE_KEY, MERGE_TYPE, MERGE_AMOUNT, MERGE_MIN, MERGE_MAX, MERGE_ELEMENT,
+                        MERGE_REMOVE}},
+    [DATA_FIELD_ASSIGN] = {"assign",
+                           {.assigns = true},
+                           {MERGE_KEY, MERGE_TYPE, MERGE_AMOUNT, MERGE_MIN, MERGE_MAX,
+                            MERGE_ELEMENT, MERGE_REMOVE}},
+    [DATA_FIELD_INCREMENT] = {"increment",
+                              {.type = COMMAND_MERGE_COUNTER},
+                              {MERGE_KEY, MERGE_AMOUNT, MERGE_MIN, MERGE_MAX, MERGE_TTL,
+                               MERGE_RETURNS}},
+    [DATA_FIELD_ASSIGN_EXPIRING] = {"assign_expiring",
+                                    {.assigns = true},
+                                    {MERGE_KEY, MERGE_TYPE, [5] = MERGE_ELEMENT}},
+};
+
+static bool data_merge_fields(const struct data_merge_message *schema, struct slice message,
+                              struct slice *out_key, struct command_merge *out) {
     struct proto_reader r;
     struct proto_field field;
     bool ok = true;
     proto_reader_init(&r, message);
-    *out = (struct command_merge){0};
+    *out = schema->defaults;
     *out_key = SLICE_EMPTY;
     while (proto_next(&r, &field)) {
-        switch (field.number) {
-        case 1:
+        const uint32_t index = field.number - 1;
+        switch (index < DATA_MERGE_FIELDS_MAX ? schema->fields[index] : MERGE_UNKNOWN) {
+        case MERGE_KEY:
             *out_key = proto_get_bytes(&r, &field);
             break;
-        case 2:
+        case MERGE_TYPE:
             out->type = (enum command_merge_type)proto_get_uint32(&r, &field);
             break;
-        case 3:
+        case MERGE_AMOUNT:
             out->amount = data_get_sint(&r, &field);
             break;
-        case 4:
+        case MERGE_MIN:
             out->has_min = true;
             ok = data_bound(proto_get_bytes(&r, &field), &out->min) && ok;
             break;
-        case 5:
+        case MERGE_MAX:
             out->has_max = true;
             ok = data_bound(proto_get_bytes(&r, &field), &out->max) && ok;
             break;
-        case 6:
+        case MERGE_ELEMENT:
             out->element = proto_get_bytes(&r, &field);
             break;
-        case 7:
+        case MERGE_REMOVE:
             out->removes = proto_get_bool(&r, &field);
             break;
-        default:
+        case MERGE_TTL:
+            out->expiry.ttl_ms = proto_get_uint(&r, &field);
+            out->expiry.kind =
+                out->expiry.ttl_ms != 0 ? COMMAND_EXPIRES_AFTER : COMMAND_EXPIRES_NEVER;
+            break;
+        case MERGE_RETURNS:
+            out->returns = proto_get_bool(&r, &field);
+            break;
+        case MERGE_UNKNOWN:
             break;
         }
     }
     return ok && r.status == STATUS_OK;
 }
 
-// Decodes a Merge or an Assign, as the field number in out->kind says. The value is a position in
+// Decodes one of those messages, as the field number in out->kind says. The value is a position in
 // scratch->merges until that is complete (data_commit_prefix).
 static enum status data_merge_decode(struct data_scratch *scratch, struct slice message,
                                      uint32_t position, struct command_mutation *out,
                                      struct data_refusal *refusal) {
     struct command_merge merge;
     char field[DATA_FIELD_SIZE];
-    if (!data_merge_fields(message, &out->key, &merge)) { return data__garbage(refusal); }
-    merge.assigns = (int)out->kind == DATA_FIELD_ASSIGN;
+    const struct data_merge_message *schema = &data_merge_messages[out->kind];
+    const char *name = schema->name;
+    if (!data_merge_fields(schema, message, &out->key, &merge)) { return data__garbage(refusal); }
+    if ((int)out->kind == DATA_FIELD_ASSIGN_EXPIRING) {
+        const enum status st = data__decode_end(message, name, position, &merge.expiry, refusal);
+        if (st != STATUS_OK) { return st; }
+        if (merge.expiry.at.v == 0) { merge.expiry.kind = COMMAND_EXPIRES_NEVER; }
+    }
     out->kind = COMMAND_MERGE;
-    const char *name = merge.assigns ? "assign" : "merge";
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
         (void)snprintf(field, sizeof(field), "mutations[%u].%s.key", position, name);
         return data__check_key(out->key, field, refusal);
@@ -187,7 +244,7 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     *out = (struct command_mutation){.kind = COMMAND_PUT};
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
-        if (field.number >= COMMAND_PUT && field.number <= DATA_FIELD_PUT_EXPIRING) {
+        if (field.number >= COMMAND_PUT && field.number <= DATA_FIELD_ASSIGN_EXPIRING) {
             out->kind = (enum command_mutation_kind)field.number;
             body = proto_get_bytes(&r, &field);
             found = true;
@@ -199,11 +256,12 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         (void)snprintf(name, sizeof(name), "mutations[%u]", position);
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
                             "a mutation must be one of put, put_expiring, delete, delete_range, "
-                            "merge, assign, emit or consume");
+                            "merge, increment, assign, assign_expiring, emit or consume");
     }
     if ((int)out->kind == DATA_FIELD_PUT_EXPIRING) {
         out->kind = COMMAND_PUT;
-        const enum status st = data__decode_end(body, position, &out->expiry, refusal);
+        const enum status st =
+            data__decode_end(body, "put_expiring", position, &out->expiry, refusal);
         if (st != STATUS_OK) { return st; }
     }
     if (command_is_of_effect(out->kind)) {
@@ -211,7 +269,7 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         out->value = body;
         return STATUS_OK;
     }
-    if (out->kind == COMMAND_MERGE || (int)out->kind == DATA_FIELD_ASSIGN) {
+    if (data_merge_messages[out->kind].name != NULL) {
         return data_merge_decode(scratch, body, position, out, refusal);
     }
     if (!data_mutation_fields(body, out)) { return data__garbage(refusal); }
@@ -463,6 +521,19 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     return STATUS_OK;
 }
 
+// Errors name positions in the request, so additions are joined last. Most commits have none to
+// join, and are checked only once.
+static enum status data_commit_admit(struct data_scratch *scratch, struct command_commit *commit,
+                                     struct data_prepared *out, struct data_refusal *refusal) {
+    if (command_commit_check(commit, NULL) == STATUS_OK) {
+        return data__permit_commit(scratch, commit, refusal);
+    }
+    refusal->status = command_commit_check_unjoined(commit, &refusal->err);
+    if (refusal->status != STATUS_OK) { return refusal->status; }
+    const enum status st = data__permit_commit(scratch, commit, refusal);
+    return st == STATUS_OK ? data__join_additions(scratch, commit, &out->positions, refusal) : st;
+}
+
 enum status data__decode_commit(struct data_scratch *scratch, struct slice request, bool needs_id,
                                 struct data_prepared *out, struct data_refusal *refusal) {
     struct data_commit_fields fields = {.condition_count = 0};
@@ -493,12 +564,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
                                     .mutation_count = fields.mutation_count,
                                     .conditions = scratch->conditions,
                                     .mutations = scratch->mutations};
-    st = command_commit_check(&commit, &refusal->err);
-    if (st != STATUS_OK) {
-        refusal->status = st;
-        return st;
-    }
-    st = data__permit_commit(scratch, &commit, refusal);
+    st = data_commit_admit(scratch, &commit, out, refusal);
     if (st != STATUS_OK) { return st; }
     out->hlc = fields.common.hlc;
     return data_commit_encode(scratch, &commit, out, refusal);

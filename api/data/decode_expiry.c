@@ -36,8 +36,8 @@ static enum status data_end_check(struct command_expiry end, struct data_refusal
 }
 
 // PutExpiring{oneof end}: the last member that is set counts.
-enum status data__decode_end(struct slice message, uint32_t position, struct command_expiry *out,
-                             struct data_refusal *refusal) {
+enum status data__decode_end(struct slice message, const char *name, uint32_t position,
+                             struct command_expiry *out, struct data_refusal *refusal) {
     static const char *const names[] = {[COMMAND_EXPIRES_NEVER] = "",
                                         [COMMAND_EXPIRES_AFTER] = ".ttl_ms",
                                         [COMMAND_EXPIRES_AT] = ".expires_at"};
@@ -56,8 +56,8 @@ enum status data__decode_end(struct slice message, uint32_t position, struct com
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     const enum status st = data_end_check(end, refusal);
     if (st != STATUS_OK) {
-        (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].put_expiring%s",
-                       position, names[end.kind]);
+        (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].%s%s", position, name,
+                       names[end.kind]);
         return st;
     }
     *out = end;

@@ -69,32 +69,17 @@ enum status data__encode_read(struct data *self, struct proto_writer *w,
     return w->status;
 }
 
-// Fields result, timestamp and failed_condition, which begin at `field` in both answers.
-static enum status data_put_outcome(struct proto_writer *w, struct slice payload, uint32_t field) {
-    struct codec_reader r;
-    struct command_outcome outcome;
-    codec_reader_init(&r, payload);
-    enum status st = command_outcome_decode(&r, &outcome);
-    if (st != STATUS_OK) { return st; }
+void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome) {
     uint64_t kept = DATA_RESULT_REFUSED;
-    if (outcome.status == STATUS_OK) { kept = DATA_RESULT_COMMITTED; }
-    if (outcome.status == STATUS_CANCELLED) { kept = DATA_RESULT_ABORTED; }
-    if (outcome.status == STATUS_CONDITION_FAILED) { kept = DATA_RESULT_CONDITION_FAILED; }
-    proto_put_uint(w, field, kept);
-    proto_put_fixed64(w, field + 1, outcome.timestamp.v);
-    if (kept == DATA_RESULT_CONDITION_FAILED) {
-        proto_put_uint(w, field + 2, outcome.failed_condition);
-    }
-    return w->status;
+    if (outcome->status == STATUS_OK) { kept = DATA_RESULT_COMMITTED; }
+    if (outcome->status == STATUS_CANCELLED) { kept = DATA_RESULT_ABORTED; }
+    if (outcome->status == STATUS_CONDITION_FAILED) { kept = DATA_RESULT_CONDITION_FAILED; }
+    proto_put_uint(w, 3, kept);
+    proto_put_fixed64(w, 4, outcome->timestamp.v);
+    if (kept == DATA_RESULT_CONDITION_FAILED) { proto_put_uint(w, 5, outcome->failed_condition); }
 }
 
-enum status data__encode_commit(struct data *self, struct proto_writer *w,
-                                const struct data_answer *answer) {
-    data__put_header(self, w, &answer->result->certificate);
-    proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
-    return data_put_outcome(w, answer->result->payload, 3);
-}
-
+// Omits the counter values: the caller may have no access to their keys.
 enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
                                     const struct data_answer *answer) {
     data__put_header(self, w, &answer->result->certificate);
@@ -103,8 +88,14 @@ enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
         if (answer->result->payload.size > 0) { proto_put_uint(w, 6, 1); }
         return w->status;
     }
+    struct codec_reader r;
+    struct command_outcome outcome;
+    codec_reader_init(&r, answer->result->payload);
+    const enum status st = command_outcome_decode(&r, &outcome);
+    if (st != STATUS_OK) { return st; }
     proto_put_uint(w, 2, 1);
-    return data_put_outcome(w, answer->result->payload, 3);
+    data__put_outcome(w, &outcome);
+    return w->status;
 }
 
 // A commit whose condition failed was answered; so was the question for an outcome that is not kept
@@ -156,6 +147,7 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
         error.retry_after_ms = answer->result->retry_after_ms;
     }
     if (error.status == STATUS_ABORTED_RETRY) { data_conflict(answer, &error); }
+    if (error.status == STATUS_FAILED_PRECONDITION) { data__explain_merge(answer, &error); }
     return error;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares the full keys of a decoded request with the caller's grants. A condition and a read span
-// tell something about their keys, so they need a reader; every mutation needs a writer.
+// tell something about their keys, so they need a reader; every mutation needs a writer. A
+// writer is also a reader, so it may see the value that an increment returns.
 #include "api/data/data_internal.h"
 
 #include <stdio.h>

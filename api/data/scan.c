@@ -211,7 +211,7 @@ static void data_scan_send(struct data_scan *state) {
 
 static void data_scan_done(struct router_call *router_call, const struct router_result *result) {
     struct data_scan *state = data_scan_of(router_call, offsetof(struct data_scan, call));
-    struct data_answer answer = {COMMAND_SCAN, {{0}}, result};
+    struct data_answer answer = {COMMAND_SCAN, .result = result};
     state->running = false;
     if (data__is_slow(state->data, &state->timer)) {
         struct data_slow slow = data__slow_of(router_call, result->status);

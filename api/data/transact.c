@@ -230,7 +230,8 @@ static void data_transact_fail_commit(struct data_transact *state, struct rpc_er
 
 static void data_transact_put_committed(struct data_transact *state,
                                         const struct router_result *result) {
-    const struct data_answer answer = {COMMAND_COMMIT, state->txn, result};
+    const struct data_answer answer = {COMMAND_COMMIT, state->txn, result,
+                                       .commit = state->call.payload};
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_COMMITTED, DATA_TRANSACT_HINT);
     const enum status st = data__encode(state->data, &state->reply, &answer);
@@ -261,7 +262,13 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     struct data_scratch *scratch = state->scratch;
     struct data_refusal *refusal = &state->refusal;
     struct command_commit commit;
-    enum status st = interactive_commit(&state->buffer, &commit);
+    struct interactive_refusal why = {0};
+    enum status st = interactive_may_write(&state->buffer, &why);
+    if (st != STATUS_OK) {
+        data__transact_refused(refusal, st, "commit.conditions", &why);
+        return st;
+    }
+    st = interactive_commit(&state->buffer, &commit);
     if (st != STATUS_OK) {
         return data__refuse(refusal, st, NULL, 0, "out of memory for the commit");
     }
@@ -310,13 +317,13 @@ static void data_transact_commit(struct data_transact *state) {
 
 static void data_transact_answer_error(struct data_transact *state, enum command_kind kind,
                                        const struct router_result *result) {
-    const struct data_answer answer = {kind, state->txn, result};
+    const struct data_answer answer = {kind, state->txn, result, .commit = state->call.payload};
     data_transact_fail_commit(state, data__result_error(&answer));
 }
 
 static void data_transact_done(struct router_call *call, const struct router_result *result) {
     struct data_transact *state = data__transact_of(call, offsetof(struct data_transact, call));
-    const struct data_answer answer = {call->kind, state->txn, result};
+    const struct data_answer answer = {call->kind, state->txn, .result = result};
     state->running = false;
     if (state->ended[DATA_TRANSACT_CANCELLED]) {
         data_transact_done_with_request(state);

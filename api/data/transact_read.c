@@ -48,8 +48,9 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     const enum interactive_found found = interactive_find(&state->buffer, key, &value);
     enum status st = STATUS_OK;
     if (found == INTERACTIVE_PUT) {
-        row = (struct command_row){
-            .found = true, .value = value, .expires = interactive_expires(&state->buffer, key)};
+        row = (struct command_row){.found = true,
+                                   .value = value,
+                                   .expires = interactive_expires(&state->buffer, key, NULL)};
     }
     if (found == INTERACTIVE_UNTOUCHED || found == INTERACTIVE_MERGED) {
         st = command_read_row_decode(rows, &row);
@@ -57,18 +58,17 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     if (st == STATUS_OK && found == INTERACTIVE_MERGED) {
         buf_reset(&state->fold);
         st = interactive_fold(value, row.value, row.found, &state->fold);
-        row = (struct command_row){.found = true, .value = buf_slice(&state->fold)};
+        const struct hlc_ts expires = interactive_expires(&state->buffer, key, &row);
+        row = (struct command_row){
+            .found = true, .value = buf_slice(&state->fold), .expires = expires};
     }
     if (st == STATUS_OK) { data__put_read_row(&state->reply, 2, &row); }
     return st;
 }
 
 static void data_transact_fail_rows(struct data_transact *state, enum status st) {
-    data__transact_fail_status(state, st,
-                               st == STATUS_FAILED_PRECONDITION
-                                   ? "merge: the key holds a value of another type, or the value "
-                                     "has reached its size limit"
-                                   : "cannot decode the rows");
+    data__transact_fail_status(
+        state, st, st == STATUS_FAILED_PRECONDITION ? DATA_COUNTER_TEXT : "cannot decode the rows");
 }
 
 void data__transact_put_rows(struct data_transact *state, struct slice payload,
@@ -132,7 +132,7 @@ void data__transact_held(struct gateway_claim *hold, const struct router_result 
     struct data_transact *state = data__transact_of(hold, offsetof(struct data_transact, hold));
     state->holding = false;
     if (result->status != STATUS_OK) {
-        const struct data_answer answer = {COMMAND_COMMIT, state->txn, result};
+        const struct data_answer answer = {COMMAND_COMMIT, state->txn, .result = result};
         const struct rpc_error error = data__result_error(&answer);
         data__transact_fail(state, &error);
     } else {

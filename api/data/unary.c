@@ -21,8 +21,9 @@ struct data_unary {
     struct data *data;
     struct txn_id txn;
     struct hlc_ts hlc;
-    bool settle;      // TXN_STATUS: what is not known is to be aborted
-    struct buf text;  // the resolution that settles; then the outcome
+    struct slice positions;  // see data_prepared
+    bool settle;             // TXN_STATUS: what is not known is to be aborted
+    struct buf text;         // the resolution that settles; then the outcome
 };
 
 static void data_unary_refuse(struct data *data, struct rpc_call *call,
@@ -38,7 +39,7 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
                               const struct router_result *result) {
     struct data *data = state->data;
     struct rpc_call *call = rpc_call_of(state);
-    struct data_answer answer = {kind, state->txn, result};
+    struct data_answer answer = {kind, state->txn, result, state->call.payload, state->positions};
     struct rpc_error error;
     if (data__is_slow(data, &state->timer)) {
         struct data_slow slow = data__slow_of(&state->call, result->status);
@@ -151,6 +152,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     state->txn = prepared->txn;
     state->hlc = prepared->hlc;
     state->settle = prepared->settle;
+    state->positions = slice_make(base + prepared->positions.at, prepared->positions.size);
     state->call = (struct router_call){
         .kind = prepared->kind,
         .key = slice_make(base + prepared->key.at, prepared->key.size),

@@ -56,6 +56,7 @@ enum cluster_version {
     CLUSTER_VERSION_PEER_THROTTLING = CLUSTER_VERSION_10,  // peers report their compaction backlog
 
     CLUSTER_VERSION_FENCE = CLUSTER_VERSION_11,            // in-place restores, sealed keyspaces
+    CLUSTER_VERSION_INCREMENT = CLUSTER_VERSION_11,        // counter TTLs and returned values
     CLUSTER_VERSION_REBUILD = CLUSTER_VERSION_11,          // a rebuild itself upgrades to it
     CLUSTER_VERSION_BURY = CLUSTER_VERSION_11,             // Outbox.Amend makes dead letters
     CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation

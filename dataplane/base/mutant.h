@@ -119,6 +119,13 @@
     X(MERGE_MIXES_TYPES, 42, "merges of different types share a key")                          \
     X(MERGE_IGNORES_INFLIGHT, 42, "a merge ignores proposals not yet applied")                 \
     X(MERGE_PASSES_LOCK, 42, "a locked merge is left to the log to refuse")                    \
+    X(INCREMENT_SHARES_LOCK, 42, "an increment with a TTL or a result shares its lock")        \
+    X(INCREMENT_EXTENDS_TTL, 42, "every increment restarts the TTL")                           \
+    X(INCREMENT_IGNORES_TTL, 42, "a TTL for a permanent counter is ignored")                   \
+    X(INCREMENT_VALUE_LOST, 42, "a prepared record omits the counter values")                  \
+    X(MERGE_PAST_EXPIRY, 42, "a merge may commit after its counter expires")                   \
+    X(MERGE_CROSSES_EXPIRY, 42, "a late merge is added to the next counter too")               \
+    X(ESCROW_IGNORES_EXPIRY, 42, "escrow treats an expired counter as live")                   \
     X(LOCK_IGNORED, 42, "locks of others are not looked at when a prepare is applied")         \
     X(READ_NOT_VALIDATED, 31, "a commit does not check that its reads still stand")            \
     X(READ_LOCK_SKIPPED, 34, "reads of a prepared transaction are not locked")                 \

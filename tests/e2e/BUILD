@@ -18,6 +18,7 @@ lightcone_cc_binary(
 DATA = {
     "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
+    "counter_test": ["//:docs/how-to/counters.md"],
     "distance_test": ["//tests/bench:load"],
     "drill_test": ["//:docs/how-to/disaster-drill.md"],
     "everyday_test": ["//:docs/how-to/use-the-cli.md"],

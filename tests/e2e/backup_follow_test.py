@@ -70,7 +70,8 @@ class LogTest(FollowCase):
         self.cli("outbox", "topics", "create", self.name, "late")
         states, expiring = [], pb.Mutation(put_expiring=pb.PutExpiring(key=b"x", ttl_ms=3600000))
         for mutations in ((add(b"count"), expiring, emit(b"y"), emit(b"a", topic="late")),
-                          (add(b"count"), consume(self.show()[0]), put(b"z", b"2")),
+                          (add(b"count"), consume(self.show()[0]), put(b"z", b"2"),
+                           pb.Mutation(increment=pb.Increment(key=b"rate", amount=3, ttl_ms=3600000, returns_value=True))),
                           (add(b"count"), pb.Mutation(delete_range=pb.DeleteRange(start=b"a", end=b"c")))):
             txn = os.urandom(16)
             states.append((self.commit(*mutations, txn_id=txn).timestamp, txn, (self.rows(), self.show(), self.show("late"))))

@@ -75,6 +75,7 @@ TABLE = [
     "//tests/unit/txn/apply:apply_effect_test",
     "//tests/unit/txn/apply:apply_expiry_test",
     "//tests/unit/txn/apply:apply_journal_test",
+    "//tests/unit/txn/apply:apply_merge_test",
     "//tests/unit/txn/apply:apply_name_test",
     "//tests/unit/txn/apply:apply_range_test",
     "//tests/unit/txn/apply:apply_replay_test",

@@ -9,6 +9,7 @@
 
 enum { MERGED = 'Q', RECEIPT = 'R', ENCODED_ELEMENT_SIZE = 2 };
 enum scenario { BOUNDS, OVERFLOW, TYPES, SCENARIO_COUNT };
+enum { TICKS_PER_MS = 1000 << HLC_LOGICAL_BITS };
 
 static uint32_t shard_of(const struct sim_world *world, uint16_t key) {
     return key / SCENARIO_COUNT % world->plan.shard_count;
@@ -28,6 +29,18 @@ static struct merge_op draw(struct prng *prng, enum scenario scenario) {
     return op;
 }
 
+// Plain merges are mixed in: they share their locks, and may create a permanent counter.
+static struct merge_op draw_increment(struct prng *prng, bool is_first) {
+    struct merge_op op = draw(prng, BOUNDS);
+    if (is_first) { op.amount = 3; }
+    if (!is_first && prng_chance(prng, 1, 2)) { return op; }
+    op.returns = prng_chance(prng, 3, 4);
+    if (is_first || prng_chance(prng, 2, 3)) {
+        op.ttl = (uint64_t)TICKS_PER_MS << prng_between(prng, 3, 10);
+    }
+    return op;
+}
+
 static void encode(const struct merge_op *op, uint8_t element, struct buf *out) {
     struct command_merge merge = {COMMAND_MERGE_SET, .element = slice_make(&element, 1)};
     if (!op->is_set) {
@@ -36,7 +49,12 @@ static void encode(const struct merge_op *op, uint8_t element, struct buf *out) 
                                        .has_max = op->max != INT64_MAX,
                                        .amount = op->amount,
                                        .min = op->min,
-                                       .max = op->max};
+                                       .max = op->max,
+                                       .returns = op->returns};
+    }
+    if (op->ttl != 0) {
+        merge.expiry =
+            (struct command_expiry){COMMAND_EXPIRES_AFTER, .ttl_ms = op->ttl / TICKS_PER_MS};
     }
     struct codec_writer w;
     codec_writer_init(&w, out);
@@ -48,12 +66,15 @@ static bool ask(struct sim_actor *actor) {
     struct sim_merge_client *client = (struct sim_merge_client *)actor;
     struct sim_world *world = actor->call.world;
     struct sim_merges *self = &world->merges;
+    if (client->retries) { return true; }
     if (self->count == SIM_MERGE_OPS_MAX) { return false; }
     const uint16_t number = self->count++;
     const uint16_t key = number / MERGE_HISTORY_OPS_MAX;
     struct merge_history *history = &self->keys[key];
     client->op = &history->ops[history->count++];
-    *client->op = draw(&actor->prng, (enum scenario)(key % SCENARIO_COUNT));
+    const bool increments = world->plan.id >= SIM_PLAN_V11_COUNTERS && key % 2 == 0;
+    *client->op = increments ? draw_increment(&actor->prng, history->count == 1)
+                             : draw(&actor->prng, (enum scenario)(key % SCENARIO_COUNT));
     client->op->begin_ns = world->now_ns;
     client->aborts = prng_chance(&actor->prng, 1, 6);
     self->receipt_shards[number] = (uint32_t)prng_below(&actor->prng, world->plan.shard_count);
@@ -79,12 +100,29 @@ static bool ask(struct sim_actor *actor) {
     return true;
 }
 
+static void take_value(struct sim_world *world, struct merge_op *op, struct slice payload) {
+    struct codec_reader r;
+    struct command_outcome outcome;
+    codec_reader_init(&r, payload);
+    if (command_outcome_decode(&r, &outcome) != STATUS_OK || outcome.counters.count != 1) {
+        sim_fail(world, "merges: an increment returned no value");
+    } else if (op->answer == MERGE_OK && op->value != outcome.counters.items[0].value) {
+        sim_fail(world, "merges: a retry returned another value");
+    } else {
+        op->value = outcome.counters.items[0].value;
+    }
+}
+
 static void told(struct sim_actor *actor, const struct router_result *result) {
-    const struct sim_merge_client *client = (struct sim_merge_client *)actor;
+    struct sim_merge_client *client = (struct sim_merge_client *)actor;
     struct sim_world *world = actor->call.world;
-    client->op->end_ns = world->now_ns;
+    const bool may_have_committed =
+        result == NULL || result->status == STATUS_OK || result->status == STATUS_UNKNOWN_OUTCOME;
+    client->retries = client->op->returns && may_have_committed && prng_chance(&actor->prng, 1, 2);
+    if (client->op->answer == MERGE_UNKNOWN) { client->op->end_ns = world->now_ns; }
     if (result == NULL) { return; }
     if (result->status == STATUS_OK) {
+        if (client->op->returns) { take_value(world, client->op, result->payload); }
         client->op->answer = MERGE_OK;
         world->seen.features[SIM_FEATURE_MERGES] = true;
     } else if (result->status == STATUS_FAILED_PRECONDITION) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// clients_merges.h - a workload of merges near bounds, near overflow and of mixed types.
+// clients_merges.h - merges near bounds, near overflow, of mixed types and with TTLs.
 // Invariants: the history of each key passes merge_checker.h.
 // Ownership:  the world owns the workload.
 // Thread:     confined to the world.
@@ -19,6 +19,7 @@ struct sim_merge_client {
     struct sim_actor actor;  // first
     struct merge_op *op;     // under way
     bool aborts;             // it carries a condition that cannot hold
+    bool retries;            // the next call is the same again
 };
 
 struct sim_merges {

@@ -15,7 +15,7 @@ enum merge_answer {
     MERGE_UNKNOWN,
     MERGE_OK,
     MERGE_OUT_OF_BOUNDS,
-    MERGE_DOES_NOT_FIT  // another type, or an overflow
+    MERGE_DOES_NOT_FIT  // another type, an overflow, or a TTL for a permanent counter
 };
 
 // An insert of a new element into a set counts as adding 1.
@@ -28,13 +28,16 @@ struct merge_op {
     uint64_t commit_ts;  // as found in the store; 0 = it did not commit
     enum merge_answer answer;
     bool is_set;
+    bool returns;
+    int64_t value;  // returned with MERGE_OK
+    uint64_t ttl;   // in the unit of commit_ts; 0 = none
 };
 
 // The key is absent at first.
 struct merge_history {
     struct merge_op ops[MERGE_HISTORY_OPS_MAX];
     uint32_t count;
-    int64_t final;  // the stored number, or the number of elements
+    int64_t final;  // the stored number, or the number of elements; 0 if the key expires
 };
 
 // Returns the first violation, or NULL.

@@ -56,9 +56,28 @@ static void test_checker_rejects_a_refusal_for_an_aborted_or_later_merge(void **
     assert_non_null(merge_history_check(&history));
 }
 
+static void test_checker_follows_expiry_and_returned_values(void **state) {
+    (void)state;
+    struct merge_history expiring = correct;
+    expiring.ops[0].ttl = 21;
+    expiring.ops[1].returns = true;
+    expiring.ops[1].value = 70;
+    expiring.final = 0;
+    assert_null(merge_history_check(&expiring));
+    struct merge_history wrong[] = {expiring, expiring, expiring, correct};
+    wrong[0].final = 70;
+    wrong[1].ops[0].ttl = 20;
+    wrong[2].ops[1].value = 100;
+    wrong[3].ops[1].ttl = 5;
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_non_null(merge_history_check(&wrong[i]));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_checker_rejects_wrong_commits),
+        cmocka_unit_test(test_checker_follows_expiry_and_returned_values),
         cmocka_unit_test(test_checker_accepts_a_refusal_only_during_the_deposit),
         cmocka_unit_test(test_checker_rejects_a_refusal_for_an_aborted_or_later_merge),
     };

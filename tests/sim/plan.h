@@ -94,6 +94,7 @@ enum sim_plan_id {
     SIM_PLAN_V10_MIXED,
     SIM_PLAN_V10_MERGES,
     SIM_PLAN_V11,
+    SIM_PLAN_V11_COUNTERS,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))

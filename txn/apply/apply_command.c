@@ -223,7 +223,7 @@ static void check_mutations(struct evaluation *self, struct command_commit_reade
         if (mutation.kind != COMMAND_MERGE) { continue; }
         show_key(self->apply, mutation.key, true);
         const enum apply__merge_verdict merge =
-            apply__merge_check(self->apply, self->shard, &mutation, self->now);
+            apply__merge_check(self->apply, self->shard, &mutation, self->now, verdict);
         if (merge == APPLY_MERGE_STANDS) { continue; }
         verdict->key = mutation.key;
         verdict->status = STATUS_FAILED_PRECONDITION;
@@ -310,6 +310,7 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     check_conditions(&evaluation, &reader);
     if (out->status == STATUS_OK) { check_ranges(&evaluation, reader); }
     if (out->status == STATUS_OK) { check_mutations(&evaluation, reader); }
+    if (out->status != STATUS_OK) { out->counters.count = 0; }
 }
 
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
@@ -329,9 +330,10 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
 }
 
 static void give_outcome(struct apply *self, const struct command_outcome *outcome,
-                         struct apply_result *out) {
+                         struct slice rejected_key, struct apply_result *out) {
     struct codec_writer w = codec_rewrite(&self->result);
     command_outcome_encode(&w, outcome);
+    if (outcome->status == STATUS_FAILED_PRECONDITION) { codec_put_slice(&w, rejected_key); }
     ASSERT(w.status == STATUS_OK);
     *out = (struct apply_result){.status = outcome->status, .payload = buf_slice(&self->result)};
 }
@@ -377,7 +379,7 @@ static bool is_repeat(struct apply *self, struct apply_shard *shard,
         return true;
     }
     MARK("apply.repeat");
-    give_outcome(self, &first, out);
+    give_outcome(self, &first, SLICE_EMPTY, out);
     return true;
 }
 
@@ -455,6 +457,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         .status = verdict.status,
         .timestamp = entry->timestamp,
         .failed_condition = verdict.failed_condition,
+        .counters = verdict.counters,
         .request_hash = named ? request.name : command_commit_sent_hash(request.commit)};
     const bool committed = verdict.status == STATUS_OK;
     trace_commit(self, shard, &reader.txn,
@@ -465,7 +468,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
                  });
     apply__outcome_put(self, shard->id, reader.txn, &outcome);
     apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
-    give_outcome(self, &outcome, out);
+    give_outcome(self, &outcome, verdict.key, out);
 }
 
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

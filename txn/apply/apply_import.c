@@ -28,8 +28,10 @@ static void import_outcome(struct apply *self, const struct apply_shard *shard,
          !apply__is_forgotten(&age, APPLY_LOCAL_OUTCOME, buf_slice(&self->scratch)))) {
         return;
     }
-    const struct command_outcome outcome = {
-        .status = STATUS_OK, .timestamp = fact->created, .request_hash = fact->request_hash};
+    const struct command_outcome outcome = {.status = STATUS_OK,
+                                            .timestamp = fact->created,
+                                            .request_hash = fact->request_hash,
+                                            .counters = fact->counters};
     apply__outcome_put(self, shard->id, fact->txn, &outcome);
     apply__journal_outcome(self, shard, fact->txn, &outcome, now);
 }

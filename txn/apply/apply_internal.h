@@ -39,7 +39,7 @@ enum {
 
 struct apply_shard;
 
-enum { LOCAL_VALUE_SIZE_MAX = 256 };
+enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX };
 
 struct apply {
     struct engine *engine;
@@ -286,6 +286,7 @@ struct apply__verdict {
     struct slice key;
     struct hlc_ts newer;
     struct hlc_ts until;  // OK: the first expiry among what was read or required; zero = none
+    struct command_counters counters;  // that increments return
 };
 void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                      struct hlc_ts now, struct apply__verdict *out);
@@ -325,11 +326,13 @@ enum apply__merge_verdict {
     APPLY_MERGE_STANDS,
     APPLY_MERGE_OF_ANOTHER_TYPE,
     APPLY_MERGE_IS_FULL,
+    APPLY_MERGE_IS_PERMANENT,  // the merge has a TTL, and the counter has none
     APPLY_MERGE_OUT_OF_BOUNDS
 };
+// A merge that succeeds adds to `until` and `counters` of the commit's verdict.
 enum apply__merge_verdict apply__merge_check(struct apply *self, const struct apply_shard *shard,
                                              const struct command_mutation *mutation,
-                                             struct hlc_ts now);
+                                             struct hlc_ts now, struct apply__verdict *commit);
 void apply__merge(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                   struct hlc_ts prepared);
 
@@ -348,6 +351,7 @@ struct apply_record {
     bool forgotten;        // every participant has resolved it
     struct slice prepare;  // PREPARED: the encoded command_prepare
     struct slice anchor;   // COMMITTED in a shard that has met a split, until it is forgotten
+    struct command_counters counters;  // PREPARED: that its part returns
 };
 // STATUS_CORRUPT.
 NODISCARD enum status apply__record_decode(struct slice value, struct apply_record *out);

@@ -107,14 +107,15 @@ struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct 
                                  .end = apply__user_bound(shard->range_end),
                                  .created = outcome->timestamp,
                                  .txn = txn,
-                                 .request_hash = outcome->request_hash};
+                                 .request_hash = outcome->request_hash,
+                                 .counters = outcome->counters};
 }
 
 void apply__journal_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                             const struct command_outcome *outcome, struct hlc_ts ts) {
     if (!apply__has_journal(shard) || outcome->status != STATUS_OK) { return; }
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
-    uint8_t value[COMMAND_RECORD_KEY_SIZE_MAX];
+    uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
     const struct command_fact fact = apply__outcome_fact(shard, txn, outcome);
     const struct command_record record = {command_fact_key(&fact, key),
                                           command_fact_value(&fact, value), ts};

@@ -13,6 +13,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_merge.h"
 
@@ -82,19 +83,34 @@ static bool keeps_bounds(const struct apply_shard *shard, const struct command_m
 
 // --- Evaluation ---
 
+// The value is final: an increment that returns it locks the key, and commits before the expiry.
+static void note_value(struct slice key, struct slice value, struct hlc_ts expires,
+                       struct command_counters *counters) {
+    struct command_counter counter = {.id = command_counter_id(key), .expires = expires};
+    const enum status st = command_merge_number(value, true, &counter.value);
+    ASSERT(st == STATUS_OK);
+    (void)command_counters_add(counters, counter);  // command_commit_check has counted them
+}
+
 enum apply__merge_verdict apply__merge_check(struct apply *self, const struct apply_shard *shard,
                                              const struct command_mutation *mutation,
-                                             struct hlc_ts now) {
+                                             struct hlc_ts now, struct apply__verdict *commit) {
     struct command_merge merge;
-    struct mvcc_version newest;
+    struct mvcc_version newest = {0};
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
-    const bool found = value_at(self, mutation->key, HLC_MAX, now, &newest);
+    const bool found = !merge.resets && value_at(self, mutation->key, HLC_MAX, now, &newest);
     if (found && newest.kind != apply_merge_kind(merge.type)) {
         MARK("apply.merge_of_another_type");
         return APPLY_MERGE_OF_ANOTHER_TYPE;
     }
+    const struct hlc_ts expires = found ? newest.expires : HLC_ZERO;
+    if (found && expires.v == 0 && merge.expiry.kind != COMMAND_EXPIRES_NEVER &&
+        !MUTANT(INCREMENT_IGNORES_TTL)) {
+        return APPLY_MERGE_IS_PERMANENT;
+    }
+    if (!MUTANT(MERGE_PAST_EXPIRY)) { commit->until = mvcc_sooner(commit->until, expires); }
     struct buf merged;
     buf_init(&merged, MERGED_SIZE_MAX);
     st = command_merge_apply(&merge, found ? newest.value : SLICE_EMPTY, found, &merged);
@@ -106,6 +122,8 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     } else if (!keeps_bounds(shard, &merge, mutation->key, buf_slice(&merged))) {
         MARK("apply.merge_out_of_bounds");
         verdict = APPLY_MERGE_OUT_OF_BOUNDS;
+    } else if (merge.returns) {
+        note_value(mutation->key, buf_slice(&merged), expires, &commit->counters);
     }
     buf_deinit(&merged);
     return verdict;
@@ -166,6 +184,21 @@ static void fold(struct apply *self, const struct folding *folding,
     buf_deinit(&merged);
 }
 
+// Adds a late merge to the newer versions. Those from its expiry on belong to a new counter.
+static void fold_above(struct apply *self, const struct folding *folding, struct hlc_ts ts,
+                       struct hlc_ts expires) {
+    const enum mvcc_kind kind = apply_merge_kind(folding->merge.type);
+    const struct hlc_ts end = expires.v == 0 || MUTANT(MERGE_CROSSES_EXPIRY) ? HLC_MAX : expires;
+    struct mvcc_version version;
+    load_above(self, folding->key, ts);
+    while (apply_merged_after(&self->merged, folding->key, ts, &version) && version.kind == kind &&
+           hlc_before(version.ts, end)) {
+        MARK("apply.merge_below_another");
+        ts = version.ts;
+        fold(self, folding, &version, version);
+    }
+}
+
 void apply__merge(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                   struct hlc_ts prepared) {
     struct folding folding = {.key = mutation->key};
@@ -179,15 +212,17 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     if (found && hlc_equal(version.ts, ts)) {
         own.prepared = hlc_smaller(prepared, version.prepared);
     }
-    fold(self, &folding, found && version.kind == kind ? &version : NULL, own);
+    const bool continues = found && version.kind == kind && !command_merge_replaces(&folding.merge);
+    own.expires = continues && !MUTANT(INCREMENT_EXTENDS_TTL)
+                      ? version.expires
+                      : command_expiry_time(folding.merge.expiry, ts);
+    if (own.expires.v != 0 && !hlc_before(ts, own.expires)) {
+        const struct mvcc_version expired = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
+        apply_merged_put(&self->merged, folding.key, &expired, true);
+        return;
+    }
+    fold(self, &folding, continues ? &version : NULL, own);
     // A register that was written later stays. An assignment has had the key to itself.
     if (folding.merge.type == COMMAND_MERGE_REGISTER || folding.merge.assigns) { return; }
-    load_above(self, folding.key, ts);
-    struct hlc_ts at = ts;
-    while (apply_merged_after(&self->merged, folding.key, at, &version) && version.kind == kind) {
-        MARK("apply.merge_below_another");
-        at = version.ts;
-        fold(self, &folding, &version,
-             (struct mvcc_version){.ts = at, .prepared = version.prepared});
-    }
+    fold_above(self, &folding, ts, own.expires);
 }

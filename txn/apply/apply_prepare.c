@@ -30,7 +30,8 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
         if (order == 0) {
             *out = (struct command_txn_answer){.state = COMMAND_TXN_PREPARED,
                                                .timestamp = holder->prepared,
-                                               .until = holder->until};
+                                               .until = holder->until,
+                                               .counters = holder->counters};
         } else if (order < 0) {
             MARK("apply.prepare_busy");
             *out = (struct command_txn_answer){.state = COMMAND_TXN_BUSY, .holder = holder->txn};
@@ -106,8 +107,10 @@ static bool refused(struct apply *self, struct apply_shard *shard,
     struct apply__verdict verdict;
     apply__evaluate(self, shard, prepare->part, now, &verdict);
     if (verdict.status == STATUS_OK) {
-        *out = (struct command_txn_answer){
-            .state = COMMAND_TXN_PREPARED, .timestamp = now, .until = verdict.until};
+        *out = (struct command_txn_answer){.state = COMMAND_TXN_PREPARED,
+                                           .timestamp = now,
+                                           .until = verdict.until,
+                                           .counters = verdict.counters};
         return false;
     }
     if (verdict.status == STATUS_ABORTED_RETRY) {
@@ -155,6 +158,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
     record.state = COMMAND_TXN_PREPARED;
     record.prepared = entry->timestamp;
     record.until = out->until;
+    if (!MUTANT(INCREMENT_VALUE_LOST)) { record.counters = out->counters; }
     record.prepare = entry->payload;
     apply__record_put(self, shard, prepare->txn, &record);
     const struct lock_holder holder = {.txn = prepare->txn,
@@ -162,6 +166,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
                                        .begin = prepare->begin,
                                        .prepared = entry->timestamp,
                                        .until = out->until,
+                                       .counters = out->counters,
                                        .prepare = entry->payload};
     lock_table_add(shard->locks, &holder);
 }

@@ -2,7 +2,7 @@
 // Records of transactions over several shards: one per id and shard, of the latest attempt.
 //
 //   u8 format | u8 state | u64 number, u32 tag | u64 begin | u64 p | u64 c | u64 ended
-//   | u8 flags | [u64 until] | the encoded prepare, while PREPARED; or the anchor (apply_record)
+//   | u8 flags | [u64 until] | [counters] | the encoded prepare, while PREPARED; or the anchor
 //
 // A prepare is one record, not one lock per key in the store: its keys come out of it, and the lock
 // table in memory is made of the records (decisions/0009). So preparing writes once, resolving once
@@ -15,8 +15,8 @@
 
 #include <string.h>
 
-enum { SPACE_RECORD = 3, RECORD_HEAD_SIZE_MAX = 64 };
-enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2 };
+enum { SPACE_RECORD = 3, RECORD_HEAD_SIZE_MAX = 64 + COMMAND_COUNTERS_SIZE_MAX };
+enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2, FLAG_COUNTERS = 4 };
 
 enum status apply__record_decode(struct slice value, struct apply_record *out) {
     struct codec_reader r;
@@ -39,6 +39,7 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
             codec_fail(&r);
         }
     }
+    if ((flags & FLAG_COUNTERS) != 0) { command_counters_decode(&r, &record.counters); }
     record.prepare = codec_get_raw(&r, codec_remaining(&r));
     if (r.status != STATUS_OK) { return STATUS_CORRUPT; }
     if (state == COMMAND_TXN_COMMITTED && !record.forgotten &&
@@ -151,8 +152,10 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
     codec_put_u64(&w, record->commit.v);
     codec_put_u64(&w, record->ended.v);
     codec_put_u8(&w, (uint8_t)((record->forgotten ? FLAG_FORGOTTEN : 0) |
+                               (record->counters.count > 0 ? FLAG_COUNTERS : 0) |
                                (record->until.v != 0 ? FLAG_UNTIL : 0)));
     if (record->until.v != 0) { codec_put_u64(&w, record->until.v); }
+    command_counters_encode(&w, &record->counters);
     ASSERT(w.status == STATUS_OK);
     engine_put_parts(
         self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
@@ -180,6 +183,7 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
                                  .begin = record.begin,
                                  .prepared = record.prepared,
                                  .until = record.until,
+                                 .counters = record.counters,
                                  .prepare = record.prepare};
     memcpy(holder.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(holder.txn.v));
     lock_table_add(shard->locks, &holder);

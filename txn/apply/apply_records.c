@@ -63,7 +63,7 @@ static enum status take_outcome(struct paging *self, struct slice key, struct sl
         return STATUS_OK;
     }
     uint8_t name[COMMAND_RECORD_KEY_SIZE_MAX];
-    uint8_t content[COMMAND_RECORD_KEY_SIZE_MAX];
+    uint8_t content[COMMAND_FACT_VALUE_SIZE_MAX];
     struct txn_id txn;
     memcpy(txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(txn.v));
     const struct command_fact fact = apply__outcome_fact(self->shard, txn, &outcome);

@@ -107,8 +107,10 @@ static void commit_prepared(struct resolving *self) {
                   MUTANT(PREPARED_TS_LOST) ? ts : holder->prepared);
     const bool everywhere = prepare.known_everywhere && !MUTANT(KNOWN_AT_HOME_ALONE);
     if (prepare.self == 0 || everywhere) {
-        const struct command_outcome outcome = {
-            .status = STATUS_OK, .timestamp = commit, .request_hash = prepare.request_hash};
+        const struct command_outcome outcome = {.status = STATUS_OK,
+                                                .timestamp = commit,
+                                                .request_hash = prepare.request_hash,
+                                                .counters = self->item->counters};
         keep_outcome(self, &outcome);
         apply__journal_outcome(self->apply, self->shard, self->item->txn, &outcome, commit);
     }
@@ -162,6 +164,7 @@ static void on_abort_of_prepared(struct resolving *self, bool probe) {
         tell(self, COMMAND_TXN_PREPARED, COMMAND_REASON_NONE);
         self->answer.timestamp = self->holder->prepared;
         self->answer.until = self->holder->until;
+        self->answer.counters = self->holder->counters;
     } else {
         tell(self, COMMAND_TXN_ABORTED, COMMAND_REASON_SUPERSEDED);
         end_prepared(self, COMMAND_TXN_ABORTED, HLC_ZERO);

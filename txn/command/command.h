@@ -15,6 +15,7 @@
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_counters.h"
 #include "txn/command/command_expiry.h"
 #include "txn/command/command_kind.h"
 #include "txn/command/command_wait.h"
@@ -115,6 +116,9 @@ struct command_commit {
 // delete_range of the same commit, are refused, and so is an effect that is consumed twice.
 // INVALID_ARGUMENT; RESOURCE_EXHAUSTED without memory.
 NODISCARD enum status command_commit_check(const struct command_commit *self, struct err *err);
+// The same, but allows several additions to one counter, which must be joined before encoding.
+NODISCARD enum status command_commit_check_unjoined(const struct command_commit *self,
+                                                    struct err *err);
 // Checks one mutation on its own; err does not give its position. INVALID_ARGUMENT.
 NODISCARD enum status command_mutation_check(const struct command_mutation *self, struct err *err);
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self);
@@ -160,6 +164,7 @@ NODISCARD enum status command_commit_span(struct slice encoded, struct slice *ou
 uint64_t command_commit_name(struct slice encoded);
 
 // The outcome, kept by transaction id and returned again to a repeat.
+// In the first response with FAILED_PRECONDITION, the rejected merge's key follows it as a slice.
 struct command_outcome {
     enum status status;  // OK = committed, CONDITION_FAILED = nothing was written,
                          // RESOURCE_EXHAUSTED = a delete_range met too many keys, nothing
@@ -171,6 +176,7 @@ struct command_outcome {
     uint64_t request_hash;      // a repeat with another body is refused: command_commit_name; of
                                 // the encoded commit, when that had one operation or the entry was
                                 // of cluster version 1
+    struct command_counters counters;  // OK: of the whole commit, on every shard
 };
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self);
 // More may follow in r; STATUS_CORRUPT.

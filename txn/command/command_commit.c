@@ -149,10 +149,17 @@ bool command_mutation_equal(const struct command_mutation *a, const struct comma
            a->expiry.kind == b->expiry.kind && a->expiry.ttl_ms == b->expiry.ttl_ms;
 }
 
+static bool is_addition(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) && command_merge_is_counter(&merge) &&
+           !command_merge_replaces(&merge);
+}
+
 // In key order each mutation must lie beyond the one before it, and beyond the end of every range
 // begun before it (they are disjoint up to here, so the last range's end is the largest).
 static enum status sorted_check(const struct command_commit *self,
-                                const struct command_mutation *const *sorted, struct err *err) {
+                                const struct command_mutation *const *sorted, bool joined,
+                                struct err *err) {
     struct slice range_end = SLICE_EMPTY;
     uint32_t range_position = 0;
     for (uint32_t i = 0; i < self->mutation_count; i++) {
@@ -165,6 +172,7 @@ static enum status sorted_check(const struct command_commit *self,
                            position, (uint32_t)(sorted[i - 1] - self->mutations));
         }
         if (i > 0 && slice_equal(sorted[i]->key, sorted[i - 1]->key)) {
+            if (!joined && is_addition(sorted[i]) && is_addition(sorted[i - 1])) { continue; }
             return err_set(
                 err, STATUS_INVALID_ARGUMENT,
                 "mutation %u: same key as mutation %u; a commit can only change a key once",
@@ -183,7 +191,7 @@ static enum status sorted_check(const struct command_commit *self,
     return STATUS_OK;
 }
 
-static enum status disjoint_check(const struct command_commit *self, struct err *err) {
+static enum status disjoint_check(const struct command_commit *self, bool joined, struct err *err) {
     if (self->mutation_count < 2) { return STATUS_OK; }
     const struct command_mutation *on_stack[SORT_ON_STACK_MAX];
     const struct command_mutation **allocated = NULL;
@@ -200,7 +208,7 @@ static enum status disjoint_check(const struct command_commit *self, struct err 
         sorted[i] = &self->mutations[i];
     }
     qsort(sorted, self->mutation_count, sizeof(sorted[0]), compare_mutations);
-    const enum status st = sorted_check(self, sorted, err);
+    const enum status st = sorted_check(self, sorted, joined, err);
     mem_free(allocated);
     return st;
 }
@@ -232,7 +240,7 @@ static enum status operations_check(const struct command_commit *self, size_t *o
     return STATUS_OK;
 }
 
-enum status command_commit_check(const struct command_commit *self, struct err *err) {
+static enum status commit_check(const struct command_commit *self, bool joined, struct err *err) {
     ASSERT_IF(self->read_count > 0, self->reads != NULL);
     ASSERT_IF(self->condition_count > 0, self->conditions != NULL);
     ASSERT_IF(self->mutation_count > 0, self->mutations != NULL);
@@ -257,7 +265,31 @@ enum status command_commit_check(const struct command_commit *self, struct err *
         return err_set(err, STATUS_INVALID_ARGUMENT, "commit has %zu bytes; the limit is %d", size,
                        SHARD_COMMIT_SIZE_MAX);
     }
-    return disjoint_check(self, err);
+    return disjoint_check(self, joined, err);
+}
+
+static enum status counters_check(const struct command_commit *self, struct err *err) {
+    struct command_counters returned = {0};
+    for (uint32_t i = 0; i < self->mutation_count; i++) {
+        struct command_merge merge;
+        if (!command_merge_of(&self->mutations[i], &merge) || !merge.returns) { continue; }
+        const struct command_counter counter = {.id = command_counter_id(self->mutations[i].key)};
+        if (!command_counters_add(&returned, counter)) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "a commit can return the values of at most %d distinct counters",
+                           COMMAND_COUNTERS_MAX);
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status command_commit_check(const struct command_commit *self, struct err *err) {
+    const enum status st = commit_check(self, true, err);
+    return st == STATUS_OK ? counters_check(self, err) : st;
+}
+
+enum status command_commit_check_unjoined(const struct command_commit *self, struct err *err) {
+    return commit_check(self, false, err);
 }
 
 static void condition_encode(struct codec_writer *w, const struct command_condition *self) {
@@ -568,7 +600,7 @@ enum status command_commit_span(struct slice encoded, struct slice *out_low,
 }
 
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self) {
-    codec_put_u8(w, (uint8_t)self->status);
+    command__put_status(w, self->status, &self->counters);
     codec_put_u64(w, self->timestamp.v);
     codec_put_varint(w, self->failed_condition);
     codec_put_u64(w, self->request_hash);
@@ -576,7 +608,7 @@ void command_outcome_encode(struct codec_writer *w, const struct command_outcome
 
 enum status command_outcome_decode(struct codec_reader *r, struct command_outcome *out) {
     struct command_outcome outcome = {0};
-    outcome.status = (enum status)command__get_enum(r, STATUS_OK, STATUS_COUNT);
+    outcome.status = command__get_status(r, &outcome.counters);
     outcome.timestamp.v = codec_get_u64(r);
     const uint64_t failed = codec_get_varint(r);
     if (failed >= COMMAND_OPS_MAX) { codec_fail(r); }

@@ -73,23 +73,35 @@ static const char *needs_version_5(enum command_kind kind, struct slice payload)
     return kind == COMMAND_ACTS ? of_acts(payload) : NULL;
 }
 
-static bool has_expiry(struct slice commit) {
-    if (command_commit_verify(commit) != STATUS_OK) { return false; }
-    struct command_commit_reader reader = command_commit_mutations(commit);
+static bool has_expiry(const struct command_mutation *mutation) {
+    return mutation->expiry.kind != COMMAND_EXPIRES_NEVER;
+}
+
+static bool is_increment(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) && command_merge_is_increment(&merge);
+}
+
+static bool any_mutation(enum command_kind kind, struct slice payload,
+                         bool (*matches)(const struct command_mutation *mutation)) {
+    if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) {
+        struct command_prepare_view prepare;
+        if (command_prepare_decode(payload, &prepare) != STATUS_OK) { return false; }
+        payload = prepare.part;
+    } else if (kind != COMMAND_COMMIT || command_commit_verify(payload) != STATUS_OK) {
+        return false;
+    }
+    struct command_commit_reader reader = command_commit_mutations(payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (mutation.expiry.kind != COMMAND_EXPIRES_NEVER) { return true; }
+        if (matches(&mutation)) { return true; }
     }
     return false;
 }
 
 static const char *needs_version_10(enum command_kind kind, struct slice payload) {
-    struct command_prepare_view prepare;
-    const bool prepares = kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE;
-    const bool expires = prepares ? command_prepare_decode(payload, &prepare) == STATUS_OK &&
-                                        has_expiry(prepare.part)
-                                  : kind == COMMAND_COMMIT && has_expiry(payload);
-    return expires ? "key expiry (TTL) requires cluster version 10: run `lightcone cluster upgrade`"
-                   : NULL;
+    return any_mutation(kind, payload, has_expiry)
+               ? "key expiry (TTL) requires cluster version 10: run `lightcone cluster upgrade`"
+               : NULL;
 }
 
 // The gateway checks a commit before it cuts it into prepares.
@@ -104,6 +116,10 @@ static bool uses_fence(enum command_kind kind, struct slice payload) {
 const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version) {
     if (version < CLUSTER_VERSION_FENCE && uses_fence(kind, payload)) {
         return "fencing a keyspace requires cluster version 11: run `lightcone cluster upgrade`";
+    }
+    if (version < CLUSTER_VERSION_INCREMENT && any_mutation(kind, payload, is_increment)) {
+        return "a counter's TTL, returning its value, or resetting it and adding to it at once "
+               "requires cluster version 11: run `lightcone cluster upgrade`";
     }
     const char *why =
         version < CLUSTER_VERSION_TYPED_VALUES ? needs_version_5(kind, payload) : NULL;

@@ -24,6 +24,12 @@ uint8_t command__get_enum(struct codec_reader *r, uint8_t first, uint8_t count);
 // 0 or 1; anything else fails the reader.
 bool command__get_bool(struct codec_reader *r);
 
+// The status byte of an outcome. This value stands for OK, followed by counter values.
+enum { COMMAND_OK_WITH_COUNTERS = 0x80 };
+void command__put_status(struct codec_writer *w, enum status status,
+                         const struct command_counters *counters);
+enum status command__get_status(struct codec_reader *r, struct command_counters *out_counters);
+
 // Writes nothing for a put that never ends.
 void command__expiry_encode(struct codec_writer *w, struct command_expiry self);
 // Takes the expiry behind a put, if one stands there. Its limits are not checked.

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counters, sets and registers.
-//   u8 type | u8 flags (1 removes, 2 min, 4 max, 8 assigns) | u64 amount | [u64 min] | [u64 max]
-//   | slice element
+//   u8 type | u8 flags | u64 amount | [u64 min] | [u64 max] | slice element | [expiry]
 //
 // Operations are few bytes and values are whole: a read costs what any read costs, and nothing is
 // folded later. Rejected: deltas that readers fold, whose number has no bound on a hot key.
 #include "txn/command/command_merge.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard.h"
 #include "txn/command/command_internal.h"
 
@@ -19,7 +19,10 @@ enum {
     FLAG_MIN = 2,
     FLAG_MAX = 4,
     FLAG_ASSIGNS = 8,
-    FLAGS = 15,
+    FLAG_RETURNS = 16,
+    FLAG_RESETS = 32,
+    FLAG_EXPIRES = 64,
+    FLAGS = 127,
     NUMBER_SIZE_MAX = 24,
     DECIMAL = 10,
 };
@@ -73,10 +76,24 @@ static enum status assignment_check(const struct command_merge *self, struct err
     return err_set(err, STATUS_INVALID_ARGUMENT, "the value is not valid for its type");
 }
 
+static enum status increment_check(const struct command_merge *self, struct err *err) {
+    if (!is_counter(self->type)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "sets and registers cannot have a TTL");
+    }
+    if (self->expiry.kind == COMMAND_EXPIRES_BY_DEFAULT ||
+        (self->assigns ? self->returns || self->resets : self->expiry.kind == COMMAND_EXPIRES_AT)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "invalid combination of counter options");
+    }
+    return command_expiry_check(self->expiry, err);
+}
+
 static enum status merge_check(const struct command_merge *self, struct err *err) {
     if (self->type < COMMAND_MERGE_COUNTER || self->type >= COMMAND_MERGE_TYPE_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "unknown type %u", (unsigned)self->type);
     }
+    const enum status st =
+        command_merge_is_increment(self) ? increment_check(self, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
     if (self->assigns) { return assignment_check(self, err); }
     if (is_counter(self->type)) { return counter_check(self, err); }
     if (self->amount != 0 || self->has_min || self->has_max) {
@@ -100,12 +117,16 @@ enum status command_merge_check(const struct command_merge *self, uint32_t posit
 
 void command_merge_encode(struct codec_writer *w, const struct command_merge *self) {
     codec_put_u8(w, (uint8_t)self->type);
-    codec_put_u8(w, (uint8_t)((self->removes ? FLAG_REMOVES : 0) | (self->has_min ? FLAG_MIN : 0) |
-                              (self->has_max ? FLAG_MAX : 0) | (self->assigns ? FLAG_ASSIGNS : 0)));
+    codec_put_u8(w,
+                 (uint8_t)((self->removes ? FLAG_REMOVES : 0) | (self->has_min ? FLAG_MIN : 0) |
+                           (self->has_max ? FLAG_MAX : 0) | (self->assigns ? FLAG_ASSIGNS : 0) |
+                           (self->returns ? FLAG_RETURNS : 0) | (self->resets ? FLAG_RESETS : 0) |
+                           (self->expiry.kind != COMMAND_EXPIRES_NEVER ? FLAG_EXPIRES : 0)));
     codec_put_u64(w, (uint64_t)self->amount);
     if (self->has_min) { codec_put_u64(w, (uint64_t)self->min); }
     if (self->has_max) { codec_put_u64(w, (uint64_t)self->max); }
     codec_put_slice(w, self->element);
+    command__expiry_encode(w, self->expiry);
 }
 
 enum status command_merge_decode(struct slice encoded, struct command_merge *out) {
@@ -118,10 +139,16 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
     merge.has_min = (flags & FLAG_MIN) != 0;
     merge.has_max = (flags & FLAG_MAX) != 0;
     merge.assigns = (flags & FLAG_ASSIGNS) != 0;
+    merge.returns = (flags & FLAG_RETURNS) != 0;
+    merge.resets = (flags & FLAG_RESETS) != 0;
     merge.amount = (int64_t)codec_get_u64(&r);
     if (merge.has_min) { merge.min = (int64_t)codec_get_u64(&r); }
     if (merge.has_max) { merge.max = (int64_t)codec_get_u64(&r); }
     merge.element = codec_get_slice(&r, SHARD_VALUE_SIZE_MAX);
+    if ((flags & FLAG_EXPIRES) != 0) {
+        merge.expiry = command__get_expiry(&r);
+        if (merge.expiry.kind == COMMAND_EXPIRES_NEVER) { codec_fail(&r); }
+    }
     if (codec_finish(&r) != STATUS_OK || (flags & ~FLAGS) != 0 ||
         merge_check(&merge, NULL) != STATUS_OK) {
         return STATUS_CORRUPT;
@@ -130,11 +157,73 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
     return STATUS_OK;
 }
 
+bool command_merge_of(const struct command_mutation *mutation, struct command_merge *out) {
+    return mutation->kind == COMMAND_MERGE &&
+           command_merge_decode(mutation->value, out) == STATUS_OK;
+}
+
+bool command_merge_is_counter(const struct command_merge *self) {
+    return is_counter(self->type);
+}
+
+bool command_merge_replaces(const struct command_merge *self) {
+    return self->assigns || self->resets;
+}
+
+bool command_merge_is_increment(const struct command_merge *self) {
+    return self->returns || self->resets || self->expiry.kind != COMMAND_EXPIRES_NEVER;
+}
+
 bool command_merge_shares(const struct command_merge *self) {
-    return !self->removes && !self->assigns;
+    return !self->removes && !self->assigns &&
+           (!command_merge_is_increment(self) || MUTANT(INCREMENT_SHARES_LOCK));
 }
 
 // --- Counters ---
+
+static int64_t add_saturating(int64_t a, int64_t b) {
+    int64_t sum = 0;
+    if (!__builtin_add_overflow(a, b, &sum)) { return sum; }
+    return a < 0 ? INT64_MIN : INT64_MAX;
+}
+
+// The joined bounds hold exactly when both hold in turn: v + a is in [min, max] when v + a + b is
+// in [min + b, max + b].
+static bool join_bounds(struct command_merge *self, const struct command_merge *next) {
+    self->min = add_saturating(self->min, next->amount);
+    self->max = add_saturating(self->max, next->amount);
+    if (next->has_min && (!self->has_min || next->min > self->min)) { self->min = next->min; }
+    if (next->has_max && (!self->has_max || next->max < self->max)) { self->max = next->max; }
+    self->has_min |= next->has_min;
+    self->has_max |= next->has_max;
+    return !self->has_min || !self->has_max || self->min <= self->max;
+}
+
+const char *command_merge_join(struct command_merge *self, const struct command_merge *next) {
+    ASSERT(is_counter(next->type) && !command_merge_replaces(next));
+    if (self->type != next->type) {
+        return "the transaction already has a merge of another type for the key";
+    }
+    if (self->expiry.kind == COMMAND_EXPIRES_AT) {
+        return "the transaction has already assigned the key with an expiry time";
+    }
+    if (self->assigns) {
+        const enum status st = command_merge_number(self->element, true, &self->amount);
+        ASSERT(st == STATUS_OK);
+        self->element = SLICE_EMPTY;
+        self->assigns = false;
+        self->resets = true;
+    }
+    if (self->expiry.kind == COMMAND_EXPIRES_NEVER) { self->expiry = next->expiry; }
+    if (next->expiry.kind != COMMAND_EXPIRES_NEVER && next->expiry.ttl_ms != self->expiry.ttl_ms) {
+        return "two increments of the same key have different TTLs";
+    }
+    if (__builtin_add_overflow(self->amount, next->amount, &self->amount)) {
+        return "the combined amounts for one key overflow 64 bits";
+    }
+    self->returns |= next->returns;
+    return join_bounds(self, next) ? NULL : "two merges on the same key have incompatible bounds";
+}
 
 enum status command_merge_number(struct slice value, bool exists, int64_t *out) {
     uint64_t magnitude = 0;
@@ -161,7 +250,7 @@ enum status command_merge_number(struct slice value, bool exists, int64_t *out) 
 static enum status counter_apply(const struct command_merge *self, struct slice before, bool exists,
                                  struct buf *out) {
     int64_t number = 0;
-    const enum status st = command_merge_number(before, exists, &number);
+    const enum status st = command_merge_number(before, exists && !self->resets, &number);
     if (st != STATUS_OK) { return st; }
     if (__builtin_add_overflow(number, self->amount, &number)) { return STATUS_RESOURCE_EXHAUSTED; }
     char text[NUMBER_SIZE_MAX + 1];

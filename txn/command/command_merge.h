@@ -12,6 +12,7 @@
 
 #include "dataplane/base/err.h"
 #include "dataplane/codec/codec.h"
+#include "txn/command/command.h"
 
 // By value on disk (mvcc_kind) and in logs: append only.
 enum command_merge_type {
@@ -26,6 +27,7 @@ enum command_merge_type {
 enum {
     COMMAND_MERGE_ELEMENT_SIZE_MAX = 4096,    // of a set; a register takes a value
     COMMAND_MERGE_SIZE_MAX = (1 << 20) + 64,  // encoded
+    COMMAND_ADDITION_SIZE_MAX = 64,           // encoded, of an addition to a counter
 };
 
 // What a client is told when its merge could not be made.
@@ -42,6 +44,10 @@ struct command_merge {
     int64_t max;
     struct slice element;  // sets: the element, 1 byte or more; register: the value
     bool assigns;          // `element` is the whole value, which replaces what the key holds
+    // Counters, from CLUSTER_VERSION_INCREMENT on.
+    bool returns;                  // the outcome includes the new value
+    bool resets;                   // starts from zero, whatever the key holds
+    struct command_expiry expiry;  // of a counter that this creates; a time only with `assigns`
 };
 // Names the field and its limit. INVALID_ARGUMENT.
 NODISCARD enum status command_merge_check(const struct command_merge *self, uint32_t position,
@@ -49,9 +55,19 @@ NODISCARD enum status command_merge_check(const struct command_merge *self, uint
 void command_merge_encode(struct codec_writer *w, const struct command_merge *self);
 // Whatever decodes passes the check. STATUS_CORRUPT.
 NODISCARD enum status command_merge_decode(struct slice encoded, struct command_merge *out);
-// Whether it may be prepared beside others of its type on one key. Removals and assignments
-// may not: their order matters.
+// Returns false if the mutation is not a merge.
+bool command_merge_of(const struct command_mutation *mutation, struct command_merge *out);
+bool command_merge_is_counter(const struct command_merge *self);
+// Whether it ignores what the key holds.
+bool command_merge_replaces(const struct command_merge *self);
+// Whether it uses an option that needs CLUSTER_VERSION_INCREMENT.
+bool command_merge_is_increment(const struct command_merge *self);
+// Whether it may be prepared beside others of its type on one key. Removals, assignments and
+// increments may not: their order matters.
 bool command_merge_shares(const struct command_merge *self);
+// Makes `self` equivalent to itself followed by `next`, an addition to the same counter. Returns
+// why that is impossible, or NULL.
+const char *command_merge_join(struct command_merge *self, const struct command_merge *next);
 
 // The value after the operation, appended to out. `before` is empty with `exists` false for a key
 // that holds nothing. Counters are decimal text; a set is its elements in order, each behind its

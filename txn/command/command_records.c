@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //   effect:  'e' | u32 topic | position | key  -> its record in the outbox
 //   outcome: 'o' | transaction id | start      -> u64 commit | u64 request hash | end
+//            'v' | transaction id | start      -> counter values | the same
 #include "txn/command/command_records.h"
 
 #include "dataplane/base/assert.h"
@@ -8,7 +9,13 @@
 
 #include <string.h>
 
-enum { IMPORT_FORMAT = 0x2C, EFFECT = 'e', OUTCOME = 'o', FROM_SIZE_MAX = 3 * SHARD_KEY_SIZE_MAX };
+enum {
+    IMPORT_FORMAT = 0x2C,
+    EFFECT = 'e',
+    OUTCOME = 'o',
+    OUTCOME_WITH_VALUES = 'v',
+    FROM_SIZE_MAX = 3 * SHARD_KEY_SIZE_MAX
+};
 
 static struct slice get_rest(struct codec_reader *r) {
     return codec_get_raw(r, codec_remaining(r));
@@ -47,13 +54,15 @@ static void get_effect(struct codec_reader *key, struct slice value, struct comm
     out->created = hlc_larger(out->position.commit, row.buried);
 }
 
-static void get_outcome(struct codec_reader *key, struct slice value, struct command_fact *out) {
+static void get_outcome(struct codec_reader *key, uint8_t kind, struct slice value,
+                        struct command_fact *out) {
     const struct slice id = codec_get_raw(key, sizeof(out->txn.v));
     if (key->status != STATUS_OK) { return; }
     struct codec_reader r;
     codec_reader_init(&r, value);
     memcpy(out->txn.v, id.data, id.size);
     out->start = get_rest(key);
+    if (kind == OUTCOME_WITH_VALUES) { command_counters_decode(&r, &out->counters); }
     out->created.v = codec_get_u64(&r);
     out->request_hash = codec_get_u64(&r);
     out->end = get_rest(&r);
@@ -66,7 +75,9 @@ enum status command_fact_decode(const struct command_record *record, struct comm
     *out = (struct command_fact){0};
     const uint8_t kind = codec_get_u8(&r);
     if (kind == EFFECT) { get_effect(&r, record->value, out); }
-    if (kind == OUTCOME) { get_outcome(&r, record->value, out); }
+    if (kind == OUTCOME || kind == OUTCOME_WITH_VALUES) {
+        get_outcome(&r, kind, record->value, out);
+    }
     if (out->created.v == 0 || out->start.size > SHARD_USER_KEY_SIZE_MAX) { codec_fail(&r); }
     return codec_finish(&r);
 }
@@ -80,7 +91,7 @@ static struct slice end_with(uint8_t *out, size_t size, struct slice key) {
 struct slice command_fact_key(const struct command_fact *self,
                               uint8_t out[COMMAND_RECORD_KEY_SIZE_MAX]) {
     if (self->topic == 0) {
-        out[0] = OUTCOME;
+        out[0] = self->counters.count > 0 ? OUTCOME_WITH_VALUES : OUTCOME;
         memcpy(out + 1, self->txn.v, sizeof(self->txn.v));
         return end_with(out, 1 + sizeof(self->txn.v), self->start);
     }
@@ -91,11 +102,12 @@ struct slice command_fact_key(const struct command_fact *self,
 }
 
 struct slice command_fact_value(const struct command_fact *self,
-                                uint8_t out[COMMAND_RECORD_KEY_SIZE_MAX]) {
+                                uint8_t out[COMMAND_FACT_VALUE_SIZE_MAX]) {
     ASSERT(self->topic == 0);
-    codec_store_u64(out, self->created.v);
-    codec_store_u64(out + sizeof(uint64_t), self->request_hash);
-    return end_with(out, 2 * sizeof(uint64_t), self->end);
+    const size_t at = command_counters_store(&self->counters, out).size;
+    codec_store_u64(out + at, self->created.v);
+    codec_store_u64(out + at + sizeof(uint64_t), self->request_hash);
+    return slice_make(out, at + end_with(out + at, 2 * sizeof(uint64_t), self->end).size);
 }
 
 bool command_fact_overlaps(const struct command_fact *self, struct slice start, struct slice end) {

@@ -12,6 +12,7 @@
 
 enum {
     COMMAND_RECORD_KEY_SIZE_MAX = SHARD_USER_KEY_SIZE_MAX + 32,
+    COMMAND_FACT_VALUE_SIZE_MAX = COMMAND_RECORD_KEY_SIZE_MAX + COMMAND_COUNTERS_SIZE_MAX,
     COMMAND_RECORDS_MAX = 4096,        // that a page examines, or an import holds
     COMMAND_RECORDS_SIZE = 512 << 10,  // the record that reaches it is the last
 };
@@ -34,6 +35,7 @@ struct command_fact {
     struct command_position position;
     struct txn_id txn;
     uint64_t request_hash;
+    struct command_counters counters;
 };
 // CORRUPT, also for a removed record.
 NODISCARD enum status command_fact_decode(const struct command_record *record,
@@ -42,7 +44,7 @@ struct slice command_fact_key(const struct command_fact *self,
                               uint8_t out[COMMAND_RECORD_KEY_SIZE_MAX]);
 // Returns the value of an outcome. That of an effect is its record in the outbox.
 struct slice command_fact_value(const struct command_fact *self,
-                                uint8_t out[COMMAND_RECORD_KEY_SIZE_MAX]);
+                                uint8_t out[COMMAND_FACT_VALUE_SIZE_MAX]);
 // Tells whether a shard with these user keys needs it. An empty end is unbounded.
 bool command_fact_overlaps(const struct command_fact *self, struct slice start, struct slice end);
 

@@ -7,9 +7,9 @@
 //   named:    u8 format | u64 name | an encoded commit, to the end
 //   resolve:  u8 format | varint count | resolutions
 //   resolution: 16 bytes id | attempt | u64 begin | u8 decision | u64 c | u8 outcome |
-//             u32 failed condition | u64 request hash
+//             [counters |] u32 failed condition | u64 request hash
 //   answer:   u8 state | u8 reason | u64 timestamp | u32 failed condition | 16 bytes holder |
-//             slice key | u8 flags [| u64 until] [| outcome]
+//             slice key | u8 flags [| u64 until] [| counters] [| outcome]
 //   attempt:  u64 number | u32 tag
 //
 // The part comes last and without its size: a prepare is one copy of it behind a head. Formats are
@@ -29,7 +29,7 @@ enum {
     PREPARE_FORMAT_RELAYS = 0x25,  // known_everywhere and relays; 0x24 is that of acts
     ANCHOR_SIZE_MIN = 2,           // its length and a byte
 };
-enum { ANSWER_HAS_OUTCOME = 1, ANSWER_HAS_UNTIL = 2, ANSWER_FLAGS = 3 };
+enum { ANSWER_HAS_OUTCOME = 1, ANSWER_HAS_UNTIL = 2, ANSWER_HAS_COUNTERS = 4, ANSWER_FLAGS = 7 };
 #define RESOLUTION_SIZE (16 + 12 + 8 + 1 + 8 + 1 + 4 + 8)
 
 bool txn_is_older(struct hlc_ts begin, struct txn_id txn, struct hlc_ts than_begin,
@@ -189,7 +189,7 @@ void command_resolution_encode(struct codec_writer *w, const struct command_reso
     codec_put_u64(w, self->begin.v);
     codec_put_u8(w, (uint8_t)self->decision);
     codec_put_u64(w, self->commit.v);
-    codec_put_u8(w, (uint8_t)self->outcome);
+    command__put_status(w, self->outcome, &self->counters);
     codec_put_u32(w, self->failed_condition);
     codec_put_u64(w, self->request_hash);
 }
@@ -217,7 +217,7 @@ enum status command_resolve_next(struct command_resolve_reader *self,
     item.decision =
         (enum command_decision)command__get_enum(r, COMMAND_DECIDE_COMMIT, COMMAND_DECISION_COUNT);
     item.commit.v = codec_get_u64(r);
-    item.outcome = (enum status)command__get_enum(r, 0, STATUS_COUNT);
+    item.outcome = command__get_status(r, &item.counters);
     item.failed_condition = codec_get_u32(r);
     item.request_hash = codec_get_u64(r);
     self->left--;
@@ -244,8 +244,10 @@ void command_txn_answer_encode(struct codec_writer *w, const struct command_txn_
     put_id(w, self->holder);
     codec_put_slice(w, self->key);
     codec_put_u8(w, (uint8_t)((self->has_outcome ? ANSWER_HAS_OUTCOME : 0) |
+                              (self->counters.count > 0 ? ANSWER_HAS_COUNTERS : 0) |
                               (self->until.v != 0 ? ANSWER_HAS_UNTIL : 0)));
     if (self->until.v != 0) { codec_put_u64(w, self->until.v); }
+    command_counters_encode(w, &self->counters);
     if (self->has_outcome) { command_outcome_encode(w, &self->outcome); }
 }
 
@@ -266,6 +268,7 @@ enum status command_txn_answer_decode(struct codec_reader *r, struct command_txn
             codec_fail(r);
         }
     }
+    if ((flags & ANSWER_HAS_COUNTERS) != 0) { command_counters_decode(r, &answer.counters); }
     if (r->status != STATUS_OK) { return r->status; }
     if (answer.has_outcome && command_outcome_decode(r, &answer.outcome) != STATUS_OK) {
         return STATUS_CORRUPT;

@@ -104,6 +104,7 @@ struct command_resolution {
     enum status outcome;
     uint32_t failed_condition;
     uint64_t request_hash;
+    struct command_counters counters;  // COMMIT: of all participants
 };
 void command_resolve_begin(struct codec_writer *w, uint32_t count);
 void command_resolution_encode(struct codec_writer *w, const struct command_resolution *self);
@@ -159,6 +160,7 @@ struct command_txn_answer {
     // ABORTED with CONDITION / TOO_MANY), or of another (ABORTED: this one is too late).
     bool has_outcome;
     struct command_outcome outcome;
+    struct command_counters counters;  // PREPARED: what this part returns if it commits
 };
 void command_txn_answer_encode(struct codec_writer *w, const struct command_txn_answer *self);
 // More may follow in r.

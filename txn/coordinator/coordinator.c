@@ -209,12 +209,14 @@ static void on_answer_preparing(struct coordinator *self, uint32_t i, enum coord
     case COMMAND_TXN_PREPARED:
         p->state = COMMAND_TXN_PREPARED;
         p->prepared = answer->timestamp;
+        command_counters_add_all(&self->counters, &answer->counters);
         if (answer->until.v != 0) { self->until = hlc_smaller(self->until, answer->until); }
         commit_if_all_prepared(self);
         return;
     case COMMAND_TXN_COMMITTED:
         p->state = COMMAND_TXN_COMMITTED;
         p->resolved = true;
+        command_counters_add_all(&self->counters, &answer->outcome.counters);
         decide_commit(self, answer->timestamp);
         finish_commit_if_resolved(self);
         return;

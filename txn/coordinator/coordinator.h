@@ -53,7 +53,8 @@ struct coordinator {
     bool recovering;  // begun by a participant: everybody is probed, nobody prepared
     // The participant that is prepared before any other is asked; `count` = all are asked at once.
     uint32_t first;
-    struct hlc_ts commit;  // COMMITTED: c
+    struct hlc_ts commit;              // COMMITTED: c
+    struct command_counters counters;  // COMMITTED: of all participants
     // ABORTED: the refusal that decided; key is not kept. A condition that nobody could note at the
     // home (a higher attempt is there) has become SUPERSEDED once the client may be told.
     struct command_txn_answer why;

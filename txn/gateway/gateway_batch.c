@@ -155,7 +155,10 @@ static struct command_resolution make_resolution(const struct gateway_txn *txn, 
         .decision = decision_of(send),
         .outcome = STATUS_OK,
     };
-    if (send == COORDINATOR_SEND_COMMIT) { out.commit = txn->coordinator.commit; }
+    if (send == COORDINATOR_SEND_COMMIT) {
+        out.commit = txn->coordinator.commit;
+        out.counters = txn->coordinator.counters;
+    }
     if (send == COORDINATOR_SEND_ABORT && member == 0 &&
         coordinator_wants_outcome(&txn->coordinator)) {
         put_outcome(txn, &out);

@@ -85,6 +85,7 @@ struct gateway_txn {
     struct buf condition_parts;       // a byte for each condition of the request
     struct buf why_key;               // where the latest refusal was; kept from attempt to attempt
     uint32_t why_place;               // of the merge whose bound does not hold
+    bool why_is_merge;                // why_key is that of a rejected merge
     bool begins_alone;                // the next attempt begins there, and nowhere else
     struct command_certificate home;  // of the home's last answer, or of any when it gave none
     enum status refusal;              // a prepare was refused by this without a certificate

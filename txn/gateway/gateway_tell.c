@@ -75,6 +75,9 @@ static void end_outcome(struct gateway_txn *txn, const struct command_outcome *o
     struct codec_writer w = codec_rewrite(&self->told);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);  // a few bytes, and the buffer keeps its memory
+    if (outcome->status == STATUS_FAILED_PRECONDITION) {
+        codec_put_slice(&w, txn->why_is_merge ? buf_slice(&txn->why_key) : SLICE_EMPTY);
+    }
     result.certificate.timestamp = outcome->timestamp;
     result.payload = buf_slice(&self->told);
     if (outcome->status == STATUS_RESOURCE_EXHAUSTED) {
@@ -110,6 +113,7 @@ static void end_conflict(struct gateway_txn *txn, const char *text) {
 static void tell_committed(struct gateway_txn *txn) {
     const struct command_outcome outcome = {.status = STATUS_OK,
                                             .timestamp = txn->coordinator.commit,
+                                            .counters = txn->coordinator.counters,
                                             .request_hash = txn->request_hash};
     end_outcome(txn, &outcome);
 }
@@ -142,9 +146,10 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
     if (reason == COMMAND_REASON_READ) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE, "key \"%s\" was changed after it was read", key);
     } else if (txn->coordinator.too_late) {
-        (void)snprintf(out, GATEWAY_TEXT_SIZE,
-                       "a key in the reads or conditions expired during the commit; attempts: %u",
-                       txn->attempts);
+        (void)snprintf(
+            out, GATEWAY_TEXT_SIZE,
+            "a counter or a key in the reads or conditions expired during the commit; attempts: %u",
+            txn->attempts);
     } else if (reason == COMMAND_REASON_LOCKED) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE,
                        "key \"%s\" is locked by another transaction; attempts: %u", key,

@@ -417,7 +417,8 @@ static void note_answer(struct gateway_txn *txn, uint32_t i, enum coordinator_ph
     buf_reset(&txn->why_key);
     // Without memory the client is told no key.
     (void)!buf_append(&txn->why_key, answer->key);
-    const bool is_bound = answer->reason == COMMAND_REASON_TYPE && answer->failed_condition > 0;
+    txn->why_is_merge = answer->reason == COMMAND_REASON_TYPE;
+    const bool is_bound = txn->why_is_merge && answer->failed_condition > 0;
     txn->why_place =
         is_bound ? request_place(txn, i, answer->failed_condition - 1) : GATEWAY_NO_PLACE;
 }
@@ -728,8 +729,10 @@ void gateway_recover(struct gateway *self, struct shard_id shard,
         ASSERT(found);
     }
     // What was applied is durable: this participant need not be asked.
-    const struct command_txn_answer own = {
-        .state = COMMAND_TXN_PREPARED, .timestamp = holder->prepared, .until = holder->until};
+    const struct command_txn_answer own = {.state = COMMAND_TXN_PREPARED,
+                                           .timestamp = holder->prepared,
+                                           .until = holder->until,
+                                           .counters = holder->counters};
     coordinator_on_answer(&txn->coordinator, view.self, COORDINATOR_SEND_PROBE, &own);
     gateway__txn_drive(txn);
 }

@@ -3,8 +3,8 @@
 //
 //   put or delete k    replaces what k has; a delete_range around k is cut in two
 //   delete_range       takes in all that lies in it, and unites with ranges that it meets
-//   merge of k         a first one stands; another of its type joins it; on anything else of k it
-//                      is refused, because a commit changes a key once
+//   merge of k         a first one stands; another of its type joins it; after a delete, a
+//                      counter starts from zero; anything else is refused
 //   emit, consume      join a list of their own, which the commit has behind the writes
 //
 // Pointers are what is moved to make room: ten thousand writes in the worst order move 400 MB in
@@ -268,65 +268,18 @@ static enum status refuse_merge(struct interactive_refusal *out, const char *why
     return err_set(&out->err, STATUS_INVALID_ARGUMENT, "merge: %s", why);
 }
 
-static int64_t add_saturating(int64_t a, int64_t b) {
-    int64_t sum = 0;
-    if (!__builtin_add_overflow(a, b, &sum)) { return sum; }
-    return a < 0 ? INT64_MIN : INT64_MAX;
-}
-
-// Both amounts at once, within bounds that hold exactly when both bounds hold one after the other:
-// v + a in [min, max] is v + a + b in [min + b, max + b].
-static enum status join_counters(const struct command_merge *first,
-                                 const struct command_merge *second, struct command_merge *out,
-                                 struct interactive_refusal *refusal) {
-    *out = *second;
-    if (__builtin_add_overflow(first->amount, second->amount, &out->amount)) {
-        return refuse_merge(refusal, "the combined amounts for one key overflow 64 bits");
-    }
-    if (first->has_min) {
-        const int64_t min = add_saturating(first->min, second->amount);
-        if (!out->has_min || out->min < min) { out->min = min; }
-        out->has_min = true;
-    }
-    if (first->has_max) {
-        const int64_t max = add_saturating(first->max, second->amount);
-        if (!out->has_max || out->max > max) { out->max = max; }
-        out->has_max = true;
-    }
-    if (out->has_min && out->has_max && out->min > out->max) {
-        return refuse_merge(refusal, "two merges on the same key have incompatible bounds");
-    }
-    return STATUS_OK;
-}
-
-static enum status join(const struct command_merge *first, const struct command_merge *second,
-                        struct command_merge *out, struct interactive_refusal *refusal) {
-    if (first->assigns) {
-        return refuse_merge(refusal, "the transaction has already assigned the key");
-    }
+// Makes `first` stand for both merges. Returns why that is impossible, or NULL.
+static const char *join(struct command_merge *first, const struct command_merge *second) {
+    if (command_merge_is_counter(second)) { return command_merge_join(first, second); }
+    if (first->assigns) { return "the transaction has already assigned the key"; }
     if (first->type != second->type) {
-        return refuse_merge(refusal,
-                            "the transaction already has a merge of another type for the key");
+        return "the transaction already has a merge of another type for the key";
     }
-    switch (first->type) {
-    case COMMAND_MERGE_COUNTER:
-    case COMMAND_MERGE_GROW_COUNTER:
-        return join_counters(first, second, out, refusal);
-    case COMMAND_MERGE_GROW_SET:
-    case COMMAND_MERGE_SET:
-        if (!slice_equal(first->element, second->element)) {
-            return refuse_merge(refusal, "a transaction can change only one element of a set");
-        }
-        *out = *second;
-        return STATUS_OK;
-    case COMMAND_MERGE_REGISTER:
-        *out = *second;
-        return STATUS_OK;
-    case COMMAND_MERGE_TYPE_COUNT:
-        break;
+    if (first->type != COMMAND_MERGE_REGISTER && !slice_equal(first->element, second->element)) {
+        return "a transaction can change only one element of a set";
     }
-    ASSERT(false);
-    return STATUS_INVALID_ARGUMENT;
+    *first = *second;
+    return NULL;
 }
 
 static enum status write_joined(struct interactive *self, struct slice key,
@@ -353,18 +306,25 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     const struct interactive_entry *entry = interactive__entry_of(self, mutation->key);
     struct command_merge first;
     struct command_merge second;
-    struct command_merge joined;
-    enum status st = command_merge_decode(mutation->value, &second);
+    const enum status st = command_merge_decode(mutation->value, &second);
     ASSERT(st == STATUS_OK);
-    if (entry == NULL || second.assigns) { return write_key(self, mutation, out); }
-    if (entry->mutation.kind != COMMAND_MERGE) {
+    if (entry == NULL || command_merge_replaces(&second)) { return write_key(self, mutation, out); }
+    if (command_merge_of(&entry->mutation, &first)) {
+        const char *why = join(&first, &second);
+        return why == NULL ? write_joined(self, mutation->key, &first, out)
+                           : refuse_merge(out, why);
+    }
+    if (!command_merge_is_counter(&second)) {
         return refuse_merge(out, "the transaction has already put or deleted the key, and a commit "
                                  "can only change a key once");
     }
-    st = command_merge_decode(entry->mutation.value, &first);
-    ASSERT(st == STATUS_OK);
-    st = join(&first, &second, &joined, out);
-    return st == STATUS_OK ? write_joined(self, mutation->key, &joined, out) : st;
+    if (entry->mutation.kind == COMMAND_PUT) {
+        return refuse_merge(
+            out, "the transaction has already put a plain value in the key; to set a counter, use "
+                 "set_counter (Assign) instead of put");
+    }
+    second.resets = true;
+    return write_joined(self, mutation->key, &second, out);
 }
 
 static enum status write_effect(struct interactive *self, const struct command_mutation *mutation,
@@ -389,6 +349,8 @@ static enum status write_effect(struct interactive *self, const struct command_m
 enum status interactive_write(struct interactive *self, const struct command_mutation *mutation,
                               struct interactive_refusal *out) {
     ASSERT(mutation->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
+    const enum status st = interactive_may_write(self, out);
+    if (st != STATUS_OK) { return st; }
     switch (mutation->kind) {
     case COMMAND_PUT:
     case COMMAND_DELETE:

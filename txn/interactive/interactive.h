@@ -33,6 +33,7 @@ struct interactive {
     struct interactive_read **reads;  // by start
     uint32_t read_count;
     uint32_t read_capacity;
+    uint64_t exceeded_limit;  // by the reads, which are no longer tracked; 0 = none
     uint64_t next_order;
     struct command_mutation *mutations;  // of interactive_commit
     struct command_span *spans;
@@ -66,19 +67,25 @@ enum interactive_found {
 // What the transaction itself did to a key. *out_value: of a put; the encoded merge.
 enum interactive_found interactive_find(const struct interactive *self, struct slice key,
                                         struct slice *out_value);
-// Returns the earliest end that the commit can give the put of a key; zero = never, or no put.
-struct hlc_ts interactive_expires(const struct interactive *self, struct slice key);
+// Returns the earliest expiry that the commit can give a written key; zero = never. `stored` is the
+// row that a merge applies to, or NULL.
+struct hlc_ts interactive_expires(const struct interactive *self, struct slice key,
+                                  const struct command_row *stored);
 // The value that a merge makes of what the shard said, appended. FAILED_PRECONDITION: that is of
 // another type, or full.
 NODISCARD enum status interactive_fold(struct slice merge, struct slice before, bool exists,
                                        struct buf *out);
 
 // The transaction depends on what the shard said about a key, or about [start, end) (end not
-// empty). INVALID_ARGUMENT at a limit; RESOURCE_EXHAUSTED.
+// empty). RESOURCE_EXHAUSTED. At a limit, a transaction without writes becomes read-only; any
+// other gets INVALID_ARGUMENT.
 NODISCARD enum status interactive_note_key(struct interactive *self, struct slice key,
                                            struct interactive_refusal *out);
 NODISCARD enum status interactive_note_span(struct interactive *self, struct slice start,
                                             struct slice end, struct interactive_refusal *out);
+// INVALID_ARGUMENT if the transaction has read more than a commit can validate.
+NODISCARD enum status interactive_may_write(const struct interactive *self,
+                                            struct interactive_refusal *out);
 
 // A scan, page after page of what the shards say. The caller sets the fields up to ctx.
 struct interactive_scan {

@@ -11,14 +11,26 @@
 
 // --- What the transaction did ---
 
+static struct hlc_ts expiry_of(const struct interactive *self,
+                               const struct interactive_entry *entry,
+                               const struct command_row *stored) {
+    struct command_merge merge;
+    if (!command_merge_of(&entry->mutation, &merge)) {
+        return command_expiry_time(entry->mutation.expiry, self->now);
+    }
+    const bool continues = stored != NULL && stored->found && !command_merge_replaces(&merge);
+    return continues ? stored->expires : command_expiry_time(merge.expiry, self->now);
+}
+
 bool interactive__has_ended(const struct interactive *self, const struct interactive_entry *entry) {
-    const struct hlc_ts end = command_expiry_time(entry->mutation.expiry, self->now);
+    const struct hlc_ts end = expiry_of(self, entry, NULL);
     return end.v != 0 && !hlc_before(self->now, end);
 }
 
-struct hlc_ts interactive_expires(const struct interactive *self, struct slice key) {
+struct hlc_ts interactive_expires(const struct interactive *self, struct slice key,
+                                  const struct command_row *stored) {
     const struct interactive_entry *entry = interactive__entry_of(self, key);
-    return entry == NULL ? HLC_ZERO : command_expiry_time(entry->mutation.expiry, self->now);
+    return entry == NULL ? HLC_ZERO : expiry_of(self, entry, stored);
 }
 
 enum interactive_found interactive_find(const struct interactive *self, struct slice key,
@@ -26,9 +38,9 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
     const struct interactive_entry *entry = interactive__entry_of(self, key);
     *out_value = SLICE_EMPTY;
     if (entry == NULL) { return INTERACTIVE_UNTOUCHED; }
+    if (interactive__has_ended(self, entry)) { return INTERACTIVE_DELETED; }
     switch (entry->mutation.kind) {
     case COMMAND_PUT:
-        if (interactive__has_ended(self, entry)) { return INTERACTIVE_DELETED; }
         *out_value = entry->mutation.value;
         return INTERACTIVE_PUT;
     case COMMAND_DELETE:
@@ -67,10 +79,28 @@ static size_t span_size(const struct command_span *span) {
     return span->start.size + span->end.size;
 }
 
+static void remove_reads(struct interactive *self, uint32_t at, uint32_t count) {
+    if (count == 0) { return; }
+    for (uint32_t i = at; i < at + count; i++) {
+        self->bytes -= span_size(&self->reads[i]->span);
+        mem_free(self->reads[i]);
+    }
+    memmove((void *)&self->reads[at], (void *)&self->reads[at + count],
+            (self->read_count - at - count) * sizeof(self->reads[0]));
+    self->read_count -= count;
+}
+
 static enum status insert(struct interactive *self, const struct command_span *span,
                           struct interactive_refusal *out) {
+    if (self->exceeded_limit != 0) { return STATUS_OK; }
     const size_t size = span_size(span);
     const enum status st = interactive__admit(self, size, out);
+    // Reads of one snapshot need no validation unless the transaction also writes.
+    if (st != STATUS_OK && interactive_mutations(self) == 0) {
+        self->exceeded_limit = out->limit;
+        remove_reads(self, 0, self->read_count);
+        return STATUS_OK;
+    }
     if (st != STATUS_OK) { return st; }
     struct interactive_read *read = mem_try_alloc(sizeof(*read) + size);
     void *list = (void *)self->reads;
@@ -95,15 +125,14 @@ static enum status insert(struct interactive *self, const struct command_span *s
     return STATUS_OK;
 }
 
-static void remove_reads(struct interactive *self, uint32_t at, uint32_t count) {
-    if (count == 0) { return; }
-    for (uint32_t i = at; i < at + count; i++) {
-        self->bytes -= span_size(&self->reads[i]->span);
-        mem_free(self->reads[i]);
-    }
-    memmove((void *)&self->reads[at], (void *)&self->reads[at + count],
-            (self->read_count - at - count) * sizeof(self->reads[0]));
-    self->read_count -= count;
+enum status interactive_may_write(const struct interactive *self, struct interactive_refusal *out) {
+    if (self->exceeded_limit == 0) { return STATUS_OK; }
+    out->limit = self->exceeded_limit;
+    return err_set(
+        &out->err, STATUS_INVALID_ARGUMENT,
+        "a transaction with writes or conditions can have at most %d mutations and reads, "
+        "totaling %zu bytes; a scan counts as one read",
+        COMMAND_OPS_MAX, self->bytes_max);
 }
 
 enum status interactive_note_key(struct interactive *self, struct slice key,

@@ -112,10 +112,11 @@ static enum status next_shown(struct overlay *o, struct command_row *out) {
     if (o->entry == NULL || compare_next(o) < 0) { return STATUS_OK; }
     const struct command_mutation *own = &o->entry->mutation;
     const bool beneath = compare_next(o) == 0;
-    *out = (struct command_row){.found = true,
-                                .key = own->key,
-                                .value = own->value,
-                                .expires = command_expiry_time(own->expiry, o->self->now)};
+    *out = (struct command_row){
+        .found = true,
+        .key = own->key,
+        .value = own->value,
+        .expires = interactive_expires(o->self, own->key, beneath ? &o->row : NULL)};
     if (own->kind == COMMAND_PUT) { return STATUS_OK; }
     buf_reset(&o->value);
     const enum status st =
@@ -140,8 +141,8 @@ static void move_on(struct interactive_scan *scan, struct slice bound) {
 
 static void stop_behind(struct interactive_scan *scan, struct slice last) {
     uint8_t next[SHARD_KEY_SIZE_MAX];
-    scan->more = true;
     move_on(scan, scan->reverse ? last : interactive__successor(last, next));
+    scan->more = slice_compare(scan->start, scan->end) < 0;
 }
 
 static enum status show_rows(struct overlay *o) {
@@ -154,7 +155,7 @@ static enum status show_rows(struct overlay *o) {
         if (st != STATUS_OK) { return st; }
         if (!row.found) { break; }
         const size_t size = row.key.size + row.value.size;
-        if (scan->rows_left == 0 || (scan->shown && size > scan->bytes_left)) {
+        if (scan->shown && size > scan->bytes_left) {
             scan->bytes_left = 0;
             scan->more = true;  // from the beginning of the page, when it showed nothing
             if (last_size > 0) { stop_behind(scan, slice_make(last, last_size)); }
@@ -167,6 +168,11 @@ static enum status show_rows(struct overlay *o) {
         scan->shown = true;
         scan->rows_left--;
         scan->bytes_left = scan->bytes_left > size ? scan->bytes_left - size : 0;
+        // Revealing whether another row follows would make the transaction depend on that.
+        if (scan->rows_left == 0) {
+            stop_behind(scan, row.key);
+            return STATUS_OK;
+        }
         st = pass(o);
         if (st != STATUS_OK) { return st; }
     }

@@ -18,8 +18,9 @@ struct lock_holder {
     struct txn_attempt attempt;
     struct hlc_ts begin;
     struct hlc_ts prepared;
-    struct slice prepare;  // the encoded command_prepare, with participants and part
-    struct hlc_ts until;   // it commits only below this; zero = at any time
+    struct slice prepare;              // the encoded command_prepare, with participants and part
+    struct hlc_ts until;               // it commits only below this; zero = at any time
+    struct command_counters counters;  // that its part returns
 };
 
 struct lock_conflict {

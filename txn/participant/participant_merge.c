@@ -66,12 +66,18 @@ static enum lock_escrow_verdict decide(const struct participant *self, struct sl
     const enum status st =
         mvcc_read_stored(apply_reader(self->config.apply), key, HLC_MAX, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
-    // Only plain values expire. Until then the log refuses every merge, and then the key is absent.
-    if (st == STATUS_NOT_FOUND || newest.expires.v != 0) {
-        return lock_escrow_decide(escrow, merge, SLICE_EMPTY, false);
+    const enum lock_escrow_verdict if_absent =
+        lock_escrow_decide(escrow, merge, SLICE_EMPTY, false);
+    if (st == STATUS_NOT_FOUND) { return if_absent; }
+    const bool expires = newest.expires.v != 0;
+    // The log refuses a merge into a value of another type until that expires.
+    if (newest.kind != apply_merge_kind(merge->type)) {
+        return expires ? if_absent : LOCK_ESCROW_FAILS;
     }
-    if (newest.kind != apply_merge_kind(merge->type)) { return LOCK_ESCROW_FAILS; }
-    return lock_escrow_decide(escrow, merge, newest.value, true);
+    const enum lock_escrow_verdict if_live = lock_escrow_decide(escrow, merge, newest.value, true);
+    // The entry's timestamp may fall on either side of the expiry.
+    return expires && if_live != if_absent && !MUTANT(ESCROW_IGNORES_EXPIRY) ? LOCK_ESCROW_DEPENDS
+                                                                             : if_live;
 }
 
 enum participant_merges participant__check_merges(const struct participant_exec *self,

@@ -58,14 +58,18 @@ static int by_key(const void *left, const void *right) {
     return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
+static struct lc_mutation mutation_of(const struct pipeline_row *row, bool deletes) {
+    if (deletes) { return (struct lc_mutation){.kind = LC_DELETE, .key = row->key}; }
+    if (row->type == 0) { return lifetime_put(row->lifetime, row->key, row->value); }
+    // A typed row keeps its own expiry time, but takes no default TTL.
+    const uint64_t expires_at = row->lifetime.kind == LIFETIME_UNTIL ? row->lifetime.amount : 0;
+    return lc_mutation_assign_until(row->key, row->type, row->value, expires_at);
+}
+
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct pipeline_row row = batch_row(self, i);
-        const bool removes = deletes || row.deletes;
-        out[i] = removes || row.type != 0
-                     ? (struct lc_mutation){removes ? LC_DELETE : LC_ASSIGN, row.key, row.value,
-                                            .merge = {.type = row.type}}
-                     : lifetime_put(row.lifetime, row.key, row.value);
+        out[i] = mutation_of(&row, deletes || row.deletes);
     }
     qsort(out, self->count, sizeof(*out), by_key);
     uint32_t count = 0;

@@ -54,6 +54,29 @@ const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]) {
     return ttl_ms == 0 ? "never" : units_format(ttl_ms, UNITS_MS, out);
 }
 
+uint64_t lifetime_default_ms(const struct session *session) {
+    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    Lightcone__V1__MapGetResponse *map = NULL;
+    struct err err = {0};
+    uint64_t ttl_ms = 0;
+    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) { return 0; }
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id == session->keyspace) { ttl_ms = map->keyspaces[i]->ttl_ms; }
+    }
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
+    return ttl_ms;
+}
+
+void lifetime_warn_unused_default(struct cli *cli, const struct session *session) {
+    char text[TEXT_SIZE];
+    const uint64_t ttl_ms = lifetime_default_ms(session);
+    if (ttl_ms == 0) { return; }
+    cli_warn(cli,
+             "the keyspace's TTL of %s does not apply to counters, sets and registers; a counter "
+             "expires only if it is created with its own TTL",
+             lifetime_format_ttl(ttl_ms, text));
+}
+
 void lifetime_json(json_t *object, uint64_t expires_at) {
     if (expires_at != 0) { cli_json_timestamp(object, "expires_at", expires_at); }
 }

@@ -9,6 +9,7 @@
 
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/session.h"
 #include "api/client/lightcone.h"
 #include "txn/command/command_expiry.h"
 
@@ -28,6 +29,10 @@ NODISCARD enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out)
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
 
+// Looks up the keyspace's default TTL. Returns 0 also if no node responds.
+uint64_t lifetime_default_ms(const struct session *session);
+// After a typed write without a TTL: warns if the keyspace has a default.
+void lifetime_warn_unused_default(struct cli *cli, const struct session *session);
 // Returns a keyspace's default as --ttl takes it.
 const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]);
 // Adds "expires_at" and "expires_at_text" unless the end is 0.

@@ -290,10 +290,15 @@ static void add_conflict(char *message, size_t size, const struct lc_result *res
     buf_init(&key, TEXT_BUF_MAX);
     text_escape(&key, result->conflict_key, TEXT_LINE);
     session_txn_text(result->holder, txn);
-    size_t used = strlen(message);
-    (void)snprintf(message + used, size - used, "; conflict on '%.*s' with transaction %s",
-                   (int)(key.size < SESSION_KEY_SHOWN ? key.size : SESSION_KEY_SHOWN),
-                   (const char *)key.data, txn);
+    if (message[0] == '\0') { (void)snprintf(message, size, "%s", status_text(result->status)); }
+    const size_t used = strlen(message);
+    const int shown = (int)(key.size < SESSION_KEY_SHOWN ? key.size : SESSION_KEY_SHOWN);
+    if (result->status == STATUS_CONDITION_FAILED || result->status == STATUS_FAILED_PRECONDITION) {
+        (void)snprintf(message + used, size - used, " (key '%.*s')", shown, (const char *)key.data);
+    } else {
+        (void)snprintf(message + used, size - used, "; conflict on '%.*s' with transaction %s",
+                       shown, (const char *)key.data, txn);
+    }
     buf_deinit(&key);
 }
 

@@ -209,6 +209,15 @@ message Assign {
   reserved 3 to 5, 7;
   bytes value = 6;
 }
+message AssignExpiring {
+  bytes key = 1;
+  MergeType type = 2;
+  oneof end {
+    uint64 ttl_ms = 3;
+    fixed64 expires_at = 4;
+  }
+  bytes value = 6;
+}
 message Effect {
   string topic = 1;
   bytes key = 2;
@@ -232,6 +241,7 @@ message Mutation {
     Assign assign = 7;
     PutExpiring put_expiring = 8;
     Increment increment = 9;
+    AssignExpiring assign_expiring = 10;
   }
 }
 message ReadSpan {
@@ -264,6 +274,7 @@ message CommitResponse {
   fixed64 timestamp = 4;
   uint32 failed_condition = 5;
   repeated CounterValue counters = 6;
+  bytes failed_key = 7;
 }
 message TxnStatusRequest {
   string keyspace = 1;

@@ -166,6 +166,20 @@ class Assign(_message.Message):
     value: bytes
     def __init__(self, key: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., value: _Optional[bytes] = ...) -> None: ...
 
+class AssignExpiring(_message.Message):
+    __slots__ = ["expires_at", "key", "ttl_ms", "type", "value"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
+    key: bytes
+    ttl_ms: int
+    type: MergeType
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
+
 class BatchItem(_message.Message):
     __slots__ = ["commit", "read", "tag", "timeout_ms", "txn_status"]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
@@ -393,20 +407,22 @@ class CommitRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
-    __slots__ = ["counters", "failed_condition", "header", "result", "timestamp", "txn_id"]
+    __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "timestamp", "txn_id"]
     COUNTERS_FIELD_NUMBER: _ClassVar[int]
     FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
+    FAILED_KEY_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     counters: _containers.RepeatedCompositeFieldContainer[CounterValue]
     failed_condition: int
+    failed_key: bytes
     header: ResponseHeader
     result: CommitResult
     timestamp: int
     txn_id: bytes
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ...) -> None: ...
 
 class Condition(_message.Message):
     __slots__ = ["absent", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
@@ -962,7 +978,8 @@ class MergeBound(_message.Message):
     def __init__(self, value: _Optional[int] = ...) -> None: ...
 
 class Mutation(_message.Message):
-    __slots__ = ["assign", "consume", "delete", "delete_range", "emit", "increment", "merge", "put", "put_expiring"]
+    __slots__ = ["assign", "assign_expiring", "consume", "delete", "delete_range", "emit", "increment", "merge", "put", "put_expiring"]
+    ASSIGN_EXPIRING_FIELD_NUMBER: _ClassVar[int]
     ASSIGN_FIELD_NUMBER: _ClassVar[int]
     CONSUME_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
@@ -973,6 +990,7 @@ class Mutation(_message.Message):
     PUT_EXPIRING_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     assign: Assign
+    assign_expiring: AssignExpiring
     consume: EffectRef
     delete: Delete
     delete_range: DeleteRange
@@ -981,7 +999,7 @@ class Mutation(_message.Message):
     merge: Merge
     put: Put
     put_expiring: PutExpiring
-    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ...) -> None: ...
+    def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ..., assign_expiring: _Optional[_Union[AssignExpiring, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ["clock_state", "disk_free_percent", "disk_state", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]

@@ -111,6 +111,9 @@ struct command_outcome fixture_outcome(const struct apply_result *result) {
     codec_reader_init(&r, result->payload);
     struct command_outcome outcome = {0};
     ASSERT(command_outcome_decode(&r, &outcome) == STATUS_OK);
+    if (outcome.status == STATUS_FAILED_PRECONDITION) {
+        (void)codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+    }
     ASSERT(codec_finish(&r) == STATUS_OK);
     ASSERT(outcome.status == result->status);
     return outcome;

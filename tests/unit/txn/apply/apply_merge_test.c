@@ -4,6 +4,7 @@
 #include "dataplane/base/prng.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_records.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -137,6 +138,51 @@ static struct command_txn_answer prepare(uint64_t id, const struct command_merge
     assert_int_equal(command_txn_answer_decode(&r, &answer), STATUS_OK);
     buf_deinit(&part);
     return answer;
+}
+
+static void test_apply_increment_values_survive_a_restart(void **state) {
+    (void)state;
+    const struct command_merge increment = {COMMAND_MERGE_COUNTER, .amount = -7, .returns = true};
+    const uint64_t first = next_id;
+    assert_int_equal(run(&increment).counters.items[0].value, -7);
+    assert_int_equal(prepare(1, &increment).counters.items[0].value, -14);
+    end();
+    const struct hlc_ts clock = f.clock;
+    fixture_close(&f);
+    fixture_open(&f, f.engine);
+    f.clock = clock;
+    assert_int_equal(prepare(1, &increment).counters.items[0].value, -14);
+    const struct apply_result retry = fixture_apply(&f, 1, merge_commit(first, &increment));
+    assert_int_equal(fixture_outcome(&retry).counters.items[0].value, -7);
+    end();
+}
+
+static void test_apply_increment_needs_its_cluster_version(void **state) {
+    (void)state;
+    const struct command_merge merges[] = {
+        {COMMAND_MERGE_COUNTER, .returns = true},
+        {COMMAND_MERGE_COUNTER, .resets = true},
+        {COMMAND_MERGE_COUNTER, .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 1}}};
+    for (size_t i = 0; i < sizeof(merges) / sizeof(merges[0]); i++) {
+        const struct slice commit = merge_commit(1, &merges[i]);
+        assert_non_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_10));
+        assert_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_INCREMENT));
+    }
+}
+
+static void test_apply_increment_values_are_in_backup_records(void **state) {
+    (void)state;
+    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
+    uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
+    const struct command_fact saved = {
+        .end = SLICE_LITERAL("m"), .created = {5}, .counters = {1, {{9, -3, {77}}}}};
+    const struct command_record record = {command_fact_key(&saved, key),
+                                          command_fact_value(&saved, value), saved.created};
+    struct command_fact restored;
+    assert_int_equal(command_fact_decode(&record, &restored), STATUS_OK);
+    assert_memory_equal(restored.counters.items, saved.counters.items,
+                        sizeof(saved.counters.items));
+    assert_true(slice_equal(restored.end, saved.end));
 }
 
 struct decision {
@@ -406,6 +452,9 @@ int main(void) {
         CASE(test_apply_merge_many_in_a_turn_are_one_batch),
         CASE(test_apply_merge_knows_the_type_of_a_value),
         CASE(test_apply_merge_keeps_its_bounds),
+        CASE(test_apply_increment_values_survive_a_restart),
+        CASE(test_apply_increment_needs_its_cluster_version),
+        CASE(test_apply_increment_values_are_in_backup_records),
         CASE(test_apply_merge_has_room_for_so_much),
         CASE(test_apply_merges_share_a_key_and_one_entry),
         CASE(test_apply_merges_resolved_backwards_over_turns),

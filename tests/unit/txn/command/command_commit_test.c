@@ -403,7 +403,8 @@ static void test_command_commit_check_reports_lost_memory(void **state) {
 
 static void test_command_outcome_decodes_to_what_was_encoded(void **state) {
     (void)state;
-    const struct command_outcome outcome = {STATUS_CONDITION_FAILED, {99}, 9999, 0xABCDEF};
+    const struct command_outcome outcome = {
+        STATUS_CONDITION_FAILED, {99}, 9999, .request_hash = 0xABCDEF};
     struct buf buf;
     buf_init(&buf, 128);
     struct codec_writer w;

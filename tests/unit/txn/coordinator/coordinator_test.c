@@ -59,6 +59,22 @@ static void wants(const struct fixture *f, enum coordinator_send a, enum coordin
 #define ABORT   COORDINATOR_SEND_ABORT
 #define FORGET  COORDINATOR_SEND_FORGET
 
+static void test_coordinator_recovers_all_counters_from_a_committed_shard(void **state) {
+    (void)state;
+    struct fixture f;
+    struct command_txn_answer first = answer_of(COMMAND_TXN_PREPARED, 50);
+    struct command_txn_answer second = answer_of(COMMAND_TXN_COMMITTED, 70);
+    first.counters = (struct command_counters){1, {{1, .value = 10}}};
+    second.has_outcome = true;
+    second.outcome.counters = (struct command_counters){2, {{2, .value = 20}, {1, .value = 10}}};
+    init(&f, true);
+    answer(&f, 0, PROBE, first);
+    assert_int_equal(f.self.counters.count, 1);
+    answer(&f, 1, PROBE, second);
+    assert_int_equal(f.self.counters.count, 2);
+    assert_int_equal(command_counters_find(&f.self.counters, 2)->value, 20);
+}
+
 static void test_coordinator_commits_at_the_largest_prepare(void **state) {
     (void)state;
     struct fixture f;
@@ -455,6 +471,7 @@ static void test_coordinator_late_answers(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_coordinator_recovers_all_counters_from_a_committed_shard),
         cmocka_unit_test(test_coordinator_commits_at_the_largest_prepare),
         cmocka_unit_test(test_coordinator_commits_only_below_every_until),
         cmocka_unit_test(test_coordinator_one_participant),

@@ -58,7 +58,7 @@ static void apply_to(int *values, const struct command_mutation *m) {
         }
         if (m->kind == COMMAND_MERGE && same) {
             assert_int_equal(command_merge_decode(m->value, &merge), STATUS_OK);
-            values[i] = (values[i] == NONE ? 0 : values[i]) + (int)merge.amount;
+            values[i] = (values[i] == NONE || merge.resets ? 0 : values[i]) + (int)merge.amount;
         }
     }
 }
@@ -91,7 +91,7 @@ static void random_write(void) {
     if (st == STATUS_OK) {
         apply_to(model, &m);
     } else {
-        assert_int_equal(m.kind, COMMAND_MERGE);  // on a put or a delete of the same key
+        assert_int_equal(m.kind, COMMAND_MERGE);  // on a put of the same key
     }
     buf_deinit(&encoded);
     interactive_check(&txn);

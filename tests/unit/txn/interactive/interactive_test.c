@@ -272,8 +272,8 @@ static void test_interactive_refuses_merges_that_cannot_be_one(void **state) {
     delete ("d");
     delete_range("r", "s");
     assert_int_equal(add("p", 1), STATUS_INVALID_ARGUMENT);
-    assert_int_equal(add("d", 1), STATUS_INVALID_ARGUMENT);
-    assert_int_equal(add("r1", 1), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(element("d", "x", false), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(element("r1", "x", false), STATUS_INVALID_ARGUMENT);
     assert_int_equal(element("e", "x", false), STATUS_OK);
     assert_int_equal(element("e", "x", true), STATUS_OK);
     assert_true(merged("e").removes);

@@ -331,6 +331,71 @@ static void test_merge_waits_on_a_key_that_has_expired(void **state) {
     race(add(100), true, withdraw(30), STATUS_OK);
 }
 
+// Short enough that nothing prepared is recovered before the expiry.
+enum { TTL_MS = 250 };
+
+static struct command_merge increment(int64_t amount, uint64_t ttl_ms) {
+    return (struct command_merge){
+        COMMAND_MERGE_COUNTER, .amount = amount, .returns = true,
+        .expiry = {ttl_ms != 0 ? COMMAND_EXPIRES_AFTER : COMMAND_EXPIRES_NEVER, .ttl_ms = ttl_ms}};
+}
+
+static struct command_counter returned(const struct request *self) {
+    expect(self, STATUS_OK);
+    const struct command_outcome outcome = world_outcome(&self->call);
+    assert_int_equal(outcome.counters.count, 1);
+    return outcome.counters.items[0];
+}
+
+static void test_increment_waits_for_prepared_merges(void **state) {
+    (void)state;
+    const struct request *undecided = prepared(prepare(add(100), MIDDLE));
+    const struct request *waiter = commit(increment(1, 0));
+    expect_waiting(waiter);
+    resolve(undecided, true);
+    assert_int_equal(returned(waiter).value, 101);
+}
+
+static void test_increment_second_creator_keeps_the_first_expiry(void **state) {
+    (void)state;
+    const struct request *first = prepared(prepare(increment(1, 60000), MIDDLE));
+    const struct request *second = commit(increment(1, 90000));
+    expect_waiting(second);
+    resolve(first, true);
+    assert_int_equal(returned(second).value, 2);
+    expect(commit(add(1)), STATUS_OK);
+    assert_int_equal(returned(commit(increment(1, 0))).expires.v,
+                     hlc_add_us(world_answer(&first->call).timestamp, 60000000).v);
+}
+
+static void test_increment_rejects_a_ttl_for_a_permanent_counter(void **state) {
+    (void)state;
+    race(add(5), true, increment(1, TTL_MS), STATUS_FAILED_PRECONDITION);
+    world_run(world, TTL_MS);
+    expect_stored("5");
+}
+
+static void test_merge_resolved_late_stays_before_the_expiry(void **state) {
+    (void)state;
+    expect(commit(increment(1, TTL_MS)), STATUS_OK);
+    const struct hlc_ts expires = returned(commit(increment(1, TTL_MS))).expires;
+    const struct request *late = prepared(prepare(add(10), MIDDLE));
+    assert_int_equal(world_answer(&late->call).until.v, expires.v);
+    world_run(world, TTL_MS);
+    expect(commit(add(100)), STATUS_OK);
+    resolve(late, true);
+    expect_stored("100");
+}
+
+static void test_merge_bounds_hold_on_both_sides_of_the_expiry(void **state) {
+    (void)state;
+    expect(commit(increment(100, TTL_MS)), STATUS_OK);
+    race(withdraw(80), false, withdraw(30), STATUS_OK);
+    world_run(world, TTL_MS);
+    race(add(50), true, withdraw(30), STATUS_OK);
+    expect_stored("20");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -348,6 +413,11 @@ int main(void) {
         TEST(test_merge_counts_overwrites_in_flight),
         TEST(test_merge_behind_a_lock_that_is_being_released),
         TEST(test_merge_waits_on_a_key_that_has_expired),
+        TEST(test_increment_waits_for_prepared_merges),
+        TEST(test_increment_second_creator_keeps_the_first_expiry),
+        TEST(test_increment_rejects_a_ttl_for_a_permanent_counter),
+        TEST(test_merge_resolved_late_stays_before_the_expiry),
+        TEST(test_merge_bounds_hold_on_both_sides_of_the_expiry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+// The response to a commit. An outcome has positions and hashes; the request supplies their keys.
+#include "api/data/data_internal.h"
+
+enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, COUNTER_OVERHEAD = 24 };
+
+static const char text_permanent[] =
+    "increment: the counter exists without a TTL and cannot be given one, so delete the key "
+    "or omit the TTL; or the key holds a value of another type, or the sum overflows";
+
+static void put_counters(struct proto_writer *w, struct slice commit,
+                         const struct command_outcome *outcome) {
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        struct command_merge merge;
+        if (!command_merge_of(&mutation, &merge) || !merge.returns) { continue; }
+        const struct command_counter *counter =
+            command_counters_find(&outcome->counters, command_counter_id(mutation.key));
+        if (counter == NULL) { continue; }
+        const struct hlc_ts expires = counter->expires.v != 0
+                                          ? counter->expires
+                                          : command_expiry_time(merge.expiry, outcome->timestamp);
+        const size_t mark = proto_open(w, FIELD_COUNTERS, mutation.key.size + COUNTER_OVERHEAD);
+        proto_put_bytes(w, 1, shard_user_key(mutation.key));
+        proto_put_uint(w, 2, (uint64_t)counter->value << 1 ^ (counter->value < 0 ? UINT64_MAX : 0));
+        proto_put_fixed64(w, 3, expires.v);
+        proto_close(w, mark);
+    }
+}
+
+// Returns the user key of the failed operation, and changes its position to that in the request.
+static struct slice find_failure(const struct data_answer *answer, uint32_t *position) {
+    struct command_commit_reader reader;
+    struct command_span read;
+    struct command_condition condition;
+    struct command_mutation mutation;
+    enum status st = command_commit_open(&reader, answer->commit);
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
+        st = command_commit_next_read(&reader, &read);
+    }
+    for (uint32_t i = 0; st == STATUS_OK && i < reader.condition_count; i++) {
+        st = command_commit_next_condition(&reader, &condition);
+        if (st == STATUS_OK && i == *position) { return shard_user_key(condition.key); }
+    }
+    for (uint32_t i = 0; st == STATUS_OK && command_commit_each(&reader, &mutation); i++) {
+        if (reader.condition_count + i != *position) { continue; }
+        if (answer->positions.size > 0) {
+            *position = reader.condition_count +
+                        codec_load_u32(answer->positions.data + i * sizeof(uint32_t));
+        }
+        return shard_user_key(mutation.key);
+    }
+    return SLICE_EMPTY;
+}
+
+enum status data__encode_commit(struct data *self, struct proto_writer *w,
+                                const struct data_answer *answer) {
+    struct codec_reader r;
+    struct command_outcome outcome;
+    codec_reader_init(&r, answer->result->payload);
+    const enum status st = command_outcome_decode(&r, &outcome);
+    if (st != STATUS_OK) { return st; }
+    const struct slice failed_key = outcome.status == STATUS_CONDITION_FAILED
+                                        ? find_failure(answer, &outcome.failed_condition)
+                                        : SLICE_EMPTY;
+    data__put_header(self, w, &answer->result->certificate);
+    proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
+    data__put_outcome(w, &outcome);
+    if (outcome.counters.count > 0) { put_counters(w, answer->commit, &outcome); }
+    proto_put_bytes(w, FIELD_FAILED_KEY, failed_key);
+    return w->status;
+}
+
+void data__explain_merge(const struct data_answer *answer, struct rpc_error *error) {
+    struct codec_reader r;
+    struct command_outcome outcome;
+    codec_reader_init(&r, answer->result->payload);
+    if (answer->kind != COMMAND_COMMIT || answer->commit.size == 0 ||
+        command_outcome_decode(&r, &outcome) != STATUS_OK ||
+        outcome.status != STATUS_FAILED_PRECONDITION) {
+        return;
+    }
+    const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);  // empty = it may be any
+    struct command_commit_reader reader = command_commit_mutations(answer->commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        struct command_merge merge;
+        if (!command_merge_of(&mutation, &merge) ||
+            (key.size > 0 && !slice_equal(key, mutation.key))) {
+            continue;
+        }
+        if (key.size > 0) { error->key = shard_user_key(key); }
+        if (merge.expiry.kind != COMMAND_EXPIRES_NEVER) {
+            error->message = slice_from_string(text_permanent);
+            return;
+        }
+        if (command_merge_is_counter(&merge)) { error->message = SLICE_LITERAL(DATA_COUNTER_TEXT); }
+    }
+}
